@@ -31,6 +31,9 @@ export const LIMITS = {
    */
   connectMs: 3_000,
   connectLastMs: 12_000,
+  /** The first pause after a failed attempt to connect. It doubles up to `reconnectLastMs`. */
+  reconnectFirstMs: 100,
+  reconnectLastMs: 500,
   /**
    * A server is silent if its response takes this much longer than its fastest recent one. Then another is asked too.
    */
@@ -129,7 +132,7 @@ export const LIMITS = {
   watchRetryLastMs: 1_000,
 } as const
 
-/** Options of every channel to a server. */
+/** Options of every channel of grpc-js to a server. */
 export const CHANNEL_OPTIONS = {
   ...CONNECTION_OPTIONS,
   'grpc.max_send_message_length': LIMITS.messageBytesMax,
@@ -137,8 +140,8 @@ export const CHANNEL_OPTIONS = {
   // Lets the server send the largest response without waiting for a window update, which would take a round trip.
   'grpc-node.flow_control_window': 4 * MiB,
   // gRPC's own backoff grows to 120 s, which would delay reconnecting to a restarted server.
-  'grpc.initial_reconnect_backoff_ms': 100,
-  'grpc.max_reconnect_backoff_ms': 500,
+  'grpc.initial_reconnect_backoff_ms': LIMITS.reconnectFirstMs,
+  'grpc.max_reconnect_backoff_ms': LIMITS.reconnectLastMs,
 } as const
 
 /** For a channel with a connection of its own: a shared connection may still be in its backoff. */

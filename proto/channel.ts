@@ -5,16 +5,12 @@ import { hostOf } from './address.ts'
 import { breakWhenSilent } from './silence.ts'
 
 /** Nodes send something every second. */
-const SILENT_MS_MAX = 3_000
+export const SILENT_MS_MAX = 3_000
 
 /** How long connections without TLS are tried after a failed handshake, if they are allowed, in ms. */
 const WITHOUT_TLS_MS = 2_000
 
-/** The open connections, by the target of their channel. */
-const OPEN = new Map<string, Set<Socket>>()
-
 type Connector = ReturnType<ChannelCredentials['_createSecureConnector']>
-type Connected = Awaited<ReturnType<Connector['connect']>>
 
 /** How connections are protected, and what they prove. */
 export interface Access {
@@ -48,11 +44,12 @@ class NodeConnections extends ChannelCredentials {
   constructor(access: Access) {
     super()
     this.#access = access
-    this.#callCredentials = access.token === null ? CallCredentials.createEmpty() : bearing(access.token)
+    this.#callCredentials = this.authorization === null ? CallCredentials.createEmpty() : bearing(this.authorization)
   }
 
-  get hasToken(): boolean {
-    return this.#access.token !== null
+  /** The value of this header in every call; null: there is none. */
+  get authorization(): string | null {
+    return this.#access.token === null ? null : `Bearer ${this.#access.token}`
   }
 
   override _isSecure(): boolean {
@@ -69,10 +66,10 @@ class NodeConnections extends ChannelCredentials {
     const insecure = credentials.createInsecure()._createSecureConnector(target, options, this.#callCredentials)
     return {
       ...insecure,
-      connect: (socket) => {
+      connect: async (socket) => {
         breakWhenSilent(socket, this.#access.silentMsMax ?? SILENT_MS_MAX)
-        note(target.path, socket)
-        return this.#connect(target.path, socket, insecure.connect)
+        const secured = await this.secure(target.path, socket)
+        return { socket: secured, secure: secured !== socket }
       },
     }
   }
@@ -84,15 +81,16 @@ class NodeConnections extends ChannelCredentials {
     for (const [index, [socket]] of earlier.entries()) setTimeout(() => socket.destroy(), index * RENEWAL_MS).unref()
   }
 
-  async #connect(address: string, socket: Socket, insecure: Connector['connect']): Promise<Connected> {
+  /** Begins TLS on a new connection to `address`, if that is wanted. Returns the socket to speak on. */
+  async secure(address: string, socket: Socket): Promise<Socket> {
     const { tls, isTlsOptional = false, onInsecure } = this.#access
     const failedMs = this.#failedMs.get(address) ?? Number.NEGATIVE_INFINITY
-    if (tls === null || (isTlsOptional && performance.now() - failedMs < WITHOUT_TLS_MS)) return insecure(socket)
+    if (tls === null || (isTlsOptional && performance.now() - failedMs < WITHOUT_TLS_MS)) return socket
     try {
       const context = tls()
       this.#secured.set(socket, context)
       socket.once('close', () => this.#secured.delete(socket))
-      return { socket: await secured(socket, hostOf(address), context), secure: true }
+      return await secured(socket, hostOf(address), context)
     } catch (error) {
       if (isTlsOptional) this.#failedMs.set(address, performance.now())
       else onInsecure?.(address, error)
@@ -113,26 +111,16 @@ function secured(socket: Socket, host: string, secureContext: SecureContext): Pr
   })
 }
 
-function bearing(token: string): CallCredentials {
+function bearing(authorization: string): CallCredentials {
   const metadata = new Metadata()
-  metadata.set('authorization', `Bearer ${token}`)
+  metadata.set('authorization', authorization)
   return CallCredentials.createFromMetadataGenerator((_, send) => send(null, metadata))
 }
 
-function note(target: string, socket: Socket): void {
-  const sockets = OPEN.get(target) ?? new Set()
-  OPEN.set(target, sockets.add(socket))
-  socket.once('close', () => {
-    sockets.delete(socket)
-    if (sockets.size === 0) OPEN.delete(target)
-  })
-}
-
-/** The bytes received on the open connections to `address`, including partial messages and responses to pings. */
-export function bytesFrom(address: string): number {
-  let bytes = 0
-  for (const socket of OPEN.get(address) ?? []) bytes += socket.bytesRead
-  return bytes
+/** What a connection without grpc-js needs of credentials that `credentialsFor` has made. */
+export function accessBy(credentials: ChannelCredentials): Pick<NodeConnections, 'authorization' | 'secure'> {
+  if (credentials instanceof NodeConnections) return credentials
+  throw new Error('credentials for nodes must be made by credentialsFor')
 }
 
 /** The credentials for all channels to nodes, to be used with `CONNECTION_OPTIONS`. */
@@ -150,7 +138,7 @@ export function renewConnections(credentials: ChannelCredentials): void {
 
 /** Whether calls with these credentials carry an access token. */
 export function hasToken(credentials: ChannelCredentials): boolean {
-  return credentials instanceof NodeConnections && credentials.hasToken
+  return credentials instanceof NodeConnections && credentials.authorization !== null
 }
 
 /** Credentials without encryption and without a token. */

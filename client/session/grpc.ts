@@ -1,17 +1,11 @@
-import {
-  type ChannelCredentials,
-  type ClientDuplexStream,
-  connectivityState,
-  type Metadata,
-  type ServiceError,
-  status,
-} from '@grpc/grpc-js'
-import { bytesFrom } from '../../proto/channel.ts'
-import { StoreClient } from '../../proto/gen/decree/v1/store.ts'
+import { type ChannelCredentials, Metadata, status } from '@grpc/grpc-js'
+import { encoded } from '../../proto/encode.ts'
+import { ClientFrame, ServerFrame, StoreService, WatchRequest, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import { decodeMembers, HEADERS } from '../../proto/headers.ts'
+import type { Status } from '../../proto/http2/stream.ts'
 import { DecreeError } from '../errors.ts'
-import { CHANNEL_OPTIONS, LIMITS, OWN_CONNECTION_OPTIONS } from '../limits.ts'
-import type { Channel, Dial, Ending, Greeting, LineEvents } from './channel.ts'
+import type { Channel, Dial, Ending, Greeting, Line, LineEvents } from './channel.ts'
+import { Link } from './link.ts'
 import { Nearness } from './nearness.ts'
 import { plainTrouble } from './network-trouble.ts'
 
@@ -20,89 +14,76 @@ export function dialGrpc(credentials: ChannelCredentials): Dial {
   return (address) => grpcChannel(address, credentials)
 }
 
+/** A method with streams, and how its messages are encoded. */
+interface Method<Sent, Received> {
+  readonly path: string
+  encode(frame: Sent): Uint8Array
+  decode(bytes: Uint8Array): Received
+}
+
+const SESSION: Method<ClientFrame, ServerFrame> = {
+  path: StoreService.session.path,
+  encode: (frame) => encoded(ClientFrame, frame),
+  decode: (bytes) => ServerFrame.decode(bytes),
+}
+
+const WATCH: Method<WatchRequest, WatchResponse> = {
+  path: StoreService.watch.path,
+  encode: (request) => encoded(WatchRequest, request),
+  decode: (bytes) => WatchResponse.decode(bytes),
+}
+
 function grpcChannel(address: string, credentials: ChannelCredentials): Channel {
   const nearness = new Nearness(address, credentials)
-  let client: StoreClient | undefined
-  let isKept = false
-  let connectMs: number = LIMITS.connectMs
+  const link = new Link(address, credentials)
 
-  const connected = () => (client ??= new StoreClient(address, credentials, CHANNEL_OPTIONS))
-  /** Keeps the channel connected. A gRPC channel without a connection stays idle until it is asked to connect. */
-  const keep = (kept: StoreClient) => {
-    if (kept !== client) return
-    const channel = kept.getChannel()
-    const state = channel.getConnectivityState(true)
-    // A channel whose name resolution failed does not retry by itself.
-    const isFailing = state === connectivityState.TRANSIENT_FAILURE
-    const deadline = isFailing ? Date.now() + KEEP_MS : Number.POSITIVE_INFINITY
-    channel.watchConnectivityState(state, deadline, () => keep(kept))
-  }
-  /** Replaces a client that cannot connect. The new one resolves the server's name again, as it may have moved. */
-  const renew = (failed: StoreClient) => {
-    if (failed !== client) return
-    connectMs = Math.min(LIMITS.connectLastMs, connectMs * 2)
-    client = new StoreClient(address, credentials, OWN_CONNECTION_OPTIONS)
-    if (isKept) keep(client)
-    failed.close()
-  }
-  /** Tells how the call of `made` ends, and cancels it if connecting takes too long. */
-  const attend = <Out, In>(
-    made: StoreClient,
-    call: ClientDuplexStream<Out, In>,
-    events: Pick<LineEvents, 'ended'>,
-  ): void => {
-    let isVain = false
+  const open = <Sent, Received>(
+    { path, encode, decode }: Method<Sent, Received>,
+    events: Pick<LineEvents, 'ended'> & { received(frame: Received): void },
+    taken?: (headers: Metadata) => void,
+  ): Line<Sent> => {
     let isTaken = false
-    const timer = setTimeout(() => {
-      // The channel is connected, so the server is busy.
-      if (made.getChannel().getConnectivityState(false) === connectivityState.READY) return
-      isVain = true
-      renew(made)
-      call.cancel()
-    }, connectMs)
-    call.on('status', () => clearTimeout(timer))
-    call.on('metadata', () => {
-      isTaken = true
-      connectMs = LIMITS.connectMs
+    let misread: Status | undefined
+    const call = link.call(path, {
+      accepted: (headers) => {
+        isTaken = true
+        taken?.(Metadata.fromHttp2Headers(headers))
+      },
+      message: (bytes) => {
+        let frame: Received
+        try {
+          frame = decode(bytes)
+        } catch (error) {
+          misread = { code: status.INTERNAL, details: `its response cannot be decoded: ${error}` }
+          return call.cancel()
+        }
+        events.received(frame)
+      },
+      ended: (how, wasSent) => {
+        const ending = explain(address, misread ?? (how.code === status.OK ? undefined : how), isTaken)
+        events.ended(ending.fatal ? ending : { ...ending, arrived: wasSent })
+      },
     })
-    const end = (cause?: ServiceError) => events.ended(explain(address, isVain ? IN_VAIN : cause, isTaken))
-    call.on('error', (error) => end(error as ServiceError))
-    call.on('end', () => end())
+    return { write: (frame) => call.write(encode(frame)), cancel: () => call.cancel() }
   }
 
   return {
     open(events) {
-      const made = connected()
-      const call = made.session()
-      attend(made, call, events)
-      call.on('metadata', (metadata) => {
-        nearness.taken(metadata)
-        events.taken(greetingOf(metadata))
-      })
-      call.on('data', (frame) => {
+      const received = (frame: ServerFrame) => {
         nearness.received(frame)
         events.received(frame)
+      }
+      return open(SESSION, { received, ended: (ending) => events.ended(ending) }, (headers) => {
+        nearness.taken(headers)
+        events.taken(greetingOf(headers))
       })
-      return call
     },
-    watch(events) {
-      const made = connected()
-      const call = made.watch()
-      attend(made, call, events)
-      call.on('data', (response) => events.received(response))
-      return call
-    },
-    connect() {
-      if (isKept) return
-      isKept = true
-      keep(connected())
-    },
-    arrived: () => bytesFrom(address),
+    watch: (events) => open(WATCH, events),
+    connect: () => link.keep(),
+    arrived: () => link.bytesRead,
     close() {
       nearness.close()
-      const closed = client
-      client = undefined
-      closed?.close()
+      link.close()
     },
   }
 }
@@ -150,12 +131,6 @@ export function explain(
     }
   }
 }
-
-/** The interval of connection attempts in advance, in ms. */
-const KEEP_MS = 1_000
-
-/** Uses the wording of grpc-js, which itself waits longer than `connectMs`. */
-const IN_VAIN = { code: status.UNAVAILABLE, details: 'No connection established in time' } as const
 
 /**
  * The messages of grpc-js for requests that were never sent. If their wording changes, such calls count as possibly

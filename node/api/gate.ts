@@ -44,8 +44,15 @@ export interface Guarded {
   refuse(refusal: Refusal): void
 }
 
+/** A call with streams that does not come through grpc-js. */
+interface DirectCall extends Pick<Guarded, 'hasEnded' | 'refuse'> {
+  readonly path: string
+  readonly metadata: Metadata
+  on(event: 'error' | 'cancelled', listener: () => void): unknown
+}
+
 /**
- * Lets calls in by their access tokens, whatever the service: a new method cannot be missed. Give `interceptor` to the
+ * Lets calls in by their access tokens, whatever the service: a new method cannot be missed. Give it to the
  * server, and call `open` before it listens.
  */
 export class Gate {
@@ -79,13 +86,40 @@ export class Gate {
   }
 
   readonly interceptor: ServerInterceptor = ({ path, responseStream }, call) => {
+    const mayEnter = this.#ruleFor(path)
+    return mayEnter === null ? new ServerInterceptingCall(call) : new GuardedCall(this, call, responseStream, mayEnter)
+  }
+
+  /** Does for a call on a direct connection what `interceptor` does for those of grpc-js. */
+  enter(call: DirectCall, enter: () => void): void {
+    const mayEnter = this.#ruleFor(call.path)
+    if (mayEnter === null) return enter()
+    const guarded = {
+      caller: callerOf(call.metadata),
+      isStream: true,
+      get hasEnded() {
+        return call.hasEnded
+      },
+      enteredAs: null as Holder | null,
+      refuse: (refusal: Refusal) => call.refuse(refusal),
+    }
+    for (const event of ['error', 'cancelled'] as const) call.on(event, () => this.ended(guarded))
+    this.admit(guarded, (holder) => {
+      if (!mayEnter(holder)) return call.refuse(NO_ADMIN)
+      guarded.enteredAs = holder
+      enter()
+    })
+  }
+
+  /** Which holders of tokens may call the method; null: it needs no token. */
+  #ruleFor(path: string): ((holder: Holder) => boolean) | null {
     const service = path.slice(1, path.lastIndexOf('/'))
-    if (FOR_NODES.has(service)) return new ServerInterceptingCall(call)
+    if (FOR_NODES.has(service)) return null
     const needsAdmin = !FOR_ALL_TOKENS.has(service)
-    return new GuardedCall(this, call, responseStream, (holder) => {
+    return (holder) => {
       if (needsAdmin && holder.isAdmin) this.#tell(path, holder)
       return !needsAdmin || holder.isAdmin
-    })
+    }
   }
 
   /** Calls `enter` if the token of the call is valid. `ended` must be called when the call has ended. */

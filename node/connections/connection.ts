@@ -5,8 +5,8 @@ import { breakWhenSilent } from '../../proto/silence.ts'
 import { LIMITS } from '../shared/limits.ts'
 
 /**
- * A connection is closed if nothing arrives for this many ms. Idle clients are pinged every 20 s, so a live one always
- * sends something.
+ * A connection is closed if nothing arrives for this many ms. Idle clients are pinged every 20 s, or ping themselves on a
+ * direct connection, so a live one always sends something.
  */
 const SILENT_MS_MAX = 60_000
 
@@ -22,36 +22,53 @@ const LEAVE_MS = 5_000
 
 const LAST_STREAM_MAX = 2 ** 31 - 1
 
+/** What is sent on a connection beside its calls. */
+export interface Signals {
+  /** Increases the flow-control window, which needs no response. */
+  showLife(): void
+  /** The client makes further calls on a new connection. */
+  goAway(): void
+}
+
+/** The signals of a connection that grpc-js serves. */
+export function signalsOf(session: ServerHttp2Session): Signals {
+  let windowBytes: number = LIMITS.connectionWindowBytes
+  session.setLocalWindowSize(windowBytes)
+  return {
+    showLife: () => {
+      windowBytes += 1
+      if (!session.destroyed) session.setLocalWindowSize(windowBytes)
+    },
+    goAway: () => {
+      if (!session.destroyed) session.goaway(constants.NGHTTP2_NO_ERROR, LAST_STREAM_MAX)
+    },
+  }
+}
+
 /** One incoming connection. */
 export class Connection {
   readonly socket: Socket
-  readonly #session: ServerHttp2Session
+  readonly #signals: Signals
   #read = 0
   #written = 0
-  #windowBytes: number = LIMITS.connectionWindowBytes
   #brokenOff = 0
   #brokenOffAtMs = 0
   #isRetired = false
   #isDismissed = false
 
-  constructor(socket: Socket, session: ServerHttp2Session) {
+  constructor(socket: Socket, signals: Signals) {
     this.socket = socket
-    this.#session = session
-    session.setLocalWindowSize(this.#windowBytes)
+    this.#signals = signals
     breakWhenSilent(socket, SILENT_MS_MAX)
   }
 
   /**
    * Sends a sign of life if data has arrived since the last call but nothing was sent. The client's pings queue behind
-   * a large message on a slow line, so without other data it would take this node for dead. The sign of life is an
-   * increase of the flow-control window, because it needs no response.
+   * a large message on a slow line, so without other data it would take this node for dead.
    */
   showProgress(): void {
     const { bytesRead, bytesWritten } = this.socket
-    if (bytesRead !== this.#read && bytesWritten === this.#written && !this.#session.destroyed) {
-      this.#windowBytes += 1
-      this.#session.setLocalWindowSize(this.#windowBytes)
-    }
+    if (bytesRead !== this.#read && bytesWritten === this.#written) this.#signals.showLife()
     this.#read = bytesRead
     this.#written = bytesWritten
   }
@@ -78,11 +95,9 @@ export class Connection {
     if (this.#brokenOff >= BROKEN_OFF_MAX) this.#retire()
   }
 
-  /** The client makes further calls on a new connection. */
   #retire(): void {
-    if (this.#isRetired || this.#session.destroyed) return
+    if (!this.#isRetired) this.#signals.goAway()
     this.#isRetired = true
-    this.#session.goaway(constants.NGHTTP2_NO_ERROR, LAST_STREAM_MAX)
   }
 }
 

@@ -2,15 +2,17 @@ import { once } from 'node:events'
 import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from 'node:http2'
 import { connect as connectSocket, type Socket } from 'node:net'
 import { promisify } from 'node:util'
-import { credentials, Metadata, Server, ServerCredentials, type ServiceError, status } from '@grpc/grpc-js'
+import { credentials, Metadata, ServerCredentials, type ServiceError, status } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { PeerFrame, type PeerHello, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import { type ExecuteRequest, StoreClient } from '../../proto/gen/decree/v1/store.ts'
+import { STREAM_WINDOW_BYTES } from '../../proto/http2/frames.ts'
 import { serveClients } from '../api/index.ts'
 import { COMMITTED, FakeHandler } from '../api/testing/fixture.ts'
 import { grpcPeers } from '../peer/index.ts'
-import { LIMITS, SERVER_OPTIONS } from '../shared/limits.ts'
+import { LIMITS } from '../shared/limits.ts'
 import { takeConnections } from './connections.ts'
+import { NodeServer } from './node-server.ts'
 
 const CLIENTS_MAX = 4
 const EXECUTE: ExecuteRequest = { program: { text: 'get "a";', parameters: [] }, timeoutMs: 60_000, requestId: '' }
@@ -27,7 +29,7 @@ describe('the connections of a server', () => {
   beforeEach(async () => {
     full = 0
     handler = new FakeHandler()
-    const server = new Server(SERVER_OPTIONS)
+    const server = new NodeServer()
     const peers = grpcPeers(server)
     serveClients(server, handler)
     const port = await promisify(server.bindAsync.bind(server))('127.0.0.1:0', ServerCredentials.createInsecure())
@@ -81,7 +83,7 @@ describe('the connections of a server', () => {
 
   it('take a large decree without asking for permission, and more on other streams', async () => {
     const { session } = await open()
-    await until(() => expect(session.remoteSettings.initialWindowSize).toBe(LIMITS.streamWindowBytes))
+    await until(() => expect(session.remoteSettings.initialWindowSize).toBe(STREAM_WINDOW_BYTES))
     await until(() => expect(session.state.remoteWindowSize).toBe(LIMITS.connectionWindowBytes))
   })
 

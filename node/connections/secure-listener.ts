@@ -4,6 +4,7 @@ import type { TLSSocket } from 'node:tls'
 import { type Server, status } from '@grpc/grpc-js'
 import { distrustOf, type Trust, trustOf } from '../../proto/tls/trust.ts'
 import type { NodeIdentity } from '../tls/identity.ts'
+import type { Protocol } from './opening.ts'
 
 /** How a node protects its connections. */
 export interface Protection {
@@ -16,14 +17,10 @@ export interface Protection {
   readonly onRefused: (ip: string, why: string) => void
 }
 
-/** The first byte of a connection with TLS: that of a handshake record. No HTTP/2 connection begins with it. */
-const HANDSHAKE = 0x16
 /** Time in ms that a refused connection gets to make a call and to receive the reason. */
 const REFUSAL_MS = 1_000
 /** A host among the subject alternative names of a certificate. */
 const HOST = /(?:^|, )(?:DNS|IP Address):/
-/** How long a new connection may take to send its first byte, in ms. */
-const FIRST_MS_MAX = 10_000
 
 /**
  * Serves connections with TLS whose other end has a valid certificate, or needs none. Others can make calls, too, but each one is
@@ -47,19 +44,11 @@ export class SecureListener {
     this.#protection = protection
   }
 
-  /** Reads the first byte of a new connection and passes it on. `serve` serves a connection without TLS. */
-  enter(socket: Socket, serve: () => void): void {
-    const timer = setTimeout(() => socket.destroy(), FIRST_MS_MAX)
-    socket.once('close', () => clearTimeout(timer))
-    socket.once('readable', () => {
-      const first: Buffer | null = socket.read(1)
-      if (first === null) return
-      clearTimeout(timer)
-      socket.unshift(first)
-      if (first[0] === HANDSHAKE) this.#secure(socket)
-      else if (this.#protection.isOptional) serve()
-      else this.#refuse(socket, 'it does not use TLS')
-    })
+  /** Passes a new connection on. `serve` serves one without TLS. */
+  enter(socket: Socket, protocol: Protocol, serve: () => void): void {
+    if (protocol === 'tls') this.#secure(socket)
+    else if (this.#protection.isOptional) serve()
+    else this.#refuse(socket, 'it does not use TLS')
   }
 
   /**

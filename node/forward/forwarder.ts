@@ -1,10 +1,11 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { type ChannelCredentials, Client } from '@grpc/grpc-js'
+import type { ChannelCredentials } from '@grpc/grpc-js'
 import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
+import { OutgoingConnection } from '../../proto/http2/outgoing.ts'
 import type { ApiHandler, RequestForwarder } from '../api/handler.ts'
 import type { Backing } from '../core/index.ts'
 import { failed, type Request, type Respond, type Response } from '../exec/requests.ts'
-import { LIMITS, PEER_CHANNEL_OPTIONS } from '../shared/limits.ts'
+import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { LeaderStream, type Passed, type UnderWay } from './outgoing.ts'
 
@@ -44,7 +45,7 @@ export class Forwarder implements RequestForwarder {
   readonly passesOn: boolean
   readonly #node: ForwardingNode
   readonly #credentials: ChannelCredentials
-  readonly #clients = new Map<string, Client>()
+  readonly #connections = new Map<string, OutgoingConnection>()
   readonly #streams = new Map<string, LeaderStream>()
   /** Streams to nodes that were not the leader at the last check. */
   #doubted = new Set<LeaderStream>()
@@ -54,7 +55,7 @@ export class Forwarder implements RequestForwarder {
   #isClosed = false
   #whenIdle: () => void = () => {}
 
-  /** `credentials` are for the channels to other nodes. `passesOn`: see `RequestForwarder`. */
+  /** `credentials` are for the connections to other nodes. `passesOn`: see `RequestForwarder`. */
   constructor(node: ForwardingNode, credentials: ChannelCredentials = PLAIN_CREDENTIALS, passesOn = true) {
     this.#node = node
     this.passesOn = passesOn
@@ -76,7 +77,7 @@ export class Forwarder implements RequestForwarder {
     }
     if (this.#timer !== null) clearInterval(this.#timer)
     for (const stream of [...this.#streams.values()]) stream.end()
-    for (const client of this.#clients.values()) client.close()
+    for (const connection of this.#connections.values()) connection.close()
   }
 
   #submit(passed: Passed): void {
@@ -119,10 +120,11 @@ export class Forwarder implements RequestForwarder {
   #streamTo(address: string): LeaderStream {
     const known = this.#streams.get(address)
     if (known !== undefined) return known
-    const client = this.#clients.get(address) ?? new Client(address, this.#credentials, PEER_CHANNEL_OPTIONS)
-    this.#clients.set(address, client)
+    if (this.#connections.get(address)?.isUsable === false) this.#disconnect(address)
+    const connection = this.#connections.get(address) ?? new OutgoingConnection(address, this.#credentials)
+    this.#connections.set(address, connection)
     const stream: LeaderStream = new LeaderStream(
-      client,
+      connection,
       {
         answered: (underWay, response, encoded) => {
           if (!underWay.isAnswered) this.#follow(underWay, response, address, encoded)
@@ -142,10 +144,10 @@ export class Forwarder implements RequestForwarder {
     return stream
   }
 
-  /** Closes the channel after a failed connection, so that the next one resolves the host name again. */
+  /** Closes a connection that has failed. The next one resolves the host name again. */
   #disconnect(address: string): void {
-    this.#clients.get(address)?.close()
-    this.#clients.delete(address)
+    this.#connections.get(address)?.close()
+    this.#connections.delete(address)
   }
 
   #lost(underWay: UnderWay, proposed: boolean): void {

@@ -1,6 +1,6 @@
-import { type Client, type ClientDuplexStream, Metadata } from '@grpc/grpc-js'
 import { encoded } from '../../proto/encode.ts'
 import { ForwardFrame, ForwardService } from '../../proto/gen/decree/v1/peer.ts'
+import type { OutgoingCall, OutgoingConnection } from '../../proto/http2/outgoing.ts'
 import type { Backing } from '../core/index.ts'
 import type { Request, Respond, Response } from '../exec/requests.ts'
 import { FrameQueue } from '../shared/frames.ts'
@@ -43,7 +43,7 @@ const LOOK_MS = 100
 export class LeaderStream {
   readonly #events: StreamEvents
   readonly #nowMs: () => number
-  readonly #call: ClientDuplexStream<Buffer, Buffer>
+  readonly #call: OutgoingCall
   readonly #queue: FrameQueue
   readonly #timer: NodeJS.Timeout
   /** By id, in ascending order. */
@@ -54,24 +54,21 @@ export class LeaderStream {
   #isFlushDue = false
 
   /** Opens the stream. `nowMs` returns the time that deadlines refer to. */
-  constructor(client: Client, events: StreamEvents, nowMs: () => number) {
+  constructor(connection: OutgoingConnection, events: StreamEvents, nowMs: () => number) {
     this.#events = events
     this.#nowMs = nowMs
-    const asItIs = (frame: Buffer): Buffer => frame
-    const call = client.makeBidiStreamRequest(ForwardService.pass.path, asItIs, asItIs, new Metadata())
+    const call = connection.call(ForwardService.pass.path, {
+      accepted: () => this.#opened(),
+      message: (frame) => this.#received(frame),
+      ended: () => this.end(),
+    })
     this.#call = call
     this.#queue = new FrameQueue(LIMITS.peerFrameBytesMax, (frame, written) => {
       call.write(frame, (error: unknown) => {
         if (!error && !this.#isOver) written()
       })
     })
-    call.on('metadata', () => this.#opened())
-    call.on('data', (frame: Buffer) => this.#received(frame))
-    // Ignored, because `status` is emitted in every case.
-    call.on('error', () => undefined)
-    call.on('status', () => this.end())
-    const hello = encoded(ForwardFrame, { protocolVersion: FORWARD_PROTOCOL_VERSION, requests: [] })
-    call.write(Buffer.from(hello))
+    call.write(encoded(ForwardFrame, { protocolVersion: FORWARD_PROTOCOL_VERSION, requests: [] }))
     let looks = 0
     this.#timer = setInterval(() => {
       // Counts checks instead of time, so that a blocked event loop does not end the stream before pending messages are

@@ -1,6 +1,5 @@
 import {
   type ChannelCredentials,
-  Client,
   type handleBidiStreamingCall,
   type Server,
   type ServiceDefinition,
@@ -8,9 +7,9 @@ import {
 } from '@grpc/grpc-js'
 import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
 import { type PeerAck, PeerService } from '../../proto/gen/decree/v1/peer.ts'
+import { OutgoingConnection } from '../../proto/http2/outgoing.ts'
 import { loggable } from '../../proto/log-text.ts'
 import { RAW_REQUESTS } from '../shared/frames.ts'
-import { PEER_CHANNEL_OPTIONS } from '../shared/limits.ts'
 import { encodeFrame, trafficOf } from './frame.ts'
 import { incomingStreams } from './incoming.ts'
 import type { Traffic } from './network.ts'
@@ -18,8 +17,8 @@ import { type OutgoingStream, outgoingStream } from './outgoing.ts'
 import type { PeerEvents, PeerMessage, PeerTransportFactory } from './transport.ts'
 
 /**
- * Connects peers over gRPC. The factory registers the `Peer` service on `server`, which should have been created with
- * `SERVER_OPTIONS`. Call it once, before peers can connect. If a peer refuses this node's stream, that is reported as
+ * Connects peers over gRPC. The factory registers the `Peer` service on `server`, which should be a
+ * `NodeServer`. Call it once, before peers can connect. If a peer refuses this node's stream, that is reported as
  * `misbehaved`, too: once, until the peer accepts a stream.
  *
  * `credentials` are for the channels to peers. `provesPeers`: whether a peer must have a certificate for its address.
@@ -75,7 +74,7 @@ function linkTo(
   let [isLost, isRefused] = [false, false]
   let isClosed = false
   const streamFor = (traffic: Traffic): OutgoingStream =>
-    outgoingStream(() => new Client(peer, credentials, PEER_CHANNEL_OPTIONS), address, traffic, {
+    outgoingStream(() => new OutgoingConnection(peer, credentials), address, traffic, {
       opened: () => {
         isLost = false
         isRefused = false

@@ -1,5 +1,7 @@
-import { type Client, type ClientDuplexStream, Metadata, type StatusObject, status } from '@grpc/grpc-js'
-import { type PeerAck, PeerFrame, PeerService } from '../../proto/gen/decree/v1/peer.ts'
+import { status } from '@grpc/grpc-js'
+import { PeerFrame, PeerService } from '../../proto/gen/decree/v1/peer.ts'
+import type { OutgoingCall, OutgoingConnection } from '../../proto/http2/outgoing.ts'
+import type { Status } from '../../proto/http2/stream.ts'
 import { FrameQueue } from '../shared/frames.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { helloOf } from './frame.ts'
@@ -23,13 +25,18 @@ export type OutgoingStream = ReturnType<typeof outgoingStream>
  * with pauses of 100 ms to 1 s, without end. Each stream has its own connection, so that streams do not delay each other.
  * Each attempt resolves the peer's host name again, because its address may have changed.
  *
- * `connect` creates a channel to the peer. `address` is this node's own address, which identifies it to the peer.
+ * `connect` makes a connection to the peer. `address` is this node's own address, which identifies it to the peer.
  */
-export function outgoingStream(connect: () => Client, address: string, traffic: Traffic, events: OutgoingEvents) {
+export function outgoingStream(
+  connect: () => OutgoingConnection,
+  address: string,
+  traffic: Traffic,
+  events: OutgoingEvents,
+) {
   const isLiveness = traffic === 'liveness'
-  const hello = Buffer.from(PeerFrame.encode({ hello: helloOf(address, isLiveness), messages: [] }).finish())
+  const hello = PeerFrame.encode({ hello: helloOf(address, isLiveness), messages: [] }).finish()
   const bufferBytesMax = isLiveness ? LIMITS.livenessBufferBytesMax : LIMITS.peerBufferBytesMax
-  let call: Call | null = null
+  let call: OutgoingCall | null = null
   let state: 'opening' | 'open' | 'failing' | 'closed' = 'opening'
   let pauseMs = 0
   let attemptMs = ATTEMPT_MS_MIN
@@ -55,19 +62,15 @@ export function outgoingStream(connect: () => Client, address: string, traffic: 
   }
 
   const open = (): void => {
-    const { path, responseDeserialize } = PeerService.exchange
-    const client = connect()
-    const own = client.makeBidiStreamRequest(path, (frame: Buffer) => frame, responseDeserialize, new Metadata())
-    call = own
-    own.on('metadata', () => opened(own))
-    // Ignored, because `status` is emitted in every case.
-    own.on('error', () => undefined)
-    own.on('status', (end) => {
-      if (call !== own) return
-      client.close()
-      ended(end)
+    const connection = connect()
+    const own: OutgoingCall = connection.call(PeerService.exchange.path, {
+      accepted: () => opened(own),
+      ended: (how) => {
+        connection.close()
+        ended(how)
+      },
     })
-    own.resume()
+    call = own
     own.write(hello)
     triedAtMs = performance.now()
     // Connecting to an address that is not in use may never fail by itself.
@@ -77,7 +80,7 @@ export function outgoingStream(connect: () => Client, address: string, traffic: 
     }, attemptMs)
   }
 
-  const opened = (own: Call): void => {
+  const opened = (own: OutgoingCall): void => {
     if (call !== own || state === 'closed') return
     clearTimeout(timer)
     attemptMs = ATTEMPT_MS_MIN
@@ -87,7 +90,7 @@ export function outgoingStream(connect: () => Client, address: string, traffic: 
     flush()
   }
 
-  const ended = (end: StatusObject): void => {
+  const ended = (end: Status): void => {
     call = null
     clearTimeout(timer)
     if (state === 'closed') return onClosed?.()
@@ -167,8 +170,6 @@ export function outgoingStream(connect: () => Client, address: string, traffic: 
     },
   }
 }
-
-type Call = ClientDuplexStream<Buffer, PeerAck>
 
 /** With these, the peer refuses the stream itself. Any other status is a network failure. */
 const REFUSALS: ReadonlySet<status> = new Set([

@@ -1,7 +1,6 @@
 import { promisify } from 'node:util'
-import { Server, ServerCredentials } from '@grpc/grpc-js'
-import { takeConnections } from '../connections/index.ts'
-import { SERVER_OPTIONS } from '../shared/limits.ts'
+import { ServerCredentials } from '@grpc/grpc-js'
+import { NodeServer, takeConnections } from '../connections/index.ts'
 import { grpcPeers } from './grpc.ts'
 import type { PeerMessage, PeerTransport } from './transport.ts'
 
@@ -45,7 +44,7 @@ const GREETING: PeerMessage = {
 
 /** A peer transport with its server, but without a node. */
 class End {
-  readonly #server = new Server(SERVER_OPTIONS)
+  readonly #server = new NodeServer()
   #address = ''
   #transport: PeerTransport | undefined
 

@@ -1,6 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { Server } from '@grpc/grpc-js'
 import type { ThreadCall } from '../../proto/thread-call.ts'
 import type { Gatekeeper } from '../access/index.ts'
 import {
@@ -13,8 +12,7 @@ import {
   serveHealth,
   serveReflection,
 } from '../api/index.ts'
-import { type Protection, takeConnections } from '../connections/index.ts'
-import { SERVER_OPTIONS } from '../shared/limits.ts'
+import { NodeServer, type Protection, takeConnections } from '../connections/index.ts'
 import { listen } from './listen.ts'
 import type { ServerLog } from './log.ts'
 import { isExposed } from './protect.ts'
@@ -34,7 +32,7 @@ export interface Entrance {
 
 /** The gRPC server of a node, or of a gateway to a database, with all services for clients and operators. */
 export class ClientServer {
-  readonly server: Server
+  readonly server: NodeServer
   readonly #log: ServerLog
   readonly #gate: Gate
   readonly #health: ReturnType<typeof serveHealth>
@@ -44,7 +42,7 @@ export class ClientServer {
   constructor(log: ServerLog) {
     this.#log = log
     this.#gate = new Gate(log)
-    this.server = new Server({ ...SERVER_OPTIONS, interceptors: [this.#gate.interceptor] })
+    this.server = new NodeServer(this.#gate)
     this.#health = serveHealth(this.server)
     serveReflection(this.server)
   }

@@ -1,4 +1,4 @@
-import { CONNECTION_OPTIONS } from '../../proto/channel-options.ts'
+import { MESSAGE_BYTES_MAX, STREAM_WINDOW_BYTES } from '../../proto/http2/frames.ts'
 
 const KiB = 1024
 const MiB = 1024 * KiB
@@ -13,22 +13,17 @@ export const LIMITS = {
    * message with a decree, a value or a result fits. It also bounds the memory that a frame from an unknown sender can
    * take.
    */
-  messageBytesMax: 8 * MiB,
+  messageBytesMax: MESSAGE_BYTES_MAX,
   /**
    * A batch is closed before its decree exceeds this size, because followers vote only after they have received and
    * written the whole decree.
    */
   decreeBytesMax: 4 * MiB,
   /**
-   * HTTP/2 flow-control window of a stream, on both ends. It holds the largest decree, so that sending one takes a
-   * single round trip. With HTTP/2's default of 64 KiB, each round trip would carry only 64 KiB.
-   */
-  streamWindowBytes: 4 * MiB,
-  /**
-   * HTTP/2 flow-control window of a connection: twice that of a stream, so that one full stream does not block the
+   * HTTP/2 flow-control window of a connection of grpc-js: twice that of a stream, so that one full stream does not block the
    * others.
    */
-  connectionWindowBytes: 8 * MiB,
+  connectionWindowBytes: 2 * STREAM_WINDOW_BYTES,
   /**
    * File descriptors reserved for the node itself: its data, its log and the threads of Node.js. A node that cannot
    * open its next journal stops.
@@ -112,19 +107,14 @@ export const LIMITS = {
   requestTimeoutMsMax: 600_000,
 } as const
 
-/** For every gRPC server and channel: the same maximum message size on both ends. */
-const GRPC_OPTIONS = {
-  'grpc.max_send_message_length': LIMITS.messageBytesMax,
-  'grpc.max_receive_message_length': LIMITS.messageBytesMax,
-} as const
-
 /**
  * Options of servers; `node/connections` adds what grpc-js has no options for. Channelz stays enabled although nothing
  * queries it: without it, `forceShutdown` of grpc-js 1.14 loses track of its connections, and a peer that keeps one
  * open would keep the process alive.
  */
 export const SERVER_OPTIONS = {
-  ...GRPC_OPTIONS,
+  'grpc.max_send_message_length': LIMITS.messageBytesMax,
+  'grpc.max_receive_message_length': LIMITS.messageBytesMax,
   // Makes clients that send nothing else respond to a ping, so that those that are gone are noticed.
   'grpc.keepalive_time_ms': 20_000,
   // So long that gRPC never closes a connection for a late ping response; `node/connections` decides by all data that
@@ -132,16 +122,4 @@ export const SERVER_OPTIONS = {
   'grpc.keepalive_timeout_ms': 600_000,
   // The server's address comes from the host name alone; DNS may not supply a service config.
   'grpc.service_config_disable_resolution': 1,
-} as const
-
-/** For channels to peers. */
-export const PEER_CHANNEL_OPTIONS = {
-  ...GRPC_OPTIONS,
-  ...CONNECTION_OPTIONS,
-  'grpc-node.flow_control_window': LIMITS.streamWindowBytes,
-  // gRPC's default backoff grows from 1 s to 120 s, which would delay reconnecting to a restarted node.
-  'grpc.initial_reconnect_backoff_ms': 100,
-  'grpc.max_reconnect_backoff_ms': 1_000,
-  // Do not share this connection with other channels.
-  'grpc.use_local_subchannel_pool': 1,
 } as const

@@ -8,7 +8,6 @@ import { promisify } from 'node:util'
 import {
   type ChannelCredentials,
   Client,
-  Server,
   ServerCredentials,
   type ServiceDefinition,
   type ServiceError,
@@ -20,10 +19,9 @@ import type { Owner } from '../../client/cli/certificates/sign.ts'
 import { connect } from '../../client/index.ts'
 import { serveClients } from '../../node/api/index.ts'
 import { FakeHandler } from '../../node/api/testing/fixture.ts'
-import { type Protection, takeConnections } from '../../node/connections/index.ts'
+import { NodeServer, type Protection, takeConnections } from '../../node/connections/index.ts'
 import { serveForwarded } from '../../node/forward/index.ts'
 import { grpcPeers } from '../../node/peer/index.ts'
-import { SERVER_OPTIONS } from '../../node/shared/limits.ts'
 import { NodeIdentity } from '../../node/tls/identity.ts'
 import { credentialsFor, renewConnections } from '../../proto/channel.ts'
 import * as clientServices from '../../proto/gen/client.ts'
@@ -78,7 +76,7 @@ describe('a node with TLS', () => {
 
   async function serve(identity = new NodeIdentity(node, log), more: Partial<Protection> = {}): Promise<void> {
     const protection = { identity, isOptional: false, certifiesClients: true, ...more }
-    const server = new Server(SERVER_OPTIONS)
+    const server = new NodeServer()
     const peers = grpcPeers(server, undefined, !protection.isOptional)
     serveClients(server, new FakeHandler())
     serveForwarded(server, new FakeHandler())

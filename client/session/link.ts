@@ -1,0 +1,97 @@
+import { type ChannelCredentials, status } from '@grpc/grpc-js'
+import { type CallEvents, type OutgoingCall, OutgoingConnection } from '../../proto/http2/outgoing.ts'
+import { nextTick } from '../../proto/timers.ts'
+import { LIMITS } from '../limits.ts'
+
+/** The connection to one server, which is made when a call needs it, and again after it has ended. */
+export class Link {
+  readonly #address: string
+  readonly #credentials: ChannelCredentials
+  /** All but the latest have calls that the server lets end. */
+  readonly #connections = new Set<OutgoingConnection>()
+  #latest: OutgoingConnection | undefined
+  /** Why the last attempt to connect has failed, until the next one may begin. Calls fail at once meanwhile. */
+  #failure: string | undefined
+  #connectMs: number = LIMITS.connectMs
+  #pauseMs: number = LIMITS.reconnectFirstMs
+  /** Ends an attempt to connect, or the pause before the next one. */
+  #timer: NodeJS.Timeout | undefined
+  #isKept = false
+  #isClosed = false
+
+  constructor(address: string, credentials: ChannelCredentials) {
+    this.#address = address
+    this.#credentials = credentials
+  }
+
+  /** The bytes received on the open connections, including partial messages and responses to pings. */
+  get bytesRead(): number {
+    let bytes = 0
+    for (const { bytesRead } of this.#connections) bytes += bytesRead
+    return bytes
+  }
+
+  call(path: string, events: CallEvents): OutgoingCall {
+    const details = this.#failure
+    if (details === undefined) return this.#connected().call(path, events)
+    nextTick(() => events.ended({ code: status.UNAVAILABLE, details }, false))
+    return FAILED
+  }
+
+  /** Connects in advance, and again whenever the connection is lost. */
+  keep(): void {
+    this.#isKept = true
+    if (this.#failure === undefined) this.#connected()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#failure = 'The connection is closed'
+    clearTimeout(this.#timer)
+    for (const connection of this.#connections) connection.close()
+  }
+
+  /** Each connection resolves the server's name again, as it may have moved. */
+  #connected(): OutgoingConnection {
+    if (this.#latest?.isUsable === true) return this.#latest
+    const connection: OutgoingConnection = new OutgoingConnection(this.#address, this.#credentials, {
+      ready: () => {
+        clearTimeout(this.#timer)
+        this.#connectMs = LIMITS.connectMs
+        this.#pauseMs = LIMITS.reconnectFirstMs
+      },
+      retired: () => {
+        if (connection.isReady) this.#pause(undefined)
+      },
+      closed: (why) => {
+        this.#connections.delete(connection)
+        if (!connection.isReady) this.#pause(why)
+      },
+    })
+    this.#latest = connection
+    this.#connections.add(connection)
+    this.#after(this.#connectMs, () => {
+      this.#connectMs = Math.min(LIMITS.connectLastMs, this.#connectMs * 2)
+      connection.close('No connection established in time')
+    })
+    return connection
+  }
+
+  /** `failure`: why there was no connection; undefined: there was one, so calls may make the next one at once. */
+  #pause(failure: string | undefined): void {
+    if (this.#isClosed) return
+    this.#failure = failure
+    this.#after(this.#pauseMs, () => {
+      this.#failure = undefined
+      if (this.#isKept) this.#connected()
+    })
+    this.#pauseMs = Math.min(LIMITS.reconnectLastMs, this.#pauseMs * 2)
+  }
+
+  #after(ms: number, run: () => void): void {
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(run, ms).unref()
+  }
+}
+
+const FAILED: OutgoingCall = { write: () => {}, end: () => {}, cancel: () => {} }

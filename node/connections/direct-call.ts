@@ -1,0 +1,94 @@
+import { EventEmitter } from 'node:events'
+import type { Socket } from 'node:net'
+import { type PeerCertificate, TLSSocket } from 'node:tls'
+import { Metadata, status } from '@grpc/grpc-js'
+import type { Headers } from '../../proto/http2/hpack.ts'
+import type { Status, Stream, StreamEvents, Written } from '../../proto/http2/stream.ts'
+
+const RESPONSE = { ':status': '200', 'content-type': 'application/grpc+proto' } as const
+
+/**
+ * The server's end of a call on a direct connection. It behaves as the call of grpc-js does, so that one handler serves both: it emits
+ * `data`, `end` and, when it is over, `cancelled`; emitting `error` ends it with a status. It is paused at first.
+ */
+export class DirectCall extends EventEmitter {
+  readonly path: string
+  readonly metadata: Metadata
+  /** Whether a status has been sent, or cannot be sent any more. */
+  hasEnded = false
+  /** Is called when the handler accepts the call. */
+  onAccepted: () => void = () => {}
+  readonly #socket: Socket
+  readonly #stream: Stream
+  #hasResponded = false
+
+  constructor(socket: Socket, headers: Headers, accept: (events: StreamEvents) => Stream) {
+    super()
+    this.path = headers[':path'] ?? ''
+    this.metadata = Metadata.fromHttp2Headers({ authorization: headers.authorization })
+    this.#socket = socket
+    this.#stream = accept({
+      message: (bytes) => this.emit('data', bytes),
+      finished: () => this.emit('end'),
+      misread: (why) => this.refuse(why),
+      closed: () => {
+        this.hasEnded = true
+        this.emit('cancelled')
+      },
+    })
+    this.#stream.pause()
+    this.on('error', (why: Status) => this.#end(why))
+  }
+
+  sendMetadata(metadata: Metadata): void {
+    if (this.#hasResponded || this.hasEnded) return
+    this.#hasResponded = true
+    this.onAccepted()
+    const given = Object.entries(metadata.getMap()).map(([name, value]) => [name, String(value)])
+    this.#stream.sendHeaders({ ...RESPONSE, ...Object.fromEntries(given) })
+  }
+
+  write(message: Uint8Array, written: Written): void {
+    if (!this.#hasResponded) this.sendMetadata(new Metadata())
+    this.#stream.write(message, written)
+  }
+
+  end(): void {
+    this.#end({ code: status.OK, details: '' })
+  }
+
+  /** Ends the call with a status, and tells its handler. */
+  refuse(why: Status): void {
+    this.emit('error', why)
+  }
+
+  pause(): void {
+    this.#stream.pause()
+  }
+
+  resume(): void {
+    this.#stream.resume()
+  }
+
+  isPaused(): boolean {
+    return this.#stream.isPaused
+  }
+
+  getPeer(): string {
+    return `${this.#socket.remoteAddress}:${this.#socket.remotePort}`
+  }
+
+  getAuthContext(): { readonly sslPeerCertificate?: PeerCertificate } {
+    const socket = this.#socket
+    const certificate = socket instanceof TLSSocket && socket.authorized ? socket.getPeerCertificate() : null
+    return certificate?.raw === undefined ? {} : { sslPeerCertificate: certificate }
+  }
+
+  #end({ code, details }: Status): void {
+    if (this.hasEnded) return
+    this.hasEnded = true
+    // The detour through bytes replaces lone surrogates, which cannot be escaped.
+    const trailers = { 'grpc-status': String(code), 'grpc-message': encodeURI(Buffer.from(details).toString()) }
+    this.#stream.end(this.#hasResponded ? trailers : { ...RESPONSE, ...trailers })
+  }
+}

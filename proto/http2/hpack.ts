@@ -1,0 +1,108 @@
+import { Violation } from './frames.ts'
+
+// The encoding of headers (RFC 7541), for connections without a dynamic table.
+
+/** Values by names in lower case. Each character is one byte. */
+export type Headers = Readonly<Record<string, string>>
+
+/** Writes every header as it is, which all receivers accept. */
+export function encodeHeaders(headers: Headers): Buffer {
+  const fields = Object.entries(headers).map(([name, value]) => `\0${literal(name)}${literal(value)}`)
+  return Buffer.from(fields.join(''), 'latin1')
+}
+
+function literal(text: string): string {
+  if (text.length < 127) return String.fromCharCode(text.length) + text
+  const length = [127]
+  let rest = text.length - 127
+  for (; rest >= 128; rest >>= 7) length.push(128 | (rest & 127))
+  return String.fromCharCode(...length, rest) + text
+}
+
+/** The size of the static table. */
+const INDEX_MAX = 61
+/** The values of `:status` in the static table, and the index of the first. */
+const STATUSES = ['200', '204', '206', '304', '400', '404', '500']
+const FIRST_STATUS = 8
+
+/**
+ * Leaves out headers that are named by their index in the static table, except for `:status`: gRPC needs none of them in a
+ * response, and requests come from `encodeHeaders`. Throws a `Violation` if the block is malformed.
+ */
+export function decodeHeaders(block: Buffer): Headers {
+  let at = 0
+  const byte = (): number => {
+    if (at >= block.length) throw new Violation('headers that are cut off')
+    return block.readUInt8(at++)
+  }
+  /** `prefix`: the bits of its first byte that belong to the number. */
+  const number = (first: number, prefix: number): number => {
+    let value = first & prefix
+    for (let shift = 0, more = value === prefix; more; shift += 7) {
+      if (shift > 21) throw new Violation('a number in headers that is too large')
+      const next = byte()
+      value += (next & 127) << shift
+      more = next >= 128
+    }
+    return value
+  }
+  const text = (): string => {
+    const first = byte()
+    const length = number(first, 127)
+    if (length > block.length - at) throw new Violation('headers that are cut off')
+    const bytes = block.subarray(at, at + length)
+    at += length
+    return (first >= 128 ? expand(bytes) : bytes).toString('latin1')
+  }
+
+  const headers = new Map<string, string>()
+  while (at < block.length) {
+    const first = byte()
+    const index = number(first, first >= 128 ? 127 : first >= 64 ? 63 : first >= 32 ? 31 : 15)
+    // Only confirms the size of the table.
+    if (first >> 5 === 1) continue
+    if (index > INDEX_MAX) throw new Violation('a header from a table that does not exist')
+    const status = STATUSES[index - FIRST_STATUS]
+    const name = first < 128 && index === 0 ? text() : status && ':status'
+    const value = first < 128 ? text() : status
+    if (name !== undefined && value !== undefined) headers.set(name, value)
+  }
+  return Object.fromEntries(headers)
+}
+
+/**
+ * The Huffman code of appendix B: for each byte the number of its bits, as a digit in base 36. That determines the code,
+ * because it is canonical: codes of one length count up in the order of their bytes.
+ */
+const CODE_BITS = [
+  'dnsssssssoussussssssssusssssssss6aacd68baa8b8666555666666678f6ca',
+  'd67777777777777777777777878djde6f56565666577666567655677777fbeds',
+  'kmkkmmmnmnnnnnonoomnonnnnlmnmnnomlkmmnnlnmmolmnnllmlnmnnkmmmnmmn',
+  'qqkjmnmpqqqrrqopjlqrrqrollqqsrrrkoklmllnmmppooqnqrqqrrrrrsrrrrrq',
+].join('')
+
+/** The bytes by the length of their codes. */
+const BYTES_BY_BITS: readonly number[][] = Array.from({ length: 31 }, () => [])
+for (const [byte, digit] of [...CODE_BITS].entries()) BYTES_BY_BITS[Number.parseInt(digit, 36)]?.push(byte)
+
+function expand(coded: Buffer): Buffer {
+  const bytes: number[] = []
+  /** The number of bits read of the present code, and its rank among all codes and prefixes of that length. */
+  let [bits, rank] = [0, 0]
+  for (const byte of coded) {
+    for (let shift = 7; shift >= 0; shift -= 1) {
+      bits += 1
+      rank = 2 * rank + ((byte >> shift) & 1)
+      const candidates = BYTES_BY_BITS[bits]
+      if (candidates === undefined) throw new Violation('a header with a wrong Huffman code')
+      const found = candidates[rank]
+      if (found === undefined) rank -= candidates.length
+      else {
+        bytes.push(found)
+        bits = 0
+        rank = 0
+      }
+    }
+  }
+  return Buffer.from(bytes)
+}

@@ -1,0 +1,140 @@
+import { promises as dns } from 'node:dns'
+import { connect, type LookupFunction, type Socket } from 'node:net'
+import { unescape as unescapeText } from 'node:querystring'
+import { type ChannelCredentials, status } from '@grpc/grpc-js'
+import { hostOf, portOf } from '../address.ts'
+import { accessBy, SILENT_MS_MAX } from '../channel.ts'
+import { breakWhenSilent } from '../silence.ts'
+import { type ConnectionEvents, Http2Connection } from './connection.ts'
+import type { Headers } from './hpack.ts'
+import type { Status, Stream } from './stream.ts'
+
+/** What becomes of a call. None is called during a call of its owner. */
+export interface CallEvents {
+  /** The server has accepted the call. */
+  accepted?(headers: Headers): void
+  message?(bytes: Buffer): void
+  /** The last event. `wasSent`: false if certainly nothing has arrived. */
+  ended(how: Status, wasSent: boolean): void
+}
+
+/** The client's end of a call with streams in both directions. */
+export type OutgoingCall = Pick<Stream, 'write' | 'cancel'> & { end(): void }
+
+/** The server is pinged when it has been silent for so long, in ms. */
+const PING_MS = 1_000
+/** It is also pinged at every so many checks for silence, because it closes connections on which nothing arrives. */
+const PING_LOOKS = 20
+/** If a name has several addresses, each but the last gets this time to accept the connection, in ms. */
+const ADDRESS_MS = 1_000
+
+/**
+ * One connection to a node, for calls with streams. It is made at once and never again, so the owner makes another one when this is
+ * not usable any more. The owner also decides how long connecting may take.
+ */
+export class OutgoingConnection {
+  readonly #http2: Http2Connection
+  readonly #socket: Socket
+  readonly #headers: Record<string, string>
+
+  /** `address`: `host:port`. `credentials`: from `credentialsFor`. */
+  constructor(address: string, credentials: ChannelCredentials, events: Omit<ConnectionEvents, 'called'> = {}) {
+    const access = accessBy(credentials)
+    const socket = connect({ host: hostOf(address), port: portOf(address), lookup, ...CONNECTING })
+    this.#socket = socket
+    this.#headers = { ':method': 'POST', ':scheme': 'http', ':authority': address, ':path': '', ...GRPC }
+    if (access.authorization !== null) this.#headers.authorization = access.authorization
+    const http2 = new Http2Connection({
+      ...events,
+      ready: () => {
+        let looks = 0
+        breakWhenSilent(socket, SILENT_MS_MAX, (silentMs) => {
+          looks += 1
+          if (silentMs === PING_MS || looks % PING_LOOKS === 0) http2.ping()
+        })
+        events.ready?.()
+      },
+      closed: (why) => {
+        socket.destroy()
+        events.closed?.(why)
+      },
+    })
+    this.#http2 = http2
+    const fail = (error: Error) => http2.close((error instanceof AggregateError ? error.errors[0] : error).message)
+    socket.on('error', (error) => http2.isReady || fail(error))
+    socket.once('connect', () => {
+      access.secure(address, socket).then((secured) => {
+        if (secured !== socket) this.#headers[':scheme'] = 'https'
+        http2.attach(secured)
+      }, fail)
+    })
+  }
+
+  /** Whether the server has answered. */
+  get isReady(): boolean {
+    return this.#http2.isReady
+  }
+
+  /** Whether further calls can be made. */
+  get isUsable(): boolean {
+    return this.#http2.isUsable
+  }
+
+  /** Grows with every byte from the server. */
+  get bytesRead(): number {
+    return this.#socket.bytesRead
+  }
+
+  /** Calls the method at `path`. Messages wait until the connection is ready. */
+  call(path: string, events: CallEvents): OutgoingCall {
+    let how: Status | undefined
+    const end = (given: Status): void => {
+      how ??= given
+      stream.cancel()
+    }
+    const stream: Stream = this.#http2.open(
+      { ...this.#headers, ':path': path },
+      {
+        headers: (headers, isLast) => {
+          if (isLast || headers[':status'] !== '200') end(statusIn(headers))
+          else events.accepted?.(headers)
+        },
+        message: (bytes) => events.message?.(bytes),
+        finished: () => end(statusIn({})),
+        misread: end,
+        closed: (details) => events.ended(how ?? { code: status.UNAVAILABLE, details }, stream.isKnown),
+      },
+    )
+    return stream
+  }
+
+  /** Ends all calls, which are told `why`. Idempotent. */
+  close(why?: string): void {
+    this.#http2.close(why)
+  }
+}
+
+const CONNECTING = { noDelay: true, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: ADDRESS_MS } as const
+const GRPC = { 'content-type': 'application/grpc', te: 'trailers' } as const
+
+/** The same lookup as that of grpc-js, so that all calls to a name reach the same addresses. */
+const lookup: LookupFunction = (host, _options, found) => {
+  dns.lookup(host, { all: true }).then(
+    (addresses) => found(null, addresses),
+    (error) => found(error, []),
+  )
+}
+
+/** What gRPC takes the responses of proxies and other servers for. */
+const BY_HTTP_STATUS: Readonly<Record<string, status>> = {
+  400: status.INTERNAL,
+  401: status.UNAUTHENTICATED,
+  403: status.PERMISSION_DENIED,
+  404: status.UNIMPLEMENTED,
+}
+
+function statusIn({ 'grpc-status': code, 'grpc-message': message = '', ':status': http }: Headers): Status {
+  if (code !== undefined) return { code: Number(code), details: unescapeText(message) }
+  if (http === undefined) return { code: status.INTERNAL, details: 'The call has ended without a status' }
+  return { code: BY_HTTP_STATUS[http] ?? status.UNAVAILABLE, details: `Received HTTP status code ${http}` }
+}

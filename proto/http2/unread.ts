@@ -1,0 +1,41 @@
+import { NOTHING } from './frames.ts'
+
+/** Bytes that have arrived in pieces and are read from the front. What has been read stays valid. */
+export class Unread {
+  /** The unread ones are those from `start` to `end`. */
+  bytes = NOTHING
+  start = 0
+  end = 0
+  /** Whether the space behind `end` may be written to. */
+  #isOwn = false
+
+  get length(): number {
+    return this.end - this.start
+  }
+
+  /** Adds a part of `source`. It is copied only if earlier bytes are still unread. */
+  add(source: Buffer, start: number, end: number): void {
+    if (this.length === 0) {
+      this.bytes = source
+      this.start = start
+      this.end = end
+      this.#isOwn = false
+      return
+    }
+    if (!this.#isOwn || this.end + end - start > this.bytes.length) {
+      // Doubling keeps the time linear, however small the pieces are.
+      const larger = Buffer.allocUnsafe(this.length + Math.max(this.length, end - start))
+      this.end = this.bytes.copy(larger, 0, this.start, this.end)
+      this.start = 0
+      this.bytes = larger
+      this.#isOwn = true
+    }
+    this.end += source.copy(this.bytes, this.end, start, end)
+  }
+
+  /** Drops this many from the front. */
+  skip(count: number): void {
+    this.start += count
+    if (this.length === 0) this.bytes = NOTHING
+  }
+}
