@@ -4,9 +4,13 @@ import { connect as connectSocket, type Socket } from 'node:net'
 import { promisify } from 'node:util'
 import { credentials, Metadata, ServerCredentials, type ServiceError, status } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
 import { PeerFrame, type PeerHello, PeerService } from '../../proto/gen/decree/v1/peer.ts'
-import { type ExecuteRequest, StoreClient } from '../../proto/gen/decree/v1/store.ts'
-import { STREAM_WINDOW_BYTES } from '../../proto/http2/frames.ts'
+import { ClientFrame, type ExecuteRequest, StoreClient, StoreService } from '../../proto/gen/decree/v1/store.ts'
+import { OPENINGS, STREAM_WINDOW_BYTES } from '../../proto/http2/frames.ts'
+import { OutgoingConnection } from '../../proto/http2/outgoing.ts'
+import type { Status } from '../../proto/http2/stream.ts'
+import { nextTurn } from '../../proto/timers.ts'
 import { serveClients } from '../api/index.ts'
 import { COMMITTED, FakeHandler } from '../api/testing/fixture.ts'
 import { grpcPeers } from '../peer/index.ts'
@@ -16,11 +20,13 @@ import { NodeServer } from './node-server.ts'
 
 const CLIENTS_MAX = 4
 const EXECUTE: ExecuteRequest = { program: { text: 'get "a";', parameters: [] }, timeoutMs: 60_000, requestId: '' }
+const GREETING = ClientFrame.encode({ hello: { protocolVersion: 1 }, session: 0, acked: 0, requests: [] }).finish()
 
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000, interval: 5 })
 
 describe('the connections of a server', () => {
   let handler: FakeHandler
+  let server: NodeServer
   let address: string
   let full: number
   let countClients: () => number
@@ -29,7 +35,7 @@ describe('the connections of a server', () => {
   beforeEach(async () => {
     full = 0
     handler = new FakeHandler()
-    const server = new NodeServer()
+    server = new NodeServer()
     const peers = grpcPeers(server)
     serveClients(server, handler)
     const port = await promisify(server.bindAsync.bind(server))('127.0.0.1:0', ServerCredentials.createInsecure())
@@ -80,6 +86,58 @@ describe('the connections of a server', () => {
     ends.push(() => client.close())
     return client
   }
+
+  /** Makes a call on a direct connection of its own. Resolves when it is accepted, or with the status that ends it before. */
+  function callDirectly(path: string, message: Uint8Array) {
+    const connection = new OutgoingConnection(address, PLAIN_CREDENTIALS)
+    ends.push(() => connection.close())
+    return new Promise<Status | { readonly connection: OutgoingConnection; end(): void }>((resolve) => {
+      const made = connection.call(path, {
+        accepted: () => resolve({ connection, end: () => made.end() }),
+        ended: resolve,
+      })
+      made.write(message)
+    })
+  }
+
+  it('go around grpc-js if they begin as those of Decree do, even byte by byte', async () => {
+    await openClients(1)
+    expect(server.direct.size).toBe(0)
+    const socket = connectSocket({ port: Number(address.split(':')[1]), host: '127.0.0.1', noDelay: true })
+    ends.push(() => socket.destroy())
+    for (const byte of OPENINGS.client) {
+      await promisify(socket.write.bind(socket))(Buffer.of(byte))
+      await nextTurn()
+    }
+    await until(() => expect(server.direct.size).toBe(1))
+    socket.destroy()
+    await until(() => expect([server.direct.size, countClients()]).toEqual([0, 1]))
+  })
+
+  it('that are direct serve only streams, and are counted and refused as others are', async () => {
+    expect(await callDirectly(StoreService.execute.path, Buffer.alloc(0))).toMatchObject({ code: status.UNIMPLEMENTED })
+    for (let count = 1; count < CLIENTS_MAX; count += 1) {
+      expect(await callDirectly(StoreService.session.path, GREETING)).toHaveProperty('connection')
+    }
+    expect(await callDirectly(StoreService.session.path, GREETING)).toEqual({
+      code: status.UNAVAILABLE,
+      details: 'It serves 4 connections, as many as its limit on open files has room for.',
+    })
+    const hello = { protocolVersion: 1, address: '127.0.0.9:1', liveness: true }
+    const frame = PeerFrame.encode({ hello, messages: [] }).finish()
+    expect(await callDirectly(PeerService.exchange.path, frame)).toHaveProperty('connection')
+    expect(countClients()).toBe(CLIENTS_MAX)
+  })
+
+  it('that are direct take no more calls when the server stops, and end after the last one', async () => {
+    const made = await callDirectly(StoreService.session.path, GREETING)
+    if (!('connection' in made)) throw new Error(made.details)
+    const stopped = promisify(server.tryShutdown.bind(server))()
+    await until(() => expect(made.connection.isUsable).toBe(false))
+    expect(server.direct.size).toBe(1)
+    made.end()
+    await stopped
+  })
 
   it('take a large decree without asking for permission, and more on other streams', async () => {
     const { session } = await open()

@@ -54,6 +54,8 @@ const REPLIES_MAX = 1_000
 /** After so many frames and messages in one read, the next read waits for a turn of the event loop. */
 const AT_ONCE_MAX = 256
 
+const DROPPED = 'Connection dropped'
+
 /**
  * One end of an HTTP/2 connection that carries gRPC streams, directly on a socket. A small message takes one system call, and
  * a fraction of the code that `node:http2` and grpc-js run for it; see docs/internals/performance.md.
@@ -62,6 +64,7 @@ export class Http2Connection implements Carrier {
   isReady = false
   window = FIRST_WINDOW_BYTES
   readonly #events: ConnectionEvents
+  readonly #isServer: boolean
   #socket: Socket | null = null
   readonly #streams = new Map<number, Stream>()
   /** The id of the latest stream. Those of clients are odd. */
@@ -80,6 +83,7 @@ export class Http2Connection implements Carrier {
   /** It is the server's end if `events` has `called`. */
   constructor(events: ConnectionEvents) {
     this.#events = events
+    this.#isServer = events.called !== undefined
   }
 
   /** Whether further streams can be opened. */
@@ -91,16 +95,15 @@ export class Http2Connection implements Carrier {
   attach(socket: Socket): void {
     if (this.#isClosed) return void socket.destroy()
     this.#socket = socket
-    const isServer = this.#events.called !== undefined
-    if (isServer) socket.read(PREFACE.length)
+    if (this.#isServer) socket.read(PREFACE.length)
     socket.setNoDelay(true)
     socket.on('data', (chunk: Buffer) => this.#receive(chunk, socket))
-    socket.on('error', (error) => this.close(this.isReady ? 'Connection dropped' : error.message))
+    socket.on('error', (error) => this.close(this.isReady ? DROPPED : error.message))
     for (const event of ['end', 'close']) {
-      socket.on(event, () => this.close(this.isReady ? 'Connection dropped' : 'Failed to connect'))
+      socket.on(event, () => this.close(this.isReady ? DROPPED : 'Failed to connect'))
     }
     socket.resume()
-    const opening = isServer ? OPENINGS.server : OPENINGS.client
+    const opening = this.#isServer ? OPENINGS.server : OPENINGS.client
     socket.write(Buffer.concat([opening, numbersFrame(WINDOW_UPDATE, 0, WINDOW_BYTES)]))
   }
 
@@ -123,10 +126,10 @@ export class Http2Connection implements Carrier {
     this.write(numbersFrame(WINDOW_UPDATE, 0, 1))
   }
 
-  /** Tells the other end to make further calls on another connection, and closes this one after the last call. */
+  /** Further calls need another connection. This one is closed after the last call. */
   goAway(): void {
     if (this.#isRetired) return
-    this.write(numbersFrame(GOAWAY, 0, Math.max(0, this.#lastId), NO_ERROR))
+    this.write(numbersFrame(GOAWAY, 0, this.#isServer ? Math.max(0, this.#lastId) : 0, NO_ERROR))
     this.#retire()
   }
 
@@ -234,8 +237,9 @@ export class Http2Connection implements Carrier {
         return flags & ACK ? undefined : this.#reply(frame(PING, ACK, 0, payload))
       case GOAWAY: {
         const lastId = numberIn(payload)
-        for (const stream of this.#streams.values()) if (stream.id > lastId) stream.lose('Connection dropped')
-        return this.#retire()
+        for (const stream of this.#streams.values()) if (!this.#isServer && stream.id > lastId) stream.lose(DROPPED)
+        // A server of Node.js keeps the connection until it is told so, too.
+        return this.goAway()
       }
       case WINDOW_UPDATE:
         if (id !== 0) return this.#streams.get(id)?.widen(numberIn(payload))

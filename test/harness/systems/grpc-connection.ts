@@ -1,9 +1,31 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { hostOf, portOf } from '../../../proto/address.ts'
+import {
+  ACK,
+  DATA,
+  END_HEADERS,
+  END_STREAM,
+  FIRST_WINDOW_BYTES,
+  frame,
+  GOAWAY,
+  HEAD_BYTES,
+  HEADERS,
+  INITIAL_WINDOW_SIZE,
+  numbersFrame,
+  PADDED,
+  PING,
+  PREFACE,
+  RST_STREAM,
+  SETTINGS,
+  UINT31_MAX,
+  WINDOW_UPDATE,
+} from '../../../proto/http2/frames.ts'
+import { encodeHeaders } from '../../../proto/http2/hpack.ts'
 
 // The part of HTTP/2 (RFC 9113) that is needed for many concurrent gRPC calls over one connection, with one response or a
 // stream of them. It uses very little CPU time, because the benchmark should measure the server, not the client.
+// `Http2Connection` is made for a few long calls, and would cost the other systems more for each short one.
 
 /** A gRPC status other than OK, or a broken connection. */
 export class GrpcFailure extends Error {
@@ -21,28 +43,10 @@ interface Call {
   taken: number
 }
 
-const DATA = 0
-const HEADERS = 1
-const RST_STREAM = 3
-const SETTINGS = 4
-const PING = 6
-const GOAWAY = 7
-const WINDOW_UPDATE = 8
-
-const END_STREAM = 1
-const ACK = 1
-const END_HEADERS = 4
-const PADDED = 8
-
-const FRAME_HEADER = 9
 /** Size of a gRPC message's header: a compression flag and the length. */
 const MESSAGE_HEADER = 5
-const WINDOW_FIRST = 65_535
-const WINDOW_MAX = 2 ** 31 - 1
 /** The window of a stream is restored after so many bytes. */
 const WINDOW_STEP = 2 ** 20
-const INITIAL_WINDOW_SIZE = 4
-const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
 
 /** An unencrypted connection to a gRPC server. */
 export class GrpcConnection {
@@ -54,7 +58,7 @@ export class GrpcConnection {
   #received: Buffer = Buffer.alloc(0)
   #out: Buffer[] = []
   /** Number of data bytes that the server's flow control currently accepts. */
-  #window = WINDOW_FIRST
+  #window = FIRST_WINDOW_BYTES
   #waiting: Buffer[] = []
   #failure: Error | null = null
 
@@ -73,10 +77,10 @@ export class GrpcConnection {
     socket.on('close', () => this.#fail(new GrpcFailure('The connection was closed.')))
     const settings = Buffer.alloc(6)
     settings.writeUInt16BE(INITIAL_WINDOW_SIZE)
-    settings.writeUInt32BE(WINDOW_MAX, 2)
+    settings.writeUInt32BE(UINT31_MAX, 2)
     socket.write(PREFACE)
     this.#send(frame(SETTINGS, 0, 0, settings))
-    this.#widen(WINDOW_MAX - WINDOW_FIRST)
+    this.#widen(UINT31_MAX - FIRST_WINDOW_BYTES)
   }
 
   /** Calls the method at `path` with an encoded message. Returns the encoded response. Throws `GrpcFailure`. */
@@ -136,13 +140,13 @@ export class GrpcConnection {
     const bytes = this.#received.length === 0 ? chunk : Buffer.concat([this.#received, chunk])
     let at = 0
     let dataBytes = 0
-    while (bytes.length - at >= FRAME_HEADER) {
-      const end = at + FRAME_HEADER + bytes.readUIntBE(at, 3)
+    while (bytes.length - at >= HEAD_BYTES) {
+      const end = at + HEAD_BYTES + bytes.readUIntBE(at, 3)
       if (end > bytes.length) break
       const [type, flags] = [bytes[at + 3] ?? 0, bytes[at + 4] ?? 0]
-      const payload = bytes.subarray(at + FRAME_HEADER, end)
+      const payload = bytes.subarray(at + HEAD_BYTES, end)
       if (type === DATA) dataBytes += payload.length
-      this.#take(type, flags, bytes.readUInt32BE(at + 5) & WINDOW_MAX, payload)
+      this.#take(type, flags, bytes.readUInt32BE(at + 5) & UINT31_MAX, payload)
       at = end
     }
     this.#received = bytes.subarray(at)
@@ -220,9 +224,7 @@ export class GrpcConnection {
   }
 
   #widen(bytes: number, stream = 0): void {
-    const update = Buffer.alloc(4)
-    update.writeUInt32BE(bytes)
-    this.#send(frame(WINDOW_UPDATE, 0, stream, update))
+    this.#send(numbersFrame(WINDOW_UPDATE, stream, bytes))
   }
 
   #fail(error: Error): void {
@@ -236,34 +238,17 @@ export class GrpcConnection {
   #headersOf(path: string): Buffer {
     const known = this.#headers.get(path)
     if (known !== undefined) return known
-    const fields = [
-      [':method', 'POST'],
-      [':scheme', 'http'],
-      [':path', path],
-      [':authority', this.#authority],
-      ['te', 'trailers'],
-      ['content-type', 'application/grpc'],
-    ] as const
-    const text = fields.flatMap(([name, value]) => [Buffer.of(0), hpackText(name), hpackText(value)])
-    const block = Buffer.concat(text)
+    const block = encodeHeaders({
+      ':method': 'POST',
+      ':scheme': 'http',
+      ':path': path,
+      ':authority': this.#authority,
+      te: 'trailers',
+      'content-type': 'application/grpc',
+    })
     this.#headers.set(path, block)
     return block
   }
-}
-
-/** Encodes a text of up to 126 bytes without Huffman coding. */
-function hpackText(text: string): Buffer {
-  return Buffer.concat([Buffer.of(text.length), Buffer.from(text, 'latin1')])
-}
-
-function frame(type: number, flags: number, stream: number, payload: Uint8Array): Buffer {
-  const bytes = Buffer.allocUnsafe(FRAME_HEADER + payload.length)
-  bytes.writeUIntBE(payload.length, 0, 3)
-  bytes[3] = type
-  bytes[4] = flags
-  bytes.writeUInt32BE(stream, 5)
-  bytes.set(payload, FRAME_HEADER)
-  return bytes
 }
 
 /** A gRPC message with its header, not compressed. */
@@ -277,5 +262,5 @@ function bodyOf(message: Uint8Array): Buffer {
 
 /** Length of the request's second frame, which contains the data. */
 function dataBytesOf(request: Buffer): number {
-  return request.readUIntBE(FRAME_HEADER + request.readUIntBE(0, 3), 3)
+  return request.readUIntBE(HEAD_BYTES + request.readUIntBE(0, 3), 3)
 }

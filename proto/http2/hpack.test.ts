@@ -1,0 +1,42 @@
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { Violation } from './frames.ts'
+import { decodeHeaders, encodeHeaders } from './hpack.ts'
+
+const decode = (hex: string) => decodeHeaders(Buffer.from(hex.replaceAll(' ', ''), 'hex'))
+
+describe('headers', () => {
+  it('are read as they were written, at any length', () => {
+    const lengths = [0, 1, 126, 127, 128, 254, 255, 16_510, 16_511, 60_000]
+    const headers = Object.fromEntries(lengths.map((length) => [`h${length}`, 'ä'.repeat(length)]))
+    expect(decodeHeaders(encodeHeaders(headers))).toEqual(headers)
+  })
+
+  it('are read in the forms that RFC 7541 has examples of', () => {
+    expect(decode('40 88 25a849e95ba97d7f 89 25a849e95bb8e8b4bf')).toEqual({ 'custom-key': 'custom-value' })
+    expect(decode('10 08 70617373776f7264 06 736563726574')).toEqual({ password: 'secret' })
+    // A new size of the table, the status by its index, and `cache-control`, which is left out.
+    expect(decode('20 88 58 85 aec3771a4b')).toEqual({ ':status': '200' })
+    expect(decode('48 82 6402')).toEqual({ ':status': '302' })
+  })
+
+  it.each([
+    ['from a table that does not exist', 'be'],
+    ['cut off', '00 05 6162'],
+    ['too large', '00 7f ffffffffff 01'],
+    ['wrong Huffman code', '00 84 ffffffff 00'],
+  ])('are refused: %s', (why, hex) => {
+    expect(() => decode(hex)).toThrow(why)
+  })
+
+  it('of arbitrary bytes are read or refused, and cause no other error', () => {
+    const isHandled = (bytes: Uint8Array): boolean => {
+      try {
+        return typeof decodeHeaders(Buffer.from(bytes)) === 'object'
+      } catch (error) {
+        return error instanceof Violation
+      }
+    }
+    fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), isHandled), { numRuns: 2_000 })
+  })
+})
