@@ -7,10 +7,12 @@ import { text as readAll } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { WORKLOADS } from '../test/harness/callers/workloads.ts'
+import { etcdVersion } from '../test/harness/systems/etcd.ts'
 import { waitFor } from '../test/support/wait.ts'
 import type { Report } from './report.ts'
 
 const BENCH = fileURLToPath(new URL('../dist/bench/main.js', import.meta.url))
+const HAS_ETCD = etcdVersion() !== null
 
 let directory = ''
 let data = ''
@@ -96,6 +98,16 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(out).toMatch(/^decree +rmw +2 /m)
     expect(out).toMatch(/^etcd is not installed \(Debian: apt-get install etcd-server\)\.$/m)
     expect(out).toMatch(/^Redis is not installed \(Debian: apt-get install redis-server\)\.$/m)
+  })
+
+  test.each([
+    ['etcd', ['etcd (light)']],
+    ['etcd,etcd-clients', ['etcd (light)', 'decree by etcd (light)', 'etcd3', 'decree by etcd3']],
+  ])('--compare %s runs each of %j once', async (peers, names) => {
+    const args = [...SHORT, '--callers', '2', '--compare', peers, '--data-dir', data]
+    const { status, err } = await start(args).ended
+    const measured = [...err.matchAll(/^round 1: (.*), rmw, /gm)].map(([, name]) => name)
+    expect({ status, measured }).toEqual({ status: 0, measured: ['decree', ...(HAS_ETCD ? names : [])] })
   })
 
   test('soaks: a row for each period, a verdict in the end', async () => {

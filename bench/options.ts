@@ -14,14 +14,15 @@ import {
 import { type Cost, readCosts } from './guard.ts'
 
 /**
- * Systems that Decree can be compared with; `tls` and `tokens`: Decree itself, with these; `slow-disk`: on disks that take
- * longer to sync; `decree-redis`: with its data in Redis; `decree-postgres` and `decree-postgres-2`: one and two of its
- * servers on PostgreSQL.
+ * Systems that Decree can be compared with; `etcd-clients`: two clients of etcd, each on etcd and on Decree; `tls` and
+ * `tokens`: Decree itself, with these; `slow-disk`: on disks that take longer to sync; `decree-redis`: with its data in
+ * Redis; `decree-postgres` and `decree-postgres-2`: one and two of its servers on PostgreSQL.
  */
 const PEERS = [
   'etcd',
   'redis',
   'postgres',
+  'etcd-clients',
   'tls',
   'tokens',
   'slow-disk',
@@ -116,7 +117,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     .option('--seconds <seconds>', 'measured part of each run (default: 10)', number(0.1, 3_600))
     .option(
       '--compare <list>',
-      `the same on others that are installed, or on Decree with TLS, access tokens, slow disks or Redis, of ${PEERS.join(',')}; in alternation`,
+      `the same on others that are installed, or on Decree with TLS, access tokens, slow disks or Redis, of ${PEERS.join(',')}; in alternation. etcd is asked by one light client; etcd-clients adds the package etcd3, and both clients on Decree`,
       listOf(oneOf(PEERS)),
     )
     .option(

@@ -117,8 +117,13 @@ export class Stage {
 
   async #other(name: Peer): Promise<readonly Contestant[]> {
     switch (name) {
-      case 'etcd':
-        return this.#etcds()
+      case 'etcd': {
+        // Its contestant is one of those of `etcd-clients`.
+        const light = this.#options.compare.includes('etcd-clients') ? null : await this.etcd()
+        return light === null ? [] : [light]
+      }
+      case 'etcd-clients':
+        return this.#etcdClients()
       case 'redis':
         return this.#redis()
       case 'postgres':
@@ -136,7 +141,7 @@ export class Stage {
     }
   }
 
-  async #etcds(): Promise<readonly Contestant[]> {
+  async #etcdClients(): Promise<readonly Contestant[]> {
     const light = await this.etcd()
     if (light === null) return []
     const entry = { workloads: NO_PROGRAMS, remarks: [] }
