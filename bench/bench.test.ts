@@ -110,6 +110,20 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect({ status, measured }).toEqual({ status: 0, measured: ['decree', ...(HAS_ETCD ? names : [])] })
   })
 
+  test('measures young processes once, before all rounds, and compares them with each other', async () => {
+    const args = [...SHORT, '--rounds', '2', '--callers', '2', '--young', '0.5', '--compare', 'tokens']
+    const { status, out, err } = await start([...args, '--data-dir', data, '--json']).ended
+    expect(status).toBe(0)
+    const young = ['decree, first 0.5 s', 'decree + tokens, first 0.5 s']
+    const warm = ['decree', 'decree + tokens']
+    const measured = [...err.matchAll(/^round \d: (.*), rmw, /gm)].map(([, name]) => name)
+    expect(measured).toEqual([...young, ...warm, ...warm.toReversed()])
+    const { figures, ratios }: Report = JSON.parse(out)
+    expect(figures.map(({ contestant }) => contestant)).toEqual([...young, ...warm])
+    const [ours = 0, theirs = 0] = figures.map(({ transactionsPerSecond }) => transactionsPerSecond.median)
+    expect(ratios).toMatchObject([{ with: young[1], throughput: { median: ours / theirs } }, { with: warm[1] }])
+  })
+
   test('soaks: a row for each period, a verdict in the end', async () => {
     const args = [...SHORT, '--callers', '8', '--soak', '3s', '--data-dir', data]
     const { status, out } = await start(args).ended
@@ -184,6 +198,8 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     [['--soak', '10'], /use a time such as 90s or 10m/],
     [['--soak', '9s', '--compare', 'etcd'], /^--compare and --soak exclude each other\.$/],
     [['--soak', '9s', '--load-minutes', '1'], /^--soak and --load-minutes exclude each other\.$/],
+    [['--young', '10'], /^--young takes one workload and one number of --callers, /],
+    [['http', '--young', '10'], /^--young and http exclude each other\.$/],
     [['--watchers', '5'], /^--watchers is of use with watch only\.$/],
     [['watch', '--compare', 'redis'], /^watch can be compared with etcd only\.$/],
     [['watch', '--backup'], /^watch and --backup exclude each other\.$/],
@@ -205,6 +221,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
       '--quick',
       '--callers',
       '--compare',
+      '--young',
       '--soak',
       '--overload',
       '--against',

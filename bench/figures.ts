@@ -63,6 +63,22 @@ export async function runRounds(
   return [...series.values()]
 }
 
+/**
+ * Measures the first seconds of each contestant, under a name that says so. Nothing else may have run before, and the
+ * plan must have one workload and one number of callers.
+ */
+export async function runYoung(
+  contestants: readonly Contestant[],
+  plan: Plan,
+  seconds: number,
+  say: Say,
+): Promise<readonly Series[]> {
+  // Otherwise each process of etcd's callers would spend its first seconds reading the revisions of all keys.
+  for (const { callers } of contestants) await callers.prepare()
+  const named = contestants.map((contestant) => ({ ...contestant, name: `${contestant.name}, first ${seconds} s` }))
+  return runRounds(named, { ...plan, rounds: 1, warmUp: 0, seconds }, say)
+}
+
 interface Plan extends Times {
   readonly workloads: readonly Workload[]
   readonly callers: readonly number[]

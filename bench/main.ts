@@ -2,9 +2,10 @@
 import { writeFileSync } from 'node:fs'
 import { constants } from 'node:os'
 import { exitWithUsage } from '../client/cli/usage.ts'
+import { KEYS_AT_ONCE } from '../test/harness/callers/driver.ts'
 import { EXPLAINED } from '../test/harness/callers/workloads.ts'
 import { asMarkdown, asText, machineLine } from '../test/harness/page.ts'
-import { figuresFindings, ratiosOf, ratiosTable, runRounds } from './figures.ts'
+import { figuresFindings, ratiosOf, ratiosTable, runRounds, runYoung } from './figures.ts'
 import { compareCosts, costsOf } from './guard.ts'
 import { benchLanguage } from './lang.ts'
 import { large } from './large.ts'
@@ -29,6 +30,10 @@ const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Sa
   watch,
   http: rounds,
 }
+
+const YOUNG =
+  'The first seconds are measured once, from the first call on. Callers and servers are new processes, which have only ' +
+  `connected and filled the keys, up to ${KEYS_AT_ONCE} in a call. Callers of etcd have also read the keys' revisions.`
 
 /**
  * `npm run bench`. Exit status: 0 done, 1 failed, 2 wrong usage, or 128 plus the number of the signal that ended it.
@@ -81,15 +86,17 @@ async function rounds(stage: Stage, options: Options, say: Say): Promise<Finding
     say(`filling ${name}`)
     await callers.fill()
   }
+  const young = options.young === undefined ? [] : await runYoung(contestants, options, options.young, say)
   const series = await runRounds(contestants, options, say)
   for (const { name, callers } of contestants) {
     say(`reading everything back: ${name}`)
     await callers.verify()
   }
-  const findings = figuresFindings(series, contestants)
-  const ratios = ratiosOf(series)
+  const findings = figuresFindings([...young, ...series], contestants)
+  const ratios = [...ratiosOf(young), ...ratiosOf(series)]
   const compared = compareCosts(options.against ?? [], costsOf(findings.figures))
   const remarks = contestants.flatMap(({ system, remarks: own }) => [`${system.title}.`, ...own])
+  if (young.length > 0) remarks.push(YOUNG)
   return {
     ...findings,
     ratios,

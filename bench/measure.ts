@@ -54,9 +54,13 @@ export async function measure(
   task: Measured,
   { warmUp, seconds }: Times,
 ): Promise<Run> {
-  await callers.start(task)
-  await pause(warmUp * 1_000)
+  if (warmUp > 0) {
+    await callers.start(task)
+    await pause(warmUp * 1_000)
+  }
   const before = await usageOf(system, (await callers.look()).processorUs)
+  // Without a warm-up the very first calls count too, which are the slowest.
+  if (warmUp === 0) await callers.start(task)
   await pause(seconds * 1_000)
   const { latenciesMs, processorUs } = await callers.look()
   const after = await usageOf(system, processorUs)

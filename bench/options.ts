@@ -49,6 +49,8 @@ interface Given {
   /** In seconds: the warm-up, and the measurement. */
   readonly warmUp?: number
   readonly seconds?: number
+  /** In seconds: how long the new processes are measured, before the first warm-up. */
+  readonly young?: number
   readonly compare?: readonly Peer[]
   /** How long, in seconds. */
   readonly soak?: number
@@ -115,6 +117,11 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     .option('--value-bytes <number>', 'size of each value', wholeNumber(VALUE_BYTES_MIN, 100_000), 100)
     .option('--warm-up <seconds>', 'unmeasured start of each run (default: 10)', number(0, 3_600))
     .option('--seconds <seconds>', 'measured part of each run (default: 10)', number(0.1, 3_600))
+    .option(
+      '--young <seconds>',
+      'also a row for the first seconds of the new processes, before any warm-up; for one workload and number of callers',
+      number(0.1, 3_600),
+    )
     .option(
       '--compare <list>',
       `the same on others that are installed, or on Decree with TLS, access tokens, slow disks or Redis, of ${PEERS.join(',')}; in alternation. etcd is asked by one light client; etcd-clients adds the package etcd3, and both clients on Decree`,
@@ -203,13 +210,17 @@ function workloadsNamed(given: readonly string[]): readonly Workload[] {
 
 /** A sentence about options that exclude each other; null: there are none. */
 function contradiction(options: Options, { watchers }: Given): string | null {
-  const { mode, compare, workloads, callers, keys, against } = options
+  const { mode, compare, workloads, callers, keys, against, young } = options
   if (mode === 'watch' && compare.some((peer) => peer !== 'etcd')) return 'watch can be compared with etcd only.'
   if (mode !== 'watch' && watchers !== undefined) return '--watchers is of use with watch only.'
   if (mode !== 'rounds' && mode !== 'watch' && compare.length > 0) {
     return `--compare and ${shown(mode)} exclude each other.`
   }
   if (mode !== 'rounds' && against !== undefined) return `--against and ${shown(mode)} exclude each other.`
+  if (mode !== 'rounds' && young !== undefined) return `--young and ${shown(mode)} exclude each other.`
+  if (young !== undefined && workloads.length * callers.length > 1) {
+    return '--young takes one workload and one number of --callers, because processes are young only once.'
+  }
   if ((mode === 'soak' || mode === 'overload') && workloads.length > 1) return `${shown(mode)} takes one workload.`
   const special = workloads.find((name) => name === 'transfer' || name === 'append-hot')
   if (mode === 'loadMinutes' && special !== undefined) return `--load-minutes does not go with ${special}.`

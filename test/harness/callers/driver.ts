@@ -28,6 +28,8 @@ export interface Driver {
   readonly ownKeys: boolean
   /** Writes the initial values of the keys from `from` (inclusive) to `to` (exclusive). */
   fill(from: number, to: number): Promise<void>
+  /** Does in advance what the first operation would have to do first. The keys must be filled. Undefined: nothing. */
+  prepare?(): Promise<void>
   /** Throws `FailedCall` if a call fails. Any other error ends the benchmark. */
   perform(operation: Operation): Promise<Answer>
   /** Numbers of the values of the keys from `from` (inclusive) to `to` (exclusive). */

@@ -62,9 +62,13 @@ export class EtcdCallers implements Driver {
     await waitFor('etcd to be filled', () => this.#channel.transact(writes))
   }
 
-  async perform(operation: Operation): Promise<Answer> {
+  prepare(): Promise<void> {
     this.#priming ??= this.#prime()
-    await this.#priming
+    return this.#priming
+  }
+
+  async perform(operation: Operation): Promise<Answer> {
+    await this.prepare()
     try {
       return await this.#perform(operation)
     } catch (error) {
