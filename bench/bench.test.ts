@@ -174,6 +174,26 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(readdirSync(data)).toEqual([])
   })
 
+  test('measures nodes without work, and the first runs of programs', async () => {
+    const { status, out } = await start(['idle', ...SHORT, '--data-dir', data, '--json']).ended
+    expect(status).toBe(0)
+    const [rests = [], programs = []] = (JSON.parse(out) as Report).tables.map(({ rows }) => rows)
+    expect(rests.map(([name]) => name)).toEqual(HAS_ETCD ? ['decree', 'etcd'] : ['decree'])
+    for (const row of rests) {
+      const [, [mean] = [], shares = [], resident = [], own = []] = row.map((cell) => cell.split(' / ').map(Number))
+      expect(mean).toBeCloseTo(shares.reduce((sum, share) => sum + share) / 3, 1)
+      expect(own.map((mebibytes, n) => mebibytes > 0 && mebibytes < (resident[n] ?? 0))).toEqual([true, true, true])
+    }
+    // Nodes that have just started are still warming up their parser.
+    expect(Number(rests[0]?.[1])).toBeGreaterThan(0)
+    const sizes = programs.map(([name, tokens]) => `${name} ${Math.round(Number(tokens) / 100) * 100}`)
+    expect(sizes).toEqual(['import 100', 'import 1000', 'import 8000', 'rules 100', 'rules 1000', 'rules 8000'])
+    // Only the first run has to parse the largest program.
+    const [, , firstMs, , secondMs] = programs.at(-1) ?? []
+    expect(Number(firstMs)).toBeGreaterThan(Number(secondMs))
+    expect(readdirSync(data)).toEqual([])
+  })
+
   test('leaves nothing behind when it is interrupted', async () => {
     const { child, ended } = start([...SHORT, '--callers', '1,2', '--data-dir', data])
     let said = ''
@@ -202,6 +222,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     [['http', '--young', '10'], /^--young and http exclude each other\.$/],
     [['--watchers', '5'], /^--watchers is of use with watch only\.$/],
     [['watch', '--compare', 'redis'], /^watch can be compared with etcd only\.$/],
+    [['idle', '--compare', 'etcd-clients'], /^idle can be compared with etcd only\.$/],
     [['watch', '--backup'], /^watch and --backup exclude each other\.$/],
     [['--overload', '--soak', '9s'], /^--soak and --overload exclude each other\.$/],
     [['--overload', 'rmw', 'put'], /^--overload takes one workload\.$/],
@@ -218,6 +239,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     const { status, out } = await start(['--help']).ended
     expect(status).toBe(0)
     for (const option of [
+      '-- idle',
       '--quick',
       '--callers',
       '--compare',

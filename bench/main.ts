@@ -7,6 +7,7 @@ import { EXPLAINED } from '../test/harness/callers/workloads.ts'
 import { asMarkdown, asText, machineLine } from '../test/harness/page.ts'
 import { figuresFindings, ratiosOf, ratiosTable, runRounds, runYoung } from './figures.ts'
 import { compareCosts, costsOf } from './guard.ts'
+import { idle } from './idle.ts'
 import { benchLanguage } from './lang.ts'
 import { large } from './large.ts'
 import { oneShots } from './one-shots.ts'
@@ -29,6 +30,7 @@ const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Sa
   loadMinutes: large,
   watch,
   http: rounds,
+  idle,
 }
 
 const YOUNG =
@@ -115,6 +117,8 @@ function workloadLine(options: Options): string {
       return 'The queue of docs/recipes.md: each job is pushed and popped, and 1,000 wait all the time.'
     case 'oneShots':
       return 'Single requests by Execute, each of which leaves a record for ten minutes, on 10,000 keys of 1,000 bytes.'
+    case 'idle':
+      return `Three new nodes with default settings, without keys and callers; ${times}`
     case 'watch': {
       const loads = `one watcher with 100 writes/s, then ${watchers} watchers with ${Math.max(...callers)} callers`
       return `Watchers of all keys: ${loads}. ${values}; all processes on one machine; ${times}`

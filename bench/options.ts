@@ -37,7 +37,7 @@ const MODES = ['soak', 'overload', 'queue', 'oneShots', 'replace', 'backup', 'lo
 export type Mode = 'rounds' | (typeof NAMED)[number] | (typeof MODES)[number]
 
 /** What is measured in place of workloads, by name. */
-const NAMED = ['watch', 'http'] as const
+const NAMED = ['watch', 'http', 'idle'] as const
 
 /** The options that were given. */
 interface Given {
@@ -88,6 +88,15 @@ const QUICK = { warmUp: 1, seconds: 3, rounds: 1 }
 const OVERLOAD = { callers: [256], loadProcesses: 2, seconds: 20 }
 const WATCH = { callers: [256], compare: ['etcd'] as const }
 const HTTP = { callers: [1, 64] }
+/** Long enough for each node to lead twice, and for processor time that Linux counts in steps of 10 ms. */
+const IDLE = { seconds: 30, compare: ['etcd'] as const }
+/** Where a mode has other defaults. */
+const DEFAULTS_OF: Partial<Record<Mode, Partial<typeof DEFAULTS>>> = {
+  overload: OVERLOAD,
+  watch: WATCH,
+  http: HTTP,
+  idle: IDLE,
+}
 
 /** The options of a benchmark. */
 export type Options = Given &
@@ -106,7 +115,8 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
       'Measures a fresh cluster of three server processes on this machine: callers that each run one program after the\n' +
         'other, through the client library, durable on every answer. Each answer is checked, and in the end every key.\n' +
         '`npm run bench -- lang` measures the language alone; `npm run bench -- watch` how changes reach watchers, beside etcd;\n' +
-        '`npm run bench -- http` reads and writes by HTTP, beside the library and an HTTP server that does nothing.',
+        '`npm run bench -- http` reads and writes by HTTP, beside the library and an HTTP server that does nothing;\n' +
+        '`npm run bench -- idle` what nodes without work use in 30 s, beside etcd, and the first runs of programs on new nodes.',
     )
     .argument('[workloads...]', `of ${WORKLOADS.join(', ')}; or all (default: rmw)`)
     .option('--quick', 'short runs: 3 s each after 1 s of warm-up, in one round')
@@ -174,7 +184,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
   if (other !== undefined) throw new UsageError(`${shown(mode)} and ${shown(other)} exclude each other.`)
   const options: Options = {
     ...DEFAULTS,
-    ...(mode === 'overload' ? OVERLOAD : mode === 'watch' ? WATCH : mode === 'http' ? HTTP : {}),
+    ...DEFAULTS_OF[mode],
     ...(quick && QUICK),
     ...given,
     workloads: workloadsOf(mode, names),
@@ -187,13 +197,14 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
 
 /** A mode as it is typed. */
 function shown(mode: Mode): string {
-  return mode === 'watch' || mode === 'http'
+  return NAMED.some((name) => name === mode)
     ? mode
     : `--${mode.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`
 }
 
 function workloadsOf(mode: Mode, names: readonly string[]): readonly Workload[] {
   if (mode === 'watch') return ['put']
+  if (mode === 'idle') return []
   if (mode === 'http') return ['read', 'put']
   return names.length === 0 ? ['rmw'] : workloadsNamed(names)
 }
@@ -211,9 +222,10 @@ function workloadsNamed(given: readonly string[]): readonly Workload[] {
 /** A sentence about options that exclude each other; null: there are none. */
 function contradiction(options: Options, { watchers }: Given): string | null {
   const { mode, compare, workloads, callers, keys, against, young } = options
-  if (mode === 'watch' && compare.some((peer) => peer !== 'etcd')) return 'watch can be compared with etcd only.'
+  const isBesideEtcd = mode === 'watch' || mode === 'idle'
+  if (isBesideEtcd && compare.some((peer) => peer !== 'etcd')) return `${mode} can be compared with etcd only.`
   if (mode !== 'watch' && watchers !== undefined) return '--watchers is of use with watch only.'
-  if (mode !== 'rounds' && mode !== 'watch' && compare.length > 0) {
+  if (mode !== 'rounds' && !isBesideEtcd && compare.length > 0) {
     return `--compare and ${shown(mode)} exclude each other.`
   }
   if (mode !== 'rounds' && against !== undefined) return `--against and ${shown(mode)} exclude each other.`
@@ -225,7 +237,8 @@ function contradiction(options: Options, { watchers }: Given): string | null {
   const special = workloads.find((name) => name === 'transfer' || name === 'append-hot')
   if (mode === 'loadMinutes' && special !== undefined) return `--load-minutes does not go with ${special}.`
   const least = 2 * Math.max(...callers)
-  if (compare.length > 0 && keys < least) return `With --compare, --keys must be at least twice the callers: ${least}.`
+  if (mode !== 'idle' && compare.length > 0 && keys < least)
+    return `With --compare, --keys must be at least twice the callers: ${least}.`
   const rows = against?.filter((row) => workloads.includes(row.workload) && callers.includes(row.callers))
   if (rows?.length === 0) return 'The file of --against has no row of these workloads and callers.'
   return null

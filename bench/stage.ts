@@ -89,14 +89,20 @@ export class Stage {
     ]
   }
 
-  /** Null if etcd is not installed. */
-  async etcd(): Promise<Contestant<WatchableSystem> | null> {
+  /** Starts the members of etcd, without callers. Null if it is not installed. */
+  async etcdSystem(): Promise<WatchableSystem | null> {
     const version = etcdVersion()
     if (version === null) {
       this.absent.push('etcd is not installed (Debian: apt-get install etcd-server).')
       return null
     }
-    const system = await this.#keep(startEtcd(version), (started) => started.stop())
+    return this.#keep(startEtcd(version), (started) => started.stop())
+  }
+
+  /** Null if etcd is not installed. */
+  async etcd(): Promise<Contestant<WatchableSystem> | null> {
+    const system = await this.etcdSystem()
+    if (system === null) return null
     const light =
       'etcd (light) is etcd by a light gRPC client of ours, over four connections to the leader, in place of one in Go.'
     return this.#enter({

@@ -1,0 +1,101 @@
+import { connect } from '../client/index.ts'
+import { limits } from '../lang/index.ts'
+import { scan } from '../lang/scan.ts'
+import { spreadOf } from '../test/harness/statistics.ts'
+import { type Column, type Findings, type Say, tableOf } from './report.ts'
+import type { Stage } from './stage.ts'
+
+const TOKENS = [100, 1_000, limits.programTokensMax]
+/** Long, so that a slow first run is a figure and no failure. */
+const TIMEOUT_MS = 60_000
+
+const NOTES = [
+  'import puts records, in statements that differ only in literals. rules prices an order, in statements that all differ.',
+  'Each first run has a new cluster, as soon as it has a leader and one put has opened the session. The second run ' +
+    'follows at once, with the same text. Times are those of the caller, and medians of the rounds.',
+]
+
+const CONDITIONS = [
+  'order.total >= 100',
+  'order.country == "DE"',
+  'len(order.items) > 2',
+  '!exists "blocked"',
+  '(order.coupon ?? "") != "none"',
+  'order.items[0].count * 2 < 9',
+  'order.total - discount > 50',
+]
+
+/**
+ * The statement with the number `n` of each kind of program. A node parses statements of one structure only once, so the
+ * two kinds are its easiest and its hardest case.
+ */
+const STATEMENTS: Readonly<Record<string, (n: number) => string>> = {
+  import: (n) => `put "user/${n}" {name: "User ${n}", age: ${20 + (n % 50)}, tags: ["new"]};`,
+  rules: (n) => {
+    if (n === 0) return 'order = get "order"; discount = 0;'
+    // The digits of `n` choose the conditions, so that no two rules have the same ones.
+    const [a, b, c] = [0, 1, 2].map(
+      (digit) => CONDITIONS[Math.floor(n / CONDITIONS.length ** digit) % CONDITIONS.length],
+    )
+    return `if ${a} && ${b} || ${c} { discount += ${n}; put "discount" discount; }`
+  },
+}
+const ORDER = { total: 120, country: 'DE', items: [{ count: 1 }] }
+
+/** The times of one program, for each round. */
+interface Timed {
+  readonly name: string
+  readonly text: string
+  readonly firstMs: number[]
+  readonly secondMs: number[]
+}
+
+/** Measures the first and the second run of programs of several sizes, each on nodes that have just started. */
+export async function firstRuns(stage: Stage, rounds: number, say: Say): Promise<Findings> {
+  const programs = Object.entries(STATEMENTS).flatMap(([name, statement]) =>
+    TOKENS.map((tokens): Timed => ({ name, text: programOf(statement, tokens), firstMs: [], secondMs: [] })),
+  )
+  for (let round = 1; round <= rounds; round += 1) {
+    say(`round ${round}: first runs`)
+    for (const program of programs) {
+      const system = await stage.system()
+      await runTwice(system.addresses, program)
+      await system.stop()
+    }
+  }
+  return { tables: [tableOf(1, COLUMNS, programs)], notes: NOTES, failures: [] }
+}
+
+/** As many statements as fit. */
+function programOf(statement: (n: number) => string, tokensMax: number): string {
+  const lines: string[] = []
+  for (let tokens = 0; ; ) {
+    const line = statement(lines.length)
+    tokens += scan(line).tokens
+    if (tokens > tokensMax) return lines.join('\n')
+    lines.push(line)
+  }
+}
+
+/** Adds the time of each run to those of the program. */
+async function runTwice(servers: readonly string[], { text, firstMs, secondMs }: Timed): Promise<void> {
+  await using db = await connect({ servers, timeoutMs: TIMEOUT_MS })
+  await db.put('order', ORDER)
+  for (const timesMs of [firstMs, secondMs]) {
+    const fromMs = performance.now()
+    await db.run(text, {}, { timeoutMs: TIMEOUT_MS })
+    timesMs.push(performance.now() - fromMs)
+  }
+}
+
+const COLUMNS: readonly Column<Timed>[] = [
+  ['program', ({ name }) => name],
+  ['tokens', ({ text }) => scan(text).tokens],
+  ['first run, ms', ({ firstMs }) => median(firstMs)],
+  ['least to most', ({ firstMs }) => `${Math.min(...firstMs).toFixed(1)} to ${Math.max(...firstMs).toFixed(1)}`],
+  ['second run, ms', ({ secondMs }) => median(secondMs)],
+]
+
+function median(timesMs: readonly number[]): string {
+  return spreadOf(timesMs)?.median.toFixed(1) ?? '-'
+}

@@ -1,0 +1,63 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { type Memory, memoryOf } from '../node/runtime/process-memory.ts'
+import { processorTimeUs } from '../test/harness/processor.ts'
+import { difference, ratio, sum } from '../test/harness/statistics.ts'
+import type { System } from '../test/harness/systems/system.ts'
+import { firstRuns } from './first-runs.ts'
+import { mebibytes } from './holding.ts'
+import type { Times } from './measure.ts'
+import type { Options } from './options.ts'
+import { type Column, type Findings, type Say, tableOf } from './report.ts'
+import type { Stage } from './stage.ts'
+
+const NOTE =
+  'Each system runs alone. % of a core is the mean of its nodes. Memory is that of each node at the end; own: the ' +
+  'resident memory without the pages of files, such as the executable, which processes share.'
+
+/** What the nodes of a system use without work. Null: not available. */
+interface Rest {
+  readonly name: string
+  readonly title: string
+  /** Of each node: its share of one core, from 0 to 1. */
+  readonly shares: readonly (number | null)[]
+  readonly memory: readonly (Memory | null)[]
+}
+
+/** What nodes without work use, beside etcd; and how long new nodes take for their first program. */
+export async function idle(stage: Stage, options: Options, say: Say): Promise<Findings> {
+  const rests = [await rest('decree', await stage.system(), options, say)]
+  const etcd = await stage.etcdSystem()
+  if (etcd !== null) rests.push(await rest('etcd', etcd, options, say))
+  const first = await firstRuns(stage, options.rounds, say)
+  return {
+    tables: [tableOf(1, COLUMNS, rests), ...first.tables],
+    notes: [NOTE, ...first.notes, ...rests.map(({ title }) => `${title}.`), ...stage.absent],
+    failures: first.failures,
+  }
+}
+
+/** Leaves the system alone, because even a request for its status is work, and then stops it. */
+async function rest(name: string, system: System, { warmUp, seconds }: Times, say: Say): Promise<Rest> {
+  say(`without work: ${name}`)
+  await pause(warmUp * 1_000)
+  const fromMs = performance.now()
+  const beforeUs = system.processes().map(processorTimeUs)
+  await pause(seconds * 1_000)
+  const elapsedUs = (performance.now() - fromMs) * 1_000
+  const shares = system.processes().map((pid, n) => ratio(difference(beforeUs[n], processorTimeUs(pid)), elapsedUs))
+  const memory = system.processes().map(memoryOf)
+  await system.stop()
+  return { name, title: system.title, shares, memory }
+}
+
+const COLUMNS: readonly Column<Rest>[] = [
+  ['system', ({ name }) => name],
+  ['% of a core', ({ shares }) => percent(ratio(sum(shares), shares.length))],
+  ['of each node', ({ shares }) => shares.map(percent).join(' / ')],
+  ['resident MiB', ({ memory }) => memory.map((one) => mebibytes(one?.residentBytes ?? null)).join(' / ')],
+  ['own MiB', ({ memory }) => memory.map((one) => mebibytes(one?.ownBytes ?? null)).join(' / ')],
+]
+
+function percent(share: number | null): string {
+  return share === null ? '-' : (share * 100).toFixed(2)
+}
