@@ -7,10 +7,12 @@ import { text as readAll } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { WORKLOADS } from '../test/harness/callers/workloads.ts'
+import { etcdVersion } from '../test/harness/systems/etcd.ts'
 import { waitFor } from '../test/support/wait.ts'
 import type { Report } from './report.ts'
 
 const BENCH = fileURLToPath(new URL('../dist/bench/main.js', import.meta.url))
+const HAS_ETCD = etcdVersion() !== null
 
 let directory = ''
 let data = ''
@@ -98,6 +100,30 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(out).toMatch(/^Redis is not installed \(Debian: apt-get install redis-server\)\.$/m)
   })
 
+  test.each([
+    ['etcd', ['etcd (light)']],
+    ['etcd,etcd-clients', ['etcd (light)', 'decree by etcd (light)', 'etcd3', 'decree by etcd3']],
+  ])('--compare %s runs each of %j once', async (peers, names) => {
+    const args = [...SHORT, '--callers', '2', '--compare', peers, '--data-dir', data]
+    const { status, err } = await start(args).ended
+    const measured = [...err.matchAll(/^round 1: (.*), rmw, /gm)].map(([, name]) => name)
+    expect({ status, measured }).toEqual({ status: 0, measured: ['decree', ...(HAS_ETCD ? names : [])] })
+  })
+
+  test('measures young processes once, before all rounds, and compares them with each other', async () => {
+    const args = [...SHORT, '--rounds', '2', '--callers', '2', '--young', '0.5', '--compare', 'tokens']
+    const { status, out, err } = await start([...args, '--data-dir', data, '--json']).ended
+    expect(status).toBe(0)
+    const young = ['decree, first 0.5 s', 'decree + tokens, first 0.5 s']
+    const warm = ['decree', 'decree + tokens']
+    const measured = [...err.matchAll(/^round \d: (.*), rmw, /gm)].map(([, name]) => name)
+    expect(measured).toEqual([...young, ...warm, ...warm.toReversed()])
+    const { figures, ratios }: Report = JSON.parse(out)
+    expect(figures.map(({ contestant }) => contestant)).toEqual([...young, ...warm])
+    const [ours = 0, theirs = 0] = figures.map(({ transactionsPerSecond }) => transactionsPerSecond.median)
+    expect(ratios).toMatchObject([{ with: young[1], throughput: { median: ours / theirs } }, { with: warm[1] }])
+  })
+
   test('soaks: a row for each period, a verdict in the end', async () => {
     const args = [...SHORT, '--callers', '8', '--soak', '3s', '--data-dir', data]
     const { status, out } = await start(args).ended
@@ -148,6 +174,26 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(readdirSync(data)).toEqual([])
   })
 
+  test('measures nodes without work, and the first runs of programs', async () => {
+    const { status, out } = await start(['idle', ...SHORT, '--data-dir', data, '--json']).ended
+    expect(status).toBe(0)
+    const [rests = [], programs = []] = (JSON.parse(out) as Report).tables.map(({ rows }) => rows)
+    expect(rests.map(([name]) => name)).toEqual(HAS_ETCD ? ['decree', 'etcd'] : ['decree'])
+    for (const row of rests) {
+      const [, [mean] = [], shares = [], resident = [], own = []] = row.map((cell) => cell.split(' / ').map(Number))
+      expect(mean).toBeCloseTo(shares.reduce((sum, share) => sum + share) / 3, 1)
+      expect(own.map((mebibytes, n) => mebibytes > 0 && mebibytes < (resident[n] ?? 0))).toEqual([true, true, true])
+    }
+    // Nodes that have just started are still warming up their parser.
+    expect(Number(rests[0]?.[1])).toBeGreaterThan(0)
+    const sizes = programs.map(([name, tokens]) => `${name} ${Math.round(Number(tokens) / 100) * 100}`)
+    expect(sizes).toEqual(['import 100', 'import 1000', 'import 8000', 'rules 100', 'rules 1000', 'rules 8000'])
+    // Only the first run has to parse the largest program.
+    const [, , firstMs, , secondMs] = programs.at(-1) ?? []
+    expect(Number(firstMs)).toBeGreaterThan(Number(secondMs))
+    expect(readdirSync(data)).toEqual([])
+  })
+
   test('leaves nothing behind when it is interrupted', async () => {
     const { child, ended } = start([...SHORT, '--callers', '1,2', '--data-dir', data])
     let said = ''
@@ -172,8 +218,11 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     [['--soak', '10'], /use a time such as 90s or 10m/],
     [['--soak', '9s', '--compare', 'etcd'], /^--compare and --soak exclude each other\.$/],
     [['--soak', '9s', '--load-minutes', '1'], /^--soak and --load-minutes exclude each other\.$/],
+    [['--young', '10'], /^--young takes one workload and one number of --callers, /],
+    [['http', '--young', '10'], /^--young and http exclude each other\.$/],
     [['--watchers', '5'], /^--watchers is of use with watch only\.$/],
     [['watch', '--compare', 'redis'], /^watch can be compared with etcd only\.$/],
+    [['idle', '--compare', 'etcd-clients'], /^idle can be compared with etcd only\.$/],
     [['watch', '--backup'], /^watch and --backup exclude each other\.$/],
     [['--overload', '--soak', '9s'], /^--soak and --overload exclude each other\.$/],
     [['--overload', 'rmw', 'put'], /^--overload takes one workload\.$/],
@@ -190,9 +239,11 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     const { status, out } = await start(['--help']).ended
     expect(status).toBe(0)
     for (const option of [
+      '-- idle',
       '--quick',
       '--callers',
       '--compare',
+      '--young',
       '--soak',
       '--overload',
       '--against',

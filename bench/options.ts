@@ -14,14 +14,15 @@ import {
 import { type Cost, readCosts } from './guard.ts'
 
 /**
- * Systems that Decree can be compared with; `tls` and `tokens`: Decree itself, with these; `slow-disk`: on disks that take
- * longer to sync; `decree-redis`: with its data in Redis; `decree-postgres` and `decree-postgres-2`: one and two of its
- * servers on PostgreSQL.
+ * Systems that Decree can be compared with; `etcd-clients`: two clients of etcd, each on etcd and on Decree; `tls` and
+ * `tokens`: Decree itself, with these; `slow-disk`: on disks that take longer to sync; `decree-redis`: with its data in
+ * Redis; `decree-postgres` and `decree-postgres-2`: one and two of its servers on PostgreSQL.
  */
 const PEERS = [
   'etcd',
   'redis',
   'postgres',
+  'etcd-clients',
   'tls',
   'tokens',
   'slow-disk',
@@ -36,7 +37,7 @@ const MODES = ['soak', 'overload', 'queue', 'oneShots', 'replace', 'backup', 'lo
 export type Mode = 'rounds' | (typeof NAMED)[number] | (typeof MODES)[number]
 
 /** What is measured in place of workloads, by name. */
-const NAMED = ['watch', 'http'] as const
+const NAMED = ['watch', 'http', 'idle'] as const
 
 /** The options that were given. */
 interface Given {
@@ -48,6 +49,8 @@ interface Given {
   /** In seconds: the warm-up, and the measurement. */
   readonly warmUp?: number
   readonly seconds?: number
+  /** In seconds: how long the new processes are measured, before the first warm-up. */
+  readonly young?: number
   readonly compare?: readonly Peer[]
   /** How long, in seconds. */
   readonly soak?: number
@@ -85,6 +88,15 @@ const QUICK = { warmUp: 1, seconds: 3, rounds: 1 }
 const OVERLOAD = { callers: [256], loadProcesses: 2, seconds: 20 }
 const WATCH = { callers: [256], compare: ['etcd'] as const }
 const HTTP = { callers: [1, 64] }
+/** Long enough for each node to lead twice, and for processor time that Linux counts in steps of 10 ms. */
+const IDLE = { seconds: 30, compare: ['etcd'] as const }
+/** Where a mode has other defaults. */
+const DEFAULTS_OF: Partial<Record<Mode, Partial<typeof DEFAULTS>>> = {
+  overload: OVERLOAD,
+  watch: WATCH,
+  http: HTTP,
+  idle: IDLE,
+}
 
 /** The options of a benchmark. */
 export type Options = Given &
@@ -103,7 +115,8 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
       'Measures a fresh cluster of three server processes on this machine: callers that each run one program after the\n' +
         'other, through the client library, durable on every answer. Each answer is checked, and in the end every key.\n' +
         '`npm run bench -- lang` measures the language alone; `npm run bench -- watch` how changes reach watchers, beside etcd;\n' +
-        '`npm run bench -- http` reads and writes by HTTP, beside the library and an HTTP server that does nothing.',
+        '`npm run bench -- http` reads and writes by HTTP, beside the library and an HTTP server that does nothing;\n' +
+        '`npm run bench -- idle` what nodes without work use in 30 s, beside etcd, and the first runs of programs on new nodes.',
     )
     .argument('[workloads...]', `of ${WORKLOADS.join(', ')}; or all (default: rmw)`)
     .option('--quick', 'short runs: 3 s each after 1 s of warm-up, in one round')
@@ -115,8 +128,13 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     .option('--warm-up <seconds>', 'unmeasured start of each run (default: 10)', number(0, 3_600))
     .option('--seconds <seconds>', 'measured part of each run (default: 10)', number(0.1, 3_600))
     .option(
+      '--young <seconds>',
+      'also a row for the first seconds of the new processes, before any warm-up; for one workload and number of callers',
+      number(0.1, 3_600),
+    )
+    .option(
       '--compare <list>',
-      `the same on others that are installed, or on Decree with TLS, access tokens, slow disks or Redis, of ${PEERS.join(',')}; in alternation`,
+      `the same on others that are installed, or on Decree with TLS, access tokens, slow disks or Redis, of ${PEERS.join(',')}; in alternation. etcd is asked by one light client; etcd-clients adds the package etcd3, and both clients on Decree`,
       listOf(oneOf(PEERS)),
     )
     .option(
@@ -166,7 +184,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
   if (other !== undefined) throw new UsageError(`${shown(mode)} and ${shown(other)} exclude each other.`)
   const options: Options = {
     ...DEFAULTS,
-    ...(mode === 'overload' ? OVERLOAD : mode === 'watch' ? WATCH : mode === 'http' ? HTTP : {}),
+    ...DEFAULTS_OF[mode],
     ...(quick && QUICK),
     ...given,
     workloads: workloadsOf(mode, names),
@@ -179,13 +197,14 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
 
 /** A mode as it is typed. */
 function shown(mode: Mode): string {
-  return mode === 'watch' || mode === 'http'
+  return NAMED.some((name) => name === mode)
     ? mode
     : `--${mode.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`
 }
 
 function workloadsOf(mode: Mode, names: readonly string[]): readonly Workload[] {
   if (mode === 'watch') return ['put']
+  if (mode === 'idle') return []
   if (mode === 'http') return ['read', 'put']
   return names.length === 0 ? ['rmw'] : workloadsNamed(names)
 }
@@ -202,18 +221,24 @@ function workloadsNamed(given: readonly string[]): readonly Workload[] {
 
 /** A sentence about options that exclude each other; null: there are none. */
 function contradiction(options: Options, { watchers }: Given): string | null {
-  const { mode, compare, workloads, callers, keys, against } = options
-  if (mode === 'watch' && compare.some((peer) => peer !== 'etcd')) return 'watch can be compared with etcd only.'
+  const { mode, compare, workloads, callers, keys, against, young } = options
+  const isBesideEtcd = mode === 'watch' || mode === 'idle'
+  if (isBesideEtcd && compare.some((peer) => peer !== 'etcd')) return `${mode} can be compared with etcd only.`
   if (mode !== 'watch' && watchers !== undefined) return '--watchers is of use with watch only.'
-  if (mode !== 'rounds' && mode !== 'watch' && compare.length > 0) {
+  if (mode !== 'rounds' && !isBesideEtcd && compare.length > 0) {
     return `--compare and ${shown(mode)} exclude each other.`
   }
   if (mode !== 'rounds' && against !== undefined) return `--against and ${shown(mode)} exclude each other.`
+  if (mode !== 'rounds' && young !== undefined) return `--young and ${shown(mode)} exclude each other.`
+  if (young !== undefined && workloads.length * callers.length > 1) {
+    return '--young takes one workload and one number of --callers, because processes are young only once.'
+  }
   if ((mode === 'soak' || mode === 'overload') && workloads.length > 1) return `${shown(mode)} takes one workload.`
   const special = workloads.find((name) => name === 'transfer' || name === 'append-hot')
   if (mode === 'loadMinutes' && special !== undefined) return `--load-minutes does not go with ${special}.`
   const least = 2 * Math.max(...callers)
-  if (compare.length > 0 && keys < least) return `With --compare, --keys must be at least twice the callers: ${least}.`
+  if (mode !== 'idle' && compare.length > 0 && keys < least)
+    return `With --compare, --keys must be at least twice the callers: ${least}.`
   const rows = against?.filter((row) => workloads.includes(row.workload) && callers.includes(row.callers))
   if (rows?.length === 0) return 'The file of --against has no row of these workloads and callers.'
   return null
