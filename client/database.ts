@@ -353,10 +353,11 @@ export class Database implements AsyncDisposable {
   async #run(text: string, parameters?: Parameters, options?: CallOptions): Promise<Result> {
     checkWaiting(options, OPTIONS)
     const program = encodeProgram(text, parameters)
-    const answer = await this.#session.execute(program, mayWrite(text), options).catch((error: unknown) => {
+    try {
+      return decodeAnswer(await this.#session.execute(program, mayWrite(text), options))
+    } catch (error) {
       throw explainUnused(error, text)
-    })
-    return decodeAnswer(answer)
+    }
   }
 }
 

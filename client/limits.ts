@@ -65,8 +65,6 @@ export const LIMITS = {
   reopenMs: 500,
   /** Interval of the checks for deadlines and silent servers, while a call is late. */
   sweepMs: 10,
-  /** Maximum interval of these checks otherwise. Each costs a process with few calls as much as a call. */
-  sweepLastMs: 40,
   /** The first backoff before a call is sent again. It doubles up to `retryLastMs` and is randomized. */
   retryFirstMs: 10,
   retryLastMs: 100,

@@ -37,7 +37,8 @@ export function monitorOf(
     const now = performance.now()
     for (const stream of routes.all) stream.look(now)
     let waiting: Call | undefined
-    let nextMs = now + LIMITS.sweepLastMs
+    // No later call can be silent before. Each check costs a process with few calls as much as a call.
+    let nextMs = now + LIMITS.silenceMs
     for (const call of calls) {
       if (now >= call.deadlineMs) {
         isOver(call)
@@ -85,7 +86,9 @@ export function monitorOf(
     begin(deadlineMs: number): void {
       if (isClosed || (timer !== undefined && deadlineMs >= dueMs)) return
       const now = performance.now()
-      lookAt(Math.min(now + LIMITS.sweepLastMs, deadlineMs), now)
+      // Or the first check would take what has arrived before this call for a sign of life.
+      if (timer === undefined) for (const stream of routes.all) stream.look(now)
+      lookAt(Math.min(now + LIMITS.silenceMs, deadlineMs), now)
     },
 
     /** Whether this is the home server's response to the copy that tested it, and came in time. */

@@ -109,7 +109,9 @@ export class Calls implements Iterable<Call> {
     chunk.calls[place] = undefined
     chunk.size -= 1
     this.#numbered -= 1
-    if (chunk.size === 0) this.#chunks.delete(indexOf(call.number))
+    // The chunk of the next number stays, or a client with few calls would make a new one for each.
+    const index = indexOf(call.number)
+    if (chunk.size === 0 && index !== indexOf(this.#nextNumber)) this.#chunks.delete(index)
     return true
   }
 
