@@ -81,8 +81,11 @@ class NodeConnections extends ChannelCredentials {
     for (const [index, [socket]] of earlier.entries()) setTimeout(() => socket.destroy(), index * RENEWAL_MS).unref()
   }
 
-  /** Begins TLS on a new connection to `address`, if that is wanted. Returns the socket to speak on. */
-  async secure(address: string, socket: Socket): Promise<Socket> {
+  /**
+   * Begins TLS on a new connection to `address`, if that is wanted. Returns the socket to speak on. A handshake that this end has
+   * abandoned says nothing about the other one.
+   */
+  async secure(address: string, socket: Socket, isAbandoned = () => false): Promise<Socket> {
     const { tls, isTlsOptional = false, onInsecure } = this.#access
     const failedMs = this.#failedMs.get(address) ?? Number.NEGATIVE_INFINITY
     if (tls === null || (isTlsOptional && performance.now() - failedMs < WITHOUT_TLS_MS)) return socket
@@ -92,6 +95,7 @@ class NodeConnections extends ChannelCredentials {
       socket.once('close', () => this.#secured.delete(socket))
       return await secured(socket, hostOf(address), context)
     } catch (error) {
+      if (isAbandoned()) throw error
       if (isTlsOptional) this.#failedMs.set(address, performance.now())
       else onInsecure?.(address, error)
       throw error

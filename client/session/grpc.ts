@@ -60,8 +60,7 @@ function grpcChannel(address: string, credentials: ChannelCredentials): Channel 
         events.received(frame)
       },
       ended: (how, wasSent) => {
-        const ending = explain(address, misread ?? (how.code === status.OK ? undefined : how), isTaken)
-        events.ended(ending.fatal ? ending : { ...ending, arrived: wasSent })
+        events.ended(explain(address, misread ?? (how.code === status.OK ? undefined : how), isTaken, wasSent))
       },
     })
     return { write: (frame) => call.write(encode(frame)), cancel: () => call.cancel() }
@@ -101,12 +100,13 @@ export function greetingOf(headers: Metadata): Greeting {
 
 /**
  * Translates the end of a stream. A stopping server ends its streams without a cause. `isTaken`: whether the server had
- * accepted the stream.
+ * accepted the stream. `wasSent`: whether anything may have reached it.
  */
 export function explain(
   address: string,
   cause: { readonly code: status; readonly details: string } | undefined,
   isTaken = true,
+  wasSent = !NEVER_CONNECTED.test(cause?.details ?? ''),
 ): Ending {
   const details = cause?.details ?? ''
   switch (cause?.code) {
@@ -127,7 +127,7 @@ export function explain(
     default: {
       const why = details === '' ? 'ended the stream' : `cannot be reached: ${plainTrouble(details)}`
       const error = new DecreeError('unreachable', `${address} ${why}`, { cause })
-      return { error, fatal: false, arrived: !NEVER_CONNECTED.test(details) }
+      return { error, fatal: false, arrived: wasSent }
     }
   }
 }

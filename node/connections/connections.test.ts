@@ -139,6 +139,15 @@ describe('the connections of a server', () => {
     await stopped
   })
 
+  it('that have said nothing do not delay the end of the server', async () => {
+    const socket = connectSocket(Number(address.split(':')[1]), '127.0.0.1')
+    ends.push(() => socket.destroy())
+    await until(() => expect(countClients()).toBe(1))
+    const [accepted] = server.opening
+    server.forceShutdown()
+    expect(accepted?.destroyed).toBe(true)
+  })
+
   it('take a large decree without asking for permission, and more on other streams', async () => {
     const { session } = await open()
     await until(() => expect(session.remoteSettings.initialWindowSize).toBe(STREAM_WINDOW_BYTES))

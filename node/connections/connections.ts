@@ -51,8 +51,9 @@ export function takeConnections(
   /** `carrier`: the socket below TLS, or else `socket` itself. `serve` leaves the connection to grpc-js. */
   const begin = (socket: Socket, carrier: Socket, protocol: Protocol, serve: () => void): void => {
     accepted = carrier
-    if (socket.destroyed || server.isClosed) socket.destroy()
-    else if (protocol === 'direct') takeDirect(server, socket, carrier, open, limits)
+    server.opening.delete(carrier)
+    if (socket.destroyed || carrier.destroyed) return
+    if (protocol === 'direct') takeDirect(server, socket, carrier, open, limits)
     else serve()
   }
   for (const listener of listeners) {
@@ -60,6 +61,8 @@ export function takeConnections(
       // While the connection waits, nothing else listens for its errors.
       socket.on('error', () => undefined)
       if (!limits.admission.admit(socket)) return
+      server.opening.add(socket)
+      socket.once('close', () => server.opening.delete(socket))
       readOpening(socket, (protocol) => {
         const plain = () => begin(socket, socket, protocol, serve)
         limits.tasks.run(() =>

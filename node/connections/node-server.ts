@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import { Server, type ServerInterceptor, status } from '@grpc/grpc-js'
 import { ForwardService, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import { StoreService } from '../../proto/gen/decree/v1/store.ts'
@@ -25,6 +26,8 @@ export interface Guard {
 export class NodeServer extends Server {
   /** The open direct connections. */
   readonly direct = new Set<Http2Connection>()
+  /** The connections that have not shown yet what they speak. */
+  readonly opening = new Set<Socket>()
   readonly #guard: Guard | undefined
   readonly #handlers = new Map<string, (call: DirectCall) => void>()
   #isClosed = false
@@ -61,14 +64,19 @@ export class NodeServer extends Server {
   }
 
   override tryShutdown(done: (error?: Error) => void): void {
-    this.#isClosed = true
+    this.#close()
     for (const connection of this.direct) connection.goAway()
     super.tryShutdown(done)
   }
 
   override forceShutdown(): void {
-    this.#isClosed = true
+    this.#close()
     for (const connection of this.direct) connection.close()
     super.forceShutdown()
+  }
+
+  #close(): void {
+    this.#isClosed = true
+    for (const socket of this.opening) socket.destroy()
   }
 }

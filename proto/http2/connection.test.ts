@@ -10,6 +10,7 @@ import {
   DATA,
   END_STREAM,
   frame,
+  GOAWAY,
   HEADERS,
   headersFrames,
   numbersFrame,
@@ -136,6 +137,29 @@ describe("a server's end of a connection", () => {
     expect([streams.length, sent.at(-1)]).toEqual([16, numbersFrame(RST_STREAM, 33, REFUSED_STREAM)])
     await receive(numbersFrame(RST_STREAM, 1, 0), opening(35))
     expect(streams).toHaveLength(17)
+  })
+
+  it('is retired after a thousand calls, also if each is reset at once', async () => {
+    const { receive, streams, sent } = serve()
+    await receive(
+      times(1_100, (index) => Buffer.concat([opening(2 * index + 1), numbersFrame(RST_STREAM, 2 * index + 1, 0)])),
+    )
+    expect(streams).toHaveLength(1_000)
+    expect(sent).toContainEqual(numbersFrame(GOAWAY, 0, 1_999, 0))
+  })
+
+  it('leaves data in its stream while the client does not read, whatever the windows allow', async () => {
+    const { receive, streams, socket } = serve(false)
+    await receive(opening(1), numbersFrame(WINDOW_UPDATE, 0, 2 ** 30))
+    streams[0]?.write(Buffer.alloc(STREAM_WINDOW_BYTES))
+    expect(Math.round(socket.writableLength / 2 ** 20)).toBe(1)
+  })
+
+  it('answers any number of pings whose replies are read', async () => {
+    const server = serve()
+    for (let round = 0; round < 5; round += 1)
+      await server.receive(times(500, () => frame(PING, 0, 0, Buffer.alloc(8))))
+    expect([server.why, server.sent.filter((bytes) => bytes[3] === PING).length]).toEqual(['', 2_500])
   })
 
   it('lets other work be done between reads with many frames', async () => {

@@ -47,6 +47,13 @@ export interface ConnectionEvents {
 const WINDOW_BYTES = 2 ** 30
 /** The most calls at a time that a server accepts on a connection. Clients make two: one for requests, one for watches. */
 const CALLS_MAX = 16
+/**
+ * A server retires a connection after so many calls. Otherwise a client that resets each call at once could begin them faster than they
+ * are served.
+ */
+const CALLS_IN_ALL_MAX = 1_000
+/** Data waits in its stream while the socket holds more than this, whatever the windows allow. */
+const UNWRITTEN_BYTES_MAX = 2 ** 20
 /** The largest block of headers that is read. */
 const HEADERS_BYTES_MAX = 64 * 1024
 /** The most replies to pings, settings and calls that may wait because the other end does not read. */
@@ -62,7 +69,6 @@ const DROPPED = 'Connection dropped'
  */
 export class Http2Connection implements Carrier {
   isReady = false
-  window = FIRST_WINDOW_BYTES
   readonly #events: ConnectionEvents
   readonly #isServer: boolean
   #socket: Socket | null = null
@@ -71,6 +77,8 @@ export class Http2Connection implements Carrier {
   #lastId = -1
   /** The window that the other end gives to new streams. */
   #streamWindow = FIRST_WINDOW_BYTES
+  /** The number of bytes of data that the other end accepts on all streams together. */
+  #window = FIRST_WINDOW_BYTES
   readonly #unread = new Unread()
   /** Bytes received that the other end's window has not got back yet. */
   #owed = 0
@@ -91,20 +99,26 @@ export class Http2Connection implements Carrier {
     return !this.#isRetired
   }
 
-  /** Begins to speak on the socket. A server must have checked that it begins with the client's opening. */
+  get room(): number {
+    return (this.#socket?.writableLength ?? 0) > UNWRITTEN_BYTES_MAX ? 0 : this.#window
+  }
+
+  /** Begins to speak on the socket. The client's opening has been sent by then, and a server has checked it but not read it. */
   attach(socket: Socket): void {
-    if (this.#isClosed) return void socket.destroy()
     this.#socket = socket
-    if (this.#isServer) socket.read(PREFACE.length)
+    if (this.#isServer) {
+      socket.read(PREFACE.length)
+      socket.write(OPENINGS.server)
+    }
     socket.setNoDelay(true)
     socket.on('data', (chunk: Buffer) => this.#receive(chunk, socket))
     socket.on('error', (error) => this.close(this.isReady ? DROPPED : error.message))
     for (const event of ['end', 'close']) {
       socket.on(event, () => this.close(this.isReady ? DROPPED : 'Failed to connect'))
     }
+    socket.on('drain', () => this.#widenAll(0))
     socket.resume()
-    const opening = this.#isServer ? OPENINGS.server : OPENINGS.client
-    socket.write(Buffer.concat([opening, numbersFrame(WINDOW_UPDATE, 0, WINDOW_BYTES)]))
+    socket.write(numbersFrame(WINDOW_UPDATE, 0, WINDOW_BYTES))
   }
 
   /** Begins a call. Nothing of it is sent before the connection is ready. */
@@ -145,6 +159,11 @@ export class Http2Connection implements Carrier {
 
   write(frames: Buffer, written?: Written): void {
     if (this.#socket?.writable === true) this.#socket.write(frames, written)
+  }
+
+  writeData(bytes: Buffer, written?: Written): void {
+    this.#window -= bytes.length - HEAD_BYTES
+    this.write(bytes, written)
   }
 
   forget({ id }: Stream): void {
@@ -243,7 +262,7 @@ export class Http2Connection implements Carrier {
       }
       case WINDOW_UPDATE:
         if (id !== 0) return this.#streams.get(id)?.widen(numberIn(payload))
-        this.window += numberIn(payload)
+        this.#window += numberIn(payload)
         return this.#widenAll(0)
       case PUSH_PROMISE:
         throw new Violation('a push, which is disabled')
@@ -286,22 +305,17 @@ export class Http2Connection implements Carrier {
     if (this.#events.called === undefined || id % 2 === 0) throw new Violation('headers of a stream that nobody opened')
     this.#lastId = id
     if (this.#isRetired || this.#streams.size >= CALLS_MAX) this.#reply(numbersFrame(RST_STREAM, id, REFUSED_STREAM))
-    else {
-      // Whatever the call is answered with counts, too.
-      this.#countReply()
-      this.#events.called(headers, (events) => this.#add(id, true, events))
-    }
-  }
-
-  #reply(bytes: Buffer): void {
-    this.#countReply()
-    this.write(bytes)
+    else this.#events.called(headers, (events) => this.#add(id, true, events))
+    if (id >= 2 * CALLS_IN_ALL_MAX - 1) this.goAway()
   }
 
   /** Replies are not under flow control, so they would fill the memory if the other end did not read them. */
-  #countReply(): void {
-    this.#replies = this.#socket?.writableNeedDrain === true ? this.#replies + 1 : 0
+  #reply(bytes: Buffer): void {
+    this.#replies += 1
     if (this.#replies > REPLIES_MAX) throw new Violation('frames whose replies are not read')
+    this.write(bytes, () => {
+      this.#replies -= 1
+    })
   }
 }
 

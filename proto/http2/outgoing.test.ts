@@ -1,11 +1,15 @@
 import { randomBytes } from 'node:crypto'
+import { promises as dns } from 'node:dns'
 import { once } from 'node:events'
 import { createServer as createHttpServer } from 'node:http'
 import { constants, createServer, type ServerHttp2Stream, type ServerOptions } from 'node:http2'
-import type { AddressInfo, Server, Socket } from 'node:net'
+import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from 'node:net'
+import { createSecureContext } from 'node:tls'
+import { promisify } from 'node:util'
 import { status } from '@grpc/grpc-js'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { credentialsFor, PLAIN_CREDENTIALS } from '../channel.ts'
+import { drawHosts } from '../testing/names.ts'
 import { MESSAGE_BYTES_MAX } from './frames.ts'
 import type { Headers } from './hpack.ts'
 import { OutgoingConnection } from './outgoing.ts'
@@ -144,6 +148,52 @@ describe('a call to another implementation of HTTP/2', () => {
   it('has not arrived at a server that speaks HTTP/1', async () => {
     const { ended } = call(await connectTo(createHttpServer()))
     expect(await ended).toMatchObject({ details: expect.stringContaining('protocol error'), wasSent: false })
+  })
+
+  it.each(['127.0.0.1:99999', '127.0.0.1'])(
+    'to %s, which is no address, fails and has not arrived',
+    async (address) => {
+      const { ended } = call(new OutgoingConnection(address, PLAIN_CREDENTIALS))
+      expect(await ended).toMatchObject({ code: status.UNAVAILABLE, wasSent: false })
+    },
+  )
+
+  it.each<[string, (socket: Socket) => unknown]>([
+    ['hangs', (socket) => ends.push(() => socket.destroy())],
+    ['closes the connection', (socket) => socket.destroy()],
+  ])('reaches the second address of a name if the first one %s', async (_, accept) => {
+    const hosts = drawHosts(2)
+    const second = serving(echo).listen(0, hosts[1])
+    await once(second, 'listening')
+    const { port } = second.address() as AddressInfo
+    const first = createTcpServer(accept).listen(port, hosts[0])
+    await once(first, 'listening')
+    const lookup = vi.spyOn(dns, 'lookup').mockResolvedValue(hosts.map((address) => ({ address, family: 4 })) as never)
+    const connection = new OutgoingConnection(`both:${port}`, PLAIN_CREDENTIALS)
+    ends.push(
+      () => lookup.mockRestore(),
+      () => first.close(),
+      () => second.close(),
+      () => connection.close(),
+    )
+    const { made, ended } = call(connection)
+    made.end()
+    expect(await ended).toMatchObject({ code: status.OK })
+  })
+
+  it('that is given up during the handshake does not make the next one go without TLS', async () => {
+    const credentials = credentialsFor({ tls: () => createSecureContext(), token: null, isTlsOptional: true })
+    const firstBytes: (number | undefined)[] = []
+    const server = createTcpServer((socket) =>
+      socket.on('error', () => undefined).once('data', (bytes) => firstBytes.push(bytes[0])),
+    )
+    const first = await connectTo(server, credentials)
+    await vi.waitFor(() => expect(firstBytes).toHaveLength(1))
+    first.close()
+    await vi.waitFor(async () => expect(await promisify(server.getConnections.bind(server))()).toBe(0))
+    const second = new OutgoingConnection(`127.0.0.1:${(server.address() as AddressInfo).port}`, credentials)
+    ends.push(() => second.close())
+    await vi.waitFor(() => expect(firstBytes).toEqual([0x16, 0x16]))
   })
 
   it('pings a server that is silent, and so keeps the connection', async () => {

@@ -1,11 +1,10 @@
-import { promises as dns } from 'node:dns'
-import { connect, type LookupFunction, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { unescape as unescapeText } from 'node:querystring'
 import { type ChannelCredentials, status } from '@grpc/grpc-js'
-import { hostOf, portOf } from '../address.ts'
 import { accessBy, SILENT_MS_MAX } from '../channel.ts'
 import { breakWhenSilent } from '../silence.ts'
 import { type ConnectionEvents, Http2Connection } from './connection.ts'
+import { dial, type Secure } from './dial.ts'
 import type { Headers } from './hpack.ts'
 import type { Status, Stream } from './stream.ts'
 
@@ -25,8 +24,6 @@ export type OutgoingCall = Pick<Stream, 'write' | 'cancel'> & { end(): void }
 const PING_MS = 1_000
 /** It is also pinged at every so many checks for silence, because it closes connections on which nothing arrives. */
 const PING_LOOKS = 20
-/** If a name has several addresses, each but the last gets this time to accept the connection, in ms. */
-const ADDRESS_MS = 1_000
 
 /**
  * One connection to a node, for calls with streams. It is made at once and never again, so the owner makes another one when this is
@@ -34,39 +31,41 @@ const ADDRESS_MS = 1_000
  */
 export class OutgoingConnection {
   readonly #http2: Http2Connection
-  readonly #socket: Socket
-  readonly #headers: Record<string, string>
+  readonly #headers: Headers
+  #carrier: Socket | undefined
 
   /** `address`: `host:port`. `credentials`: from `credentialsFor`. */
   constructor(address: string, credentials: ChannelCredentials, events: Omit<ConnectionEvents, 'called'> = {}) {
     const access = accessBy(credentials)
-    const socket = connect({ host: hostOf(address), port: portOf(address), lookup, ...CONNECTING })
-    this.#socket = socket
-    this.#headers = { ':method': 'POST', ':scheme': 'http', ':authority': address, ':path': '', ...GRPC }
-    if (access.authorization !== null) this.#headers.authorization = access.authorization
+    const { authorization } = access
+    this.#headers = {
+      ':method': 'POST',
+      ':scheme': credentials._isSecure() ? 'https' : 'http',
+      ':authority': address,
+      // Each call sets it. Names with a colon must come first.
+      ':path': '',
+      'content-type': 'application/grpc',
+      te: 'trailers',
+      ...(authorization !== null && { authorization }),
+    }
     const http2 = new Http2Connection({
       ...events,
-      ready: () => {
-        let looks = 0
-        breakWhenSilent(socket, SILENT_MS_MAX, (silentMs) => {
-          looks += 1
-          if (silentMs === PING_MS || looks % PING_LOOKS === 0) http2.ping()
-        })
-        events.ready?.()
-      },
       closed: (why) => {
-        socket.destroy()
+        abandon()
         events.closed?.(why)
       },
     })
     this.#http2 = http2
-    const fail = (error: Error) => http2.close((error instanceof AggregateError ? error.errors[0] : error).message)
-    socket.on('error', (error) => http2.isReady || fail(error))
-    socket.once('connect', () => {
-      access.secure(address, socket).then((secured) => {
-        if (secured !== socket) this.#headers[':scheme'] = 'https'
-        http2.attach(secured)
-      }, fail)
+    const secure: Secure = (socket, isAbandoned) => access.secure(address, socket, isAbandoned)
+    const abandon = dial(address, secure, (outcome) => {
+      if (!('socket' in outcome)) return http2.close(outcome.message)
+      this.#carrier = outcome.carrier
+      let looks = 0
+      breakWhenSilent(outcome.carrier, SILENT_MS_MAX, (silentMs) => {
+        looks += 1
+        if (silentMs === PING_MS || looks % PING_LOOKS === 0) http2.ping()
+      })
+      http2.attach(outcome.socket)
     })
   }
 
@@ -82,7 +81,7 @@ export class OutgoingConnection {
 
   /** Grows with every byte from the server. */
   get bytesRead(): number {
-    return this.#socket.bytesRead
+    return this.#carrier?.bytesRead ?? 0
   }
 
   /** Calls the method at `path`. Messages wait until the connection is ready. */
@@ -112,17 +111,6 @@ export class OutgoingConnection {
   close(why?: string): void {
     this.#http2.close(why)
   }
-}
-
-const CONNECTING = { noDelay: true, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: ADDRESS_MS } as const
-const GRPC = { 'content-type': 'application/grpc', te: 'trailers' } as const
-
-/** The same lookup as that of grpc-js, so that all calls to a name reach the same addresses. */
-const lookup: LookupFunction = (host, _options, found) => {
-  dns.lookup(host, { all: true }).then(
-    (addresses) => found(null, addresses),
-    (error) => found(error, []),
-  )
 }
 
 /** What gRPC takes the responses of proxies and other servers for. */

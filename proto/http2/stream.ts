@@ -46,9 +46,11 @@ export type Written = (error?: Error | null) => void
 export interface Carrier {
   /** Whether frames can be written. */
   readonly isReady: boolean
-  /** The number of bytes of data that the other end accepts on all streams together. */
-  window: number
-  write(frames: Buffer, written?: Written): void
+  /** The number of bytes of data that can be written now. */
+  readonly room: number
+  write(frames: Buffer): void
+  /** Writes one frame with data, for which there must be room. */
+  writeData(frame: Buffer, written?: Written): void
   forget(stream: Stream): void
 }
 
@@ -67,7 +69,7 @@ const CREDIT_BYTES = STREAM_WINDOW_BYTES / 8
 /** One end of a gRPC call: messages in both directions, under flow control. */
 export class Stream {
   readonly id: number
-  /** Whether anything has been written, so that the other end may know of the stream. */
+  /** Whether anything has been written, so that the other end may know of the stream. If not, its call certainly had no effect. */
   isKnown: boolean
   readonly #carrier: Carrier
   readonly #events: StreamEvents
@@ -187,13 +189,12 @@ export class Stream {
 
   /** The largest payload that can be sent now. */
   #room(): number {
-    return Math.min(PAYLOAD_BYTES_MAX, this.#window, this.#carrier.window)
+    return Math.min(PAYLOAD_BYTES_MAX, this.#window, this.#carrier.room)
   }
 
   #sendData(bytes: Buffer, written: Written | undefined): void {
     this.#window -= bytes.length - HEAD_BYTES
-    this.#carrier.window -= bytes.length - HEAD_BYTES
-    this.#carrier.write(bytes, written)
+    this.#carrier.writeData(bytes, written)
   }
 
   #add(unsent: Unsent): void {
