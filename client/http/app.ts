@@ -1,12 +1,7 @@
 import compress from '@fastify/compress'
 import swagger from '@fastify/swagger'
 import { Ajv } from 'ajv'
-import Fastify, {
-  type FastifyInstance,
-  type FastifyReply,
-  type FastifyRequest,
-  type FastifySchemaCompiler,
-} from 'fastify'
+import Fastify, { type FastifyInstance, type FastifyRequest, type FastifySchemaCompiler } from 'fastify'
 import type { CallNode } from '../serving/node-channel.ts'
 import type { ServingLog, ServingOptions } from '../serving/options.ts'
 import { SessionPool } from '../serving/session-pool.ts'
@@ -15,6 +10,7 @@ import { tokenOf } from './calls.ts'
 import { certificateOptions, protect } from './certificates.ts'
 import { closeInTime } from './connections.ts'
 import { addConsole } from './console.ts'
+import { serveDirectly } from './direct.ts'
 import { addDkvRoutes } from './dkv.ts'
 import { addEntryRoutes } from './entries.ts'
 import { addHandOffRoute } from './hand-off.ts'
@@ -29,6 +25,7 @@ import { HttpError, type Problem, problemOf, problemOfRepeat } from './problem.t
 import { addProgramRoutes } from './programs.ts'
 import { checkQueries } from './queries.ts'
 import { JSON_WANTED, refusalIn, refuseConnection, violationError } from './refusals.ts'
+import { API_HEADERS, COMPRESSED_BYTES_MIN, SAFETY_HEADERS, sendProblem } from './reply.ts'
 import type { AddRoutes } from './schema-types.ts'
 import { CHANGES, ENTRY, LIST, PROBLEM, RESULT } from './schemas.ts'
 import { addStatusRoute, STATUS, TOP } from './status.ts'
@@ -86,8 +83,8 @@ export async function createApp(
   }) as unknown as FastifyInstance
   app.server.maxConnections = options.connectionsMax
   app.server.headersTimeout = limits.headersMs
-  if (tls !== null) protect(app, tls, log)
-  closeInTime(app)
+  const isRefused = tls === null ? () => false : protect(app, tls, log)
+  const isClosing = closeInTime(app)
   app.addHook('onClose', async () => sessions.close())
 
   app.setValidatorCompiler(schemaCompiler)
@@ -104,6 +101,7 @@ export async function createApp(
     return sendProblem(reply, mayRepeat ? problemOfRepeat(problem) : problem)
   })
   await app.register(compress, {
+    threshold: COMPRESSED_BYTES_MIN,
     onUnsupportedRequestEncoding: unknownEncoding,
   })
   app.setNotFoundHandler((request) => {
@@ -111,11 +109,18 @@ export async function createApp(
   })
   // The hooks that every request passes are no async functions, which would cost more than what they do.
   app.addHook('onRequest', (_request, reply, done) => {
-    // A browser must neither take a value for a page, nor show the console inside of another page.
-    reply.header('x-content-type-options', 'nosniff').header('x-frame-options', 'DENY')
+    reply.headers(SAFETY_HEADERS)
     done()
   })
-  guardOrigins(app, options)
+  const noPage = guardOrigins(app, options)
+  serveDirectly(app, {
+    sessions,
+    limits,
+    headers: { ...SAFETY_HEADERS, ...noPage.headers, ...API_HEADERS },
+    isWelcome: ({ socket, headers }) => !isRefused(socket) && noPage.isWelcome(headers),
+    isClosing,
+    describe,
+  })
   // Whoever may not do anything here cannot keep the thread busy with a large body.
   app.addHook('onRequest', (request, _reply, done) => {
     if (request.is404) throw notFound(request)
@@ -146,7 +151,7 @@ export async function createApp(
   })
   await app.register(async (api) => {
     api.addHook('onRequest', (_request, reply, done) => {
-      reply.header('cache-control', 'no-store')
+      reply.headers(API_HEADERS)
       done()
     })
     const refuse = refuseOtherMethods(api)
@@ -175,12 +180,6 @@ function unknownEncoding(encoding: string): HttpError {
     415,
     `The body has the encoding ${encoding}; gzip, br and deflate are possible.`,
   )
-}
-
-function sendProblem(reply: FastifyReply, problem: Problem): FastifyReply {
-  if (problem.status === 401) reply.header('www-authenticate', 'Bearer')
-  if (problem.retryAfterMs !== undefined) reply.header('retry-after', Math.ceil(problem.retryAfterMs / 1_000))
-  return reply.code(problem.status).type('application/problem+json').send(JSON.stringify(problem))
 }
 
 /**

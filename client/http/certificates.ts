@@ -23,9 +23,10 @@ export function certificateOptions({ certifiesClients }: TlsSettings) {
 
 /**
  * Refuses clients without a valid certificate if they need one, and uses new files when they change. Call it before the
- * first route is added. Throws a `TlsError` if a file is missing or wrong.
+ * first route is added. Returns a function that tells whether it refuses a connection. Throws a `TlsError` if a file is missing
+ * or wrong.
  */
-export function protect(app: FastifyInstance, settings: TlsSettings, log: ServingLog): void {
+export function protect(app: FastifyInstance, settings: TlsSettings, log: ServingLog): (socket: Socket) => boolean {
   const server = tlsServerOf(app.server)
   const reports = new Reports((address, why) => log.warn({ address, why }, 'no connection by TLS'))
   /** Why the client at the other end is not served. */
@@ -41,15 +42,18 @@ export function protect(app: FastifyInstance, settings: TlsSettings, log: Servin
     setTimeout(() => socket.destroy(), busy.has(socket) ? LEAVE_MS : 0).unref()
   }
   refusePlainHttp(server)
-  app.addHook('onResponse', async ({ raw }) => void busy.delete(raw.socket))
+  server.on('request', ({ socket }, response) => {
+    busy.add(socket)
+    response.on('finish', () => busy.delete(socket))
+  })
   app.addHook('onRequest', async ({ raw }) => {
-    busy.add(raw.socket)
     const why = refusals.get(raw.socket)
     if (why === undefined) return
     const remedy = 'Use a certificate from an authority that the node accepts; see docs/operating/tls.md'
     throw new HttpError('not_allowed', 403, `This node refuses the connection: ${why}. ${remedy}.`)
   })
   renewIdentity(server, settings, log, refuse, dismiss)
+  return (socket) => refusals.has(socket)
 }
 
 function tlsServerOf(server: Server): TlsServer {

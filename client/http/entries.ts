@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import type { FastifyReply, FastifyRequest } from 'fastify'
+import type { FastifyRequest } from 'fastify'
 import { TTL_MS_MAX } from '../../lang/ttl.ts'
 import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
 import { formatValue } from '../json/value.ts'
@@ -13,6 +13,7 @@ import { type Asked, runCall } from './calls.ts'
 import { bodyType, decodeText, mayBeJson, parseBody } from './json-body.ts'
 import { CHECK, etagOf, isCurrent, preconditionOf } from './preconditions.ts'
 import { HttpError, invalid } from './problem.ts'
+import type { Reply } from './reply.ts'
 import type { Api } from './schema-types.ts'
 import {
   DELETED,
@@ -68,7 +69,7 @@ function run(
   sessions: SessionPool,
   key: string,
   request: Asked,
-  reply: Pick<FastifyReply, 'raw'>,
+  reply: Reply,
   name: keyof typeof PROGRAMS,
   more: Parameters = {},
 ): Promise<ProgramResult> {
@@ -80,8 +81,8 @@ export async function readEntry(
   sessions: SessionPool,
   key: string,
   request: ReadRequest,
-  reply: FastifyReply,
-): Promise<FastifyReply> {
+  reply: Reply,
+): Promise<Reply> {
   const answer = await run(sessions, key, request, reply, 'read')
   const quoted = JSON.stringify(key)
   const [version, revision] = listOf(answer.value.value).map(({ kind }) =>
@@ -106,19 +107,42 @@ export async function readEntry(
 const RAW_WANTED = /^\s*(?:text\/plain|application\/octet-stream)\s*(?:[,;]|$)/i
 
 /** A string is sent as text, bytes as they are, and everything else as JSON. */
-function sendRaw(reply: FastifyReply, { kind }: WireValue): FastifyReply {
+function sendRaw(reply: Reply, { kind }: WireValue): Reply {
   if (kind?.$case === 'string') return reply.type('text/plain; charset=utf-8').send(kind.value)
   if (kind?.$case === 'bytes') return reply.type('application/octet-stream').send(Buffer.from(kind.value))
   return reply.type('application/json').send(formatValue({ kind }, 'compact'))
 }
 
 /** Reads the value that a body stands for: with `raw` the text or the bytes that it has, otherwise what its type says. */
-function parseEntry(request: FastifyRequest, body: Buffer): Input | undefined {
+export function parseEntry(request: Pick<FastifyRequest, 'headers' | 'query'>, body: Buffer): Input | undefined {
   const type = bodyType(request)
   const isRaw = (request.query as ReadRequest['query']).raw !== undefined
   if (!isRaw && mayBeJson(type)) return parseBody(body, '; add ?raw to write the body as it is')
   const isText = isRaw && !type.startsWith('text/') ? isUtf8(body) : type.startsWith('text/')
   return isText ? decodeText(body) : body
+}
+
+/** Writes the body as the value of the key, and responds with the revision. */
+export async function writeEntry(
+  sessions: SessionPool,
+  key: string,
+  request: WriteRequest,
+  reply: Reply,
+): Promise<Reply> {
+  const { body: value } = request
+  const ttl = ttlFor(request.query)
+  if (value === undefined) throw invalid('The body is missing. It must be the value, as JSON.')
+  if (value === null) throw invalid('The value must not be null. To delete the key, use DELETE.')
+  const parameters = { ...preconditionOf(request.headers), value }
+  const answer = await (ttl === undefined
+    ? run(sessions, key, request, reply, 'put', parameters)
+    : needingTtl(run(sessions, key, request, reply, 'put with ttl', { ...parameters, ttl })))
+  const { revision, existed } = writtenBy(answer)
+  return reply
+    .code(existed ? 200 : 201)
+    .header('etag', etagOf(revision))
+    .type('application/json')
+    .send(`{"revision":${revision}}`)
 }
 
 /** Adds reading, writing and deleting of single keys. */
@@ -134,26 +158,11 @@ export function addEntryRoutes(app: Api, sessions: SessionPool): void {
 }
 
 function addRoutes(app: Api, sessions: SessionPool): void {
-  const read = (key: string, request: ReadRequest, reply: FastifyReply) => readEntry(sessions, key, request, reply)
+  const read = (key: string, request: ReadRequest, reply: Reply) => readEntry(sessions, key, request, reply)
 
-  const write = async (key: string, request: WriteRequest, reply: FastifyReply) => {
-    const { body: value } = request
-    const ttl = ttlFor(request.query)
-    if (value === undefined) throw invalid('The body is missing. It must be the value, as JSON.')
-    if (value === null) throw invalid('The value must not be null. To delete the key, use DELETE.')
-    const parameters = { ...preconditionOf(request.headers), value }
-    const answer = await (ttl === undefined
-      ? run(sessions, key, request, reply, 'put', parameters)
-      : needingTtl(run(sessions, key, request, reply, 'put with ttl', { ...parameters, ttl })))
-    const { revision, existed } = writtenBy(answer)
-    return reply
-      .code(existed ? 200 : 201)
-      .header('etag', etagOf(revision))
-      .type('application/json')
-      .send(`{"revision":${revision}}`)
-  }
+  const write = (key: string, request: WriteRequest, reply: Reply) => writeEntry(sessions, key, request, reply)
 
-  const remove = async (key: string, request: Asked, reply: FastifyReply) => {
+  const remove = async (key: string, request: Asked, reply: Reply) => {
     const answer = await run(sessions, key, request, reply, 'delete', preconditionOf(request.headers))
     const { revision, existed } = writtenBy(answer)
     return reply.type('application/json').send(`{"revision":${revision},"existed":${existed}}`)

@@ -1,3 +1,4 @@
+import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import { hostname } from 'node:os'
 import cors from '@fastify/cors'
@@ -7,6 +8,17 @@ import type { ServingOptions } from '../serving/options.ts'
 import { ASSETS } from './console.ts'
 import { HttpError } from './problem.ts'
 
+/** The headers of responses that pages of other origins may read. */
+const EXPOSED = 'etag, retry-after, www-authenticate'
+
+/** How the guard treats requests that come from no web page. */
+export interface NoPage {
+  /** Whether the request is one of these, and names a host of this node. */
+  isWelcome(headers: IncomingHttpHeaders): boolean
+  /** What it adds to their responses. */
+  readonly headers: Readonly<Record<string, string>>
+}
+
 /**
  * Keeps web pages of other origins from reading and writing. A browser on the operator's machine can reach the node, and would
  * otherwise act for any page that it shows.
@@ -15,7 +27,7 @@ import { HttpError } from './problem.ts'
  * - `Host` tells for which name the browser has taken this server. A foreign page could have its own name resolved to the
  *   address of the node, and would then be of the same origin.
  */
-export function guardOrigins(app: FastifyInstance, { address, servers, origins }: ServingOptions): void {
+export function guardOrigins(app: FastifyInstance, { address, servers, origins }: ServingOptions): NoPage {
   const allowed: ReadonlySet<string> = new Set(origins)
   const hosts: ReadonlySet<string> = new Set([
     'localhost',
@@ -25,16 +37,19 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
   ])
   /** The last value of `Host` that was right. Most requests have the same. */
   let known = ''
+  const isOwnHost = (host: string): boolean => {
+    if (host === known) return true
+    const name = nameOf(host)
+    // Every browser sends the name. An address was not looked up, so nobody has had it resolved to this node.
+    if (name !== '' && isIP(name) === 0 && !hosts.has(name)) return false
+    known = host
+    return true
+  }
   app.addHook('onRequest', (request, _reply, done) => {
     const { host = '', origin } = request.headers
-    if (host !== known) {
-      const name = nameOf(host)
-      // Every browser sends the name. An address was not looked up, so nobody has had it resolved to this node.
-      if (name !== '' && isIP(name) === 0 && !hosts.has(name)) {
-        const remedy = `add --http-origin ${request.protocol}://${host} if this name belongs to the node`
-        throw new HttpError('not_allowed', 421, `This node is not known as ${host}; ${remedy}.`)
-      }
-      known = host
+    if (!isOwnHost(host)) {
+      const remedy = `add --http-origin ${request.protocol}://${host} if this name belongs to the node`
+      throw new HttpError('not_allowed', 421, `This node is not known as ${host}; ${remedy}.`)
     }
     // The console's own files are no secret. A browser names the origin of each script that it loads, and through a proxy that is not
     // the name of this node. So the page can at least show why its requests are refused.
@@ -50,9 +65,13 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
     app.register(cors, {
       origin: [...origins],
       methods: ['GET', 'PUT', 'POST', 'DELETE'],
-      exposedHeaders: ['etag', 'retry-after', 'www-authenticate'],
+      exposedHeaders: EXPOSED,
       maxAge: 600,
     })
+  }
+  return {
+    isWelcome: ({ host = '', origin, 'sec-fetch-site': site }) => (origin ?? site) === undefined && isOwnHost(host),
+    headers: origins.length > 0 ? { vary: 'Origin', 'access-control-expose-headers': EXPOSED } : {},
   }
 }
 
