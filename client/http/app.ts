@@ -1,7 +1,12 @@
 import compress from '@fastify/compress'
 import swagger from '@fastify/swagger'
 import { Ajv } from 'ajv'
-import Fastify, { type FastifyInstance, type FastifyRequest, type FastifySchemaCompiler } from 'fastify'
+import Fastify, {
+  type FastifyInstance,
+  type FastifyReply,
+  type FastifyRequest,
+  type FastifySchemaCompiler,
+} from 'fastify'
 import type { CallNode } from '../serving/node-channel.ts'
 import type { ServingLog, ServingOptions } from '../serving/options.ts'
 import { SessionPool } from '../serving/session-pool.ts'
@@ -78,7 +83,7 @@ export async function createApp(
     forceCloseConnections: true,
     routerOptions: { maxParamLength: limits.pathLengthMax },
     schemaErrorFormatter: violationError,
-    frameworkErrors: (error, _request, reply) => sendProblem(reply, describe(error)),
+    frameworkErrors: (error, _request, reply: FastifyReply) => sendProblem(reply, describe(error)),
     clientErrorHandler: refuseConnection,
   }) as unknown as FastifyInstance
   app.server.maxConnections = options.connectionsMax

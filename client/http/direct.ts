@@ -33,7 +33,7 @@ const NO_QUERY = { timeoutMs: TIMEOUT.timeoutMs.default } as const
 
 /**
  * Serves plain `GET` and `PUT` requests for single keys in front of fastify, with the handlers of their routes. Hooks, validation and
- * fastify's reply would take a quarter of the thread's time. Every request for which one of them has something to do takes the route.
+ * fastify's reply would take a fifth of the thread's time. Every request for which one of them has something to do takes the route.
  */
 export function serveDirectly(app: FastifyInstance, context: DirectContext): void {
   const { sessions, limits, headers: common, isWelcome, isClosing, describe } = context
@@ -139,14 +139,21 @@ class DirectReply implements Reply {
   }
 
   send(body?: string | Buffer): this {
-    if (body !== undefined) {
-      this.body = body
-      const bytes = Buffer.byteLength(body)
-      const mayCompress = bytes >= COMPRESSED_BYTES_MIN && this.raw.req.headers['accept-encoding'] !== undefined
-      if (mayCompress && this.#compress(this)) return this
-      this.header('content-length', String(bytes))
+    const { raw } = this
+    if (body === undefined) {
+      raw.writeHead(this.status, this.headers).end()
+      return this
     }
-    this.raw.writeHead(this.status, this.headers).end(body)
+    this.body = body
+    const bytes = Buffer.byteLength(body)
+    const mayCompress = bytes >= COMPRESSED_BYTES_MIN && raw.req.headers['accept-encoding'] !== undefined
+    if (mayCompress && this.#compress(this)) return this
+    this.header('content-length', String(bytes))
+    // `end(body)` adds an empty chunk, and Node takes longer to write two chunks than one.
+    raw.socket?.cork()
+    raw.writeHead(this.status, this.headers).write(body)
+    raw.socket?.uncork()
+    raw.end()
     return this
   }
 }

@@ -62,6 +62,7 @@ describe('HTTP with TLS', () => {
   it('serves clients with a certificate', async () => {
     const { status, text } = await get(url, client)
     expect({ status, body: JSON.parse(text) }).toMatchObject({ status: 200, body: { healthy: true, up: 1 } })
+    expect(await get(url.replace('status', 'kv/a'), client)).toMatchObject({ status: 404 })
   })
 
   it('tells others why it refuses them', async () => {

@@ -1,6 +1,8 @@
 import { once } from 'node:events'
 import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http'
-import { buffer } from 'node:stream/consumers'
+import { connect } from 'node:net'
+import { buffer, text } from 'node:stream/consumers'
+import { gunzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type HttpNode, startHttpNode } from '../support/http-node.ts'
 
@@ -27,14 +29,16 @@ async function startCounting(origins: readonly string[]): Promise<Counting> {
   return { ...node, port, routed: () => routed }
 }
 
-/** The whole response, with its headers in their order, but without the date. */
+/** The whole response, with its headers in their order, but without what differs between nodes: date, revisions, and so the length. */
 async function ask({ port }: Counting, [method, key, headers = {}, body]: Asked, query = '') {
   const sent = request({ host: '127.0.0.1', port, method, path: `/v1/kv/${key}${query}`, headers }).end(body)
   const [response] = (await once(sent, 'response')) as [IncomingMessage]
+  const bytes = await buffer(response)
+  const content = response.headers['content-encoding'] === 'gzip' ? gunzipSync(bytes) : bytes
   return {
     status: `${response.statusCode} ${response.statusMessage}`,
-    headers: response.rawHeaders.filter((_, at, all) => all[at - 1] !== 'Date'),
-    body: (await buffer(response)).toString('latin1'),
+    headers: response.rawHeaders.join('\n').replace(/(?<=^Date\n).+|(?<=^(?:content-length\n|etag\n"))\d+/gm, ''),
+    body: content.toString('latin1').replace(/(?<=revision(?:":| ))\d+/g, ''),
   }
 }
 
@@ -100,22 +104,25 @@ describe.each([[[]], [[PAGE]]])('requests for single keys, with the origins %j',
 
   afterAll(() => Promise.all([direct?.stop(), routed?.stop()]))
 
-  /** Each node has revisions of its own. */
-  const withoutRevisions = (response: object) =>
-    JSON.stringify(response).replace(/(?<="etag","\\"|revision(?:\\":| ))\d+/g, (digits) => '0'.repeat(digits.length))
-
   async function compare([status, ...asked]: readonly [number, ...Asked]): Promise<void> {
     const response = await ask(direct, asked)
     const name = JSON.stringify(asked).slice(0, 100)
     expect(response.status, name).toMatch(String(status))
     // The routes ignore this parameter, and every request with a query takes them.
-    expect(withoutRevisions(response), name).toBe(withoutRevisions(await ask(routed, asked, '?_')))
+    expect(response, name).toEqual(await ask(routed, asked, '?_'))
   }
 
   it('go around the routes if they are plain, and get the same responses', async () => {
     for (const each of PLAIN) await compare(each)
     expect([direct.routed(), routed.routed()]).toEqual([0, PLAIN.length])
     expect([direct.logged, routed.logged]).toEqual([[], []])
+  })
+
+  it('are answered in their order if they are pipelined', async () => {
+    const head = (key: string) => `GET /v1/kv/${key} HTTP/1.1\r\nHost: 127.0.0.1\r\n`
+    const socket = connect(Number(direct.port), '127.0.0.1')
+    socket.write(`${head('p1')}\r\n${head('p2?_')}\r\n${head('p3')}Connection: close\r\n\r\n`)
+    expect((await text(socket)).match(/p\d/g)).toEqual(['p1', 'p2', 'p3'])
   })
 
   it('pass all guards and checks otherwise', async () => {

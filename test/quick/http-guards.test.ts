@@ -191,7 +191,7 @@ describe('a server at several addresses, as localhost often is', () => {
 
   it('demands certificates at each of them', async () => {
     for (const host of hosts) {
-      const request = get({ host, port, path: '/v1/kv', agent: new Agent(), rejectUnauthorized: false })
+      const request = get({ host, port, path: '/v1/kv/a', agent: new Agent(), rejectUnauthorized: false })
       const [response] = (await once(request, 'response')) as [IncomingMessage]
       expect([host, response.statusCode, await text(response)]).toEqual([
         host,
