@@ -89,7 +89,7 @@ export class Forwarder implements RequestForwarder {
     const { leader, proposed } = response
     const isVain = leader === null || leader.address === from || passed.hops >= HOPS_MAX || this.#isClosed
     if (proposed || isVain) return passed.respond(askAgain(proposed))
-    this.#pass({ ...passed, hops: passed.hops + 1 }, leader.address)
+    this.#pass({ request: passed.request, respond: passed.respond, hops: passed.hops + 1 }, leader.address)
   }
 
   #pass(passed: Passed, address: string): void {
@@ -157,14 +157,17 @@ export class Forwarder implements RequestForwarder {
     release()
     this.#count -= 1
     this.#bytes -= bytes
-    if (this.#count > 0) return
-    if (this.#timer !== null) clearInterval(this.#timer)
-    this.#timer = null
-    this.#whenIdle()
+    if (this.#count === 0) this.#whenIdle()
   }
 
   /** Ends streams to nodes that do not lead any more, and answers requests whose deadline has passed. */
   #watch(): void {
+    // The timer ends here and not with the last response, because a single caller would start and stop it for each request.
+    if (this.#count === 0 && this.#timer !== null) {
+      clearInterval(this.#timer)
+      this.#timer = null
+      return
+    }
     const { leader } = this.#node
     const nowMs = this.#node.nowMs()
     const doubted = new Set<LeaderStream>()
