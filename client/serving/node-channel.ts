@@ -1,5 +1,6 @@
 import { MessageChannel } from 'node:worker_threads'
 import { type ChannelCredentials, Metadata } from '@grpc/grpc-js'
+import { encoded } from '../../proto/encode.ts'
 import { ClientFrame, ServerFrame, WatchRequest, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import type { NodeMessage, ThreadCall } from '../../proto/thread-call.ts'
 import type { Channel, Ending, Line, LineEvents } from '../session/channel.ts'
@@ -11,7 +12,7 @@ export type CallNode = (call: ThreadCall) => void
 
 /** Encodes what is sent, and decodes what is received. */
 interface Codec<Sent, Received> {
-  readonly sent: { encode(frame: Sent): { finish(): Uint8Array } }
+  readonly sent: Parameters<typeof encoded<Sent>>[0]
   readonly received: { decode(bytes: Uint8Array): Received }
 }
 
@@ -43,17 +44,16 @@ export function nodeChannel({ address, callNode, token, credentials }: NodeAcces
     /** The node's last message. Without one, the node has ended in another way. */
     let cause: Parameters<typeof explain>[1]
     port.on('message', (message: NodeMessage) => {
-      if (message instanceof Uint8Array) {
-        port.postMessage(null)
-        events.received(received.decode(message))
-      } else if ('headers' in message) {
+      if (message instanceof Uint8Array) events.received(received.decode(message))
+      else if (message === null) port.postMessage(null)
+      else if ('headers' in message) {
         isTaken = true
         taken(Metadata.fromHttp2Headers(message.headers))
       } else cause = message.ending ?? undefined
     })
     port.on('close', () => events.ended(explain(address, cause, isTaken)))
     callNode({ method, token, port: port2 })
-    return { write: (frame) => port.postMessage(sent.encode(frame).finish()), cancel: () => port.close() }
+    return { write: (frame) => port.postMessage(encoded(sent, frame)), cancel: () => port.close() }
   }
   return {
     passesOn: true,
@@ -70,7 +70,7 @@ export function nodeChannel({ address, callNode, token, credentials }: NodeAcces
         nearness.taken(headers)
         events.taken({ ...greeting, passesOn: greeting.passesOn || greeting.canPassOn })
       })
-      return { write: (frame) => line.write({ ...frame, passOn: true }), cancel: line.cancel }
+      return { write: (frame) => line.write({ passOn: true, ...frame }), cancel: line.cancel }
     },
     watch: (events) => call('watch', { sent: WatchRequest, received: WatchResponse }, events),
     close: () => nearness.close(),

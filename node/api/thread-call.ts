@@ -1,11 +1,15 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { Metadata } from '@grpc/grpc-js'
 import type { NodeMessage, ThreadCall } from '../../proto/thread-call.ts'
+import { nextTick } from '../../proto/timers.ts'
 import { type Caller, callerOf, type Holder } from '../access/index.ts'
 import { asBuffer } from '../codec/records.ts'
 import type { Refusal, StreamCall } from './answer-stream.ts'
 import type { Guarded } from './gate.ts'
 import { PausableCall } from './pausable-call.ts'
+
+/** So many bytes of responses count as received without asking, because each answer of the client wakes this thread. */
+const UNASKED_BYTES_MAX = 64 * 1024
 
 /** The node's end of a `ThreadCall`. */
 export class ServedThreadCall extends PausableCall implements Guarded, StreamCall {
@@ -13,13 +17,17 @@ export class ServedThreadCall extends PausableCall implements Guarded, StreamCal
   readonly isStream = true
   enteredAs: Holder | null = null
   readonly #port: ThreadCall['port']
-  /** For each frame that the client has not received yet. */
+  /** For each frame about which the client is being asked. */
   readonly #unread: (() => void)[] = []
+  readonly #unaskedBytesMax: number
+  #unaskedBytes = 0
 
-  constructor({ token, port }: Pick<ThreadCall, 'token' | 'port'>) {
+  constructor({ method, token, port }: ThreadCall) {
     super()
     if (token !== '') this.metadata.set('authorization', `Bearer ${token}`)
     this.#port = port
+    // Changes are merged while a frame is unread, so a busy client gets few of them.
+    this.#unaskedBytesMax = method === 'watch' ? 0 : UNASKED_BYTES_MAX
     this.on('error', (refusal: Refusal) => this.#finish(refusal))
     port.on('message', (message: Uint8Array | null) => {
       if (message === null) this.#unread.shift()?.()
@@ -43,10 +51,13 @@ export class ServedThreadCall extends PausableCall implements Guarded, StreamCal
     this.#send({ headers: metadata.toHttp2Headers() as IncomingHttpHeaders })
   }
 
-  /** `written` is called when the client has received the frame, so a busy client gets few large frames. */
   write(frame: Buffer, written: () => void): void {
-    this.#unread.push(written)
     this.#send(frame)
+    this.#unaskedBytes += frame.length
+    if (this.#unaskedBytes < this.#unaskedBytesMax) return nextTick(written)
+    this.#unaskedBytes = 0
+    this.#unread.push(written)
+    this.#send(null)
   }
 
   end(): void {

@@ -47,6 +47,16 @@ describe('a call from the thread that serves HTTP to its node', () => {
     line.cancel()
   })
 
+  it('counts frames as written before the thread has received them, but only the first 64 KiB', async () => {
+    const { line, call, numbers } = open()
+    const count = Math.ceil((64 * 1024) / FRAME.length)
+    const received: number[] = []
+    for (let index = 0; index < count; index += 1) call.write(FRAME, () => received.push(numbers.length))
+    await until(() => expect(received).toHaveLength(count))
+    expect(received.slice(-2)).toEqual([0, count])
+    line.cancel()
+  })
+
   it('tells why the node refuses it, behind the last frame', async () => {
     const { call, numbers, endings } = open()
     call.write(FRAME, () => undefined)
