@@ -118,7 +118,7 @@ export class BoundProgram implements Program {
       bytes += Buffer.byteLength(key) + valueBytes(value) + READ_BYTES
     }
     if (bytes > limits.resultBytesMax) throw exceeded('resultBytesMax', `a result of ${bytes} bytes`, bytes, undefined)
-    return { ...ended, reads }
+    return { reads, ...ended }
   }
 }
 

@@ -92,7 +92,8 @@ export class LeaderStream {
   send(passed: Passed, backing: Backing | null): UnderWay {
     this.#lastId += 1
     const part = encodePassed(this.#lastId, passed.request, this.#nowMs(), backing)
-    const underWay: UnderWay = { ...passed, bytes: part.length, isAnswered: false, release: () => {} }
+    const { request, respond, hops } = passed
+    const underWay: UnderWay = { request, respond, hops, bytes: part.length, isAnswered: false, release: () => {} }
     this.#underWay.set(this.#lastId, underWay)
     this.#queue.add(part)
     if (this.#isOpen && !this.#isFlushDue) {

@@ -1,5 +1,6 @@
 import { format } from 'node:util'
 import type { Logger } from 'pino'
+import { keepTicksFast } from '../../proto/fast-ticks.ts'
 import { rehearseLoss } from '../peer/index.ts'
 import { parseSettings, type Settings, UsageError } from '../settings/index.ts'
 import { reasonOf } from '../shared/reason.ts'
@@ -18,6 +19,7 @@ const ERROR = 50
  * was removed from the cluster.
  */
 export async function serve(signals: StopSignals): Promise<void> {
+  keepTicksFast()
   try {
     const settings = parseSettings(process.argv.slice(2), process.env)
     const log = await openLog(settings)
