@@ -1,7 +1,7 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { LanguageErrorCode } from '../../lang/errors.ts'
 import type { Note, Value } from '../../lang/index.ts'
-import { encoded, encodedBy } from '../../proto/encode.ts'
+import { encoded, encodedBriefly } from '../../proto/encode.ts'
 import type { CallErrorCode } from '../../proto/error-codes.ts'
 import { Notes, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { writeEntry, writeValueField } from './value-writer.ts'
@@ -48,10 +48,13 @@ export type Result =
     }
   | Failure
 
-/** Encodes a result as a `Response` without a number. Throws an Error on a value that cannot be encoded. */
+/**
+ * Encodes a result as a `Response` without a number; see `encodedBriefly`. Throws an Error on a value that cannot be
+ * encoded.
+ */
 export function encodeWhole(result: Result): Uint8Array {
-  if (result.type === 'committed') return encodedBy((writer) => writeCommitted(writer, result))
-  if (result.type === 'aborted') return encodedBy((writer) => writeAborted(writer, result))
+  if (result.type === 'committed') return encodedBriefly((writer) => writeCommitted(writer, result))
+  if (result.type === 'aborted') return encodedBriefly((writer) => writeAborted(writer, result))
   const { code, message, outcome, position, retryAfterMs = 0, notes, readable } = result
   const about = { notes: notes && { notes: [...notes] }, readable: readable && { prefixes: [...readable] } }
   const value = { code, message, unknown: outcome === 'unknown', position, retryAfterMs, ...about }

@@ -14,21 +14,12 @@ import {
 } from '../codec/records.ts'
 import type { Accepted, Ballot, Credentials, MessageBody, NodeId } from '../core/index.ts'
 import { LIMITS } from '../shared/limits.ts'
-import type { FormMessage, PeerMessage, PeerNews } from './transport.ts'
+import type { FormMessage, PeerMessage, PeerNews, PingMessage } from './transport.ts'
 
 type WireBody = NonNullable<WireMessage['body']>
 type WireForm = Extract<WireBody, { $case: 'form' }>['value']
+type WirePong = Extract<WireBody, { $case: 'pong' }>['value']
 type WireCredentials = NonNullable<Extract<WireBody, { $case: 'preVote' }>['value']['credentials']>
-
-const NO_NEWS = {
-  shortage: '',
-  acceptedSlot: 0,
-  configVersion: 0,
-  watched: false,
-  servedMs: 0,
-  localAdmin: '',
-  level: 0,
-} as const satisfies PeerNews
 
 /** Converts a message to the wire's message object, which `WireMessage.encode` turns into bytes. */
 export function encodePeerMessage(message: PeerMessage): WireMessage {
@@ -37,12 +28,8 @@ export function encodePeerMessage(message: PeerMessage): WireMessage {
     return { cluster: '', from: form.from, to: form.to ?? '', body: { $case: 'form', value: encodeForm(form) } }
   }
   if (message.type === 'ping') {
-    const { cluster, from, to, sentAtUs, clockMs, answer, ...news } = message.ping
-    if (answer === null) return { cluster, from, to, body: { $case: 'ping', value: { sentAtUs } } }
-    // Older software knows these instead of the level.
-    const knows = (news.level ?? 0) > 0
-    const value = { ...NO_NEWS, ...news, expires: knows, tokens: knows, sentAtUs, clockMs, roundTrips: [...answer] }
-    return { cluster, from, to, body: { $case: 'pong', value } }
+    const { cluster, from, to } = message.ping
+    return { cluster, from, to, body: encodePing(message.ping) }
   }
   const { cluster, from, to, body } = message.message
   return { cluster, from, to, body: encodeBody(body) }
@@ -63,16 +50,52 @@ export function decodePeerMessage(wire: WireMessage): PeerMessage {
   if (wire.cluster === '') throw new ProtocolError(`A message of node ${from} names no cluster.`)
   const to = decodeNodeId(wire.to, 'receiver')
   const { body } = wire
-  if (body.$case === 'ping' || body.$case === 'pong') {
-    const ping = { cluster: wire.cluster, from, to, sentAtUs: body.value.sentAtUs }
-    if (body.$case === 'ping') return { type: 'ping', ping: { ...ping, clockMs: 0, answer: null } }
-    const { roundTrips, expires: _, tokens, ...news } = body.value
-    // The first version with a level sends none: it says that it knows the features.
-    const level = Math.max(news.level, tokens ? 1 : 0)
-    const shortage = news.shortage.slice(0, SENTENCE_LENGTH_MAX)
-    return { type: 'ping', ping: { ...ping, ...news, level, shortage, answer: roundTrips.map(decodeRoundTrip) } }
+  if (body.$case === 'ping') {
+    const { sentAtUs } = body.value
+    return { type: 'ping', ping: { cluster: wire.cluster, from, to, sentAtUs, clockMs: 0, answer: null } }
   }
+  if (body.$case === 'pong') return { type: 'ping', ping: decodePong(wire.cluster, from, to, body.value) }
   return { type: 'core', message: { cluster: wire.cluster, from, to, body: decodeBody(body) } }
+}
+
+function encodePing(ping: PingMessage): WireBody {
+  const { sentAtUs, clockMs, answer, level = 0 } = ping
+  if (answer === null) return { $case: 'ping', value: { sentAtUs } }
+  const value = {
+    sentAtUs,
+    clockMs,
+    roundTrips: [...answer],
+    shortage: ping.shortage ?? '',
+    acceptedSlot: ping.acceptedSlot ?? 0,
+    configVersion: ping.configVersion ?? 0,
+    watched: ping.watched ?? false,
+    servedMs: ping.servedMs ?? 0,
+    localAdmin: ping.localAdmin ?? '',
+    level,
+    // Older software knows these instead of the level.
+    expires: level > 0,
+    tokens: level > 0,
+  }
+  return { $case: 'pong', value }
+}
+
+function decodePong(cluster: string, from: NodeId, to: NodeId, pong: WirePong): PingMessage & PeerNews {
+  return {
+    cluster,
+    from,
+    to,
+    sentAtUs: pong.sentAtUs,
+    clockMs: pong.clockMs,
+    answer: pong.roundTrips.map(decodeRoundTrip),
+    shortage: pong.shortage.slice(0, SENTENCE_LENGTH_MAX),
+    acceptedSlot: pong.acceptedSlot,
+    configVersion: pong.configVersion,
+    watched: pong.watched,
+    servedMs: pong.servedMs,
+    localAdmin: pong.localAdmin,
+    // The first version with a level sends none: it says that it knows the features.
+    level: Math.max(pong.level, pong.tokens ? 1 : 0),
+  }
 }
 
 function decodeRoundTrip({ node, ms }: { readonly node: string; readonly ms: number }): {
@@ -117,8 +140,10 @@ function encodeBody(body: MessageBody): WireBody {
       const accepted = body.accepted === null ? undefined : encodeAcceptedDecree(body.accepted)
       return { $case: 'promise', value: { ...body, accepted, config: encodeConfig(body.config) } }
     }
-    case 'accept':
-      return { $case: 'accept', value: { ...body, decree: encodeDecree(body.decree) } }
+    case 'accept': {
+      const { ballot, slot, origin, decree, votesToAll } = body
+      return { $case: 'accept', value: { ballot, slot, origin, decree: encodeDecree(decree), votesToAll } }
+    }
     case 'voted':
       return { $case: 'voted', value: body }
     case 'missing':

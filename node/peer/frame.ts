@@ -1,10 +1,11 @@
-import { encoded } from '../../proto/encode.ts'
+import { encodedBriefly } from '../../proto/encode.ts'
 import { PeerFrame, type PeerHello } from '../../proto/gen/decree/v1/peer.ts'
 import { ProtocolError } from '../codec/protocol-error.ts'
 import type { MessageBody } from '../core/index.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { decodePeerMessage, encodePeerMessage } from './codec.ts'
+import { FrequentMessages } from './frequent.ts'
 import type { Traffic } from './network.ts'
 import type { PeerMessage } from './transport.ts'
 
@@ -62,7 +63,8 @@ export function trafficOf(message: PeerMessage): Traffic {
  * and the store's own limits prevent that.
  */
 export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array {
-  const frame = encoded(PeerFrame, { hello, messages: [encodePeerMessage(message)] })
+  const messages = [encodePeerMessage(message)]
+  const frame = encodedBriefly((writer) => PeerFrame.encode({ hello, messages }, writer))
   if (frame.length > LIMITS.peerMessageBytesMax) {
     const kind = kindOf(message)
     throw new Error(`A ${kind} message has ${frame.length} bytes; at most ${LIMITS.peerMessageBytesMax} can be sent.`)
@@ -70,14 +72,21 @@ export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array
   return frame
 }
 
+const FREQUENT = new FrequentMessages()
+
 /** Throws a ProtocolError with one sentence if the frame cannot be decoded. */
 export function decodeFrame(frame: Uint8Array): {
   readonly hello: PeerHello | undefined
   readonly messages: readonly PeerMessage[]
 } {
+  const frequent = FREQUENT.decode(frame)
+  if (frequent !== null) return { hello: undefined, messages: frequent }
   try {
-    const { hello, messages } = PeerFrame.decode(frame)
-    return { hello, messages: messages.map(decodePeerMessage) }
+    const { hello, messages: wire } = PeerFrame.decode(frame)
+    const messages = wire.map(decodePeerMessage)
+    // On some networks each frame has a hello, so there is nothing to gain.
+    if (hello === undefined) for (const message of messages) FREQUENT.learn(message)
+    return { hello, messages }
   } catch (error) {
     if (error instanceof ProtocolError) throw error
     throw new ProtocolError(`A frame cannot be decoded: ${reasonOf(error)}.`)

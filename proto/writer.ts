@@ -1,0 +1,201 @@
+import { BinaryWriter } from '@bufbuild/protobuf/wire'
+
+/** Minimum size of a writer's buffer. */
+const BUFFER_BYTES = 16 * 1024
+/** Larger messages get memory of their own: that costs little beside their bytes. */
+const SHARED_BYTES_MAX = 2 * 1024
+/** Up to this length, a loop writes ASCII sooner than a call of native code does. The id of a cluster has 64 characters. */
+const LOOP_LENGTH_MAX = 64
+const VARINT_BYTES_MAX = 10
+
+type Long = string | number | bigint
+
+/**
+ * Writes the same bytes as its base class, and throws for the same values. That class allocates memory outside the heap for each
+ * message, and makes a bigint of each 64-bit number, which takes longer than all else that a small message needs.
+ *
+ * The base class hides its buffer, so every method that writes to it is replaced here.
+ */
+export class WireWriter extends BinaryWriter {
+  #buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES)
+  /** The same memory. Messages are plain arrays. */
+  #memory = this.#buffer.buffer
+  /** Where the message begins. What lies before belongs to shared messages. */
+  #start = 0
+  #at = 0
+  /** The places of the lengths of unfinished parts, from `#start`. */
+  readonly #forks: number[] = []
+  /** Writes what is rare, and checks it. */
+  readonly #plain = new BinaryWriter()
+
+  /** Returns a copy of the message, and begins the next one. */
+  override finish(): Uint8Array<ArrayBuffer> {
+    const message = this.#message().slice()
+    this.discard()
+    return message
+  }
+
+  /** As `finish`, but a small message shares its memory with others, and keeps all of that from being freed. */
+  finishShared(): Uint8Array {
+    if (this.#at - this.#start > SHARED_BYTES_MAX) return this.finish()
+    const message = this.#message()
+    this.#start = this.#at
+    return message
+  }
+
+  /** Forgets what was written since the last message. */
+  discard(): void {
+    this.#at = this.#start
+    this.#forks.length = 0
+  }
+
+  override fork(): this {
+    this.#reserve(1)
+    this.#forks.push(this.#at++ - this.#start)
+    return this
+  }
+
+  override join(): this {
+    const fork = this.#forks.pop()
+    if (fork === undefined) throw new Error('a part ends that has not begun')
+    const length = this.#at - this.#start - fork - 1
+    if (length < 0x80) {
+      this.#buffer[this.#start + fork] = length
+      return this
+    }
+    this.#reserve(2 * VARINT_BYTES_MAX)
+    const at = this.#start + fork
+    this.#buffer.copyWithin(at + varintBytes(length), at + 1, this.#at)
+    this.#at = this.#put(length, at) + length
+    return this
+  }
+
+  override raw(bytes: Uint8Array): this {
+    this.#reserve(bytes.length)
+    this.#buffer.set(bytes, this.#at)
+    this.#at += bytes.length
+    return this
+  }
+
+  override uint32(value: number): this {
+    return value >>> 0 === value ? this.#varint(value) : this.#copy(this.#plain.uint32(value))
+  }
+
+  override uint64(value: Long): this {
+    return isCount(value) ? this.#varint(value) : this.#copy(this.#plain.uint64(value))
+  }
+
+  override sint64(value: Long): this {
+    const number = Number(value)
+    if (typeof value !== 'bigint' || Math.abs(number) >= 2 ** 52) return this.#copy(this.#plain.sint64(value))
+    return this.#varint(number < 0 ? -2 * number - 1 : 2 * number)
+  }
+
+  override bool(value: boolean): this {
+    return this.#varint(value ? 1 : 0)
+  }
+
+  override double(value: number): this {
+    this.#reserve(8)
+    this.#at = this.#buffer.writeDoubleLE(value, this.#at)
+    return this
+  }
+
+  override string(value: string): this {
+    if (value.length <= LOOP_LENGTH_MAX && this.#isWrittenAsAscii(value)) return this
+    const bytes = Buffer.byteLength(value)
+    this.#varint(bytes).#reserve(bytes)
+    this.#at += this.#buffer.write(value, this.#at, bytes)
+    return this
+  }
+
+  override int32(value: number): this {
+    return this.#copy(this.#plain.int32(value))
+  }
+
+  override int64(value: Long): this {
+    return isCount(value) ? this.#varint(value) : this.#copy(this.#plain.int64(value))
+  }
+
+  override float(value: number): this {
+    return this.#copy(this.#plain.float(value))
+  }
+
+  override fixed32(value: number): this {
+    return this.#copy(this.#plain.fixed32(value))
+  }
+
+  override sfixed32(value: number): this {
+    return this.#copy(this.#plain.sfixed32(value))
+  }
+
+  override fixed64(value: Long): this {
+    return this.#copy(this.#plain.fixed64(value))
+  }
+
+  override sfixed64(value: Long): this {
+    return this.#copy(this.#plain.sfixed64(value))
+  }
+
+  #copy(plain: BinaryWriter): this {
+    return this.raw(plain.finish())
+  }
+
+  #message(): Uint8Array<ArrayBuffer> {
+    return new Uint8Array(this.#memory, this.#start, this.#at - this.#start)
+  }
+
+  #isWrittenAsAscii(value: string): boolean {
+    const { length } = value
+    this.#reserve(1 + length)
+    const buffer = this.#buffer
+    let at = this.#at
+    buffer[at++] = length
+    for (let index = 0; index < length; index++) {
+      const code = value.charCodeAt(index)
+      if (code >= 0x80) return false
+      buffer[at++] = code
+    }
+    this.#at = at
+    return true
+  }
+
+  #varint(value: number): this {
+    this.#reserve(VARINT_BYTES_MAX)
+    if (value < 0x80) this.#buffer[this.#at++] = value
+    else this.#at = this.#put(value, this.#at)
+    return this
+  }
+
+  /** Writes a varint at `from`, and returns its end. */
+  #put(value: number, from: number): number {
+    const buffer = this.#buffer
+    let at = from
+    let rest = value
+    for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) buffer[at++] = (rest & 0x7f) | 0x80
+    buffer[at] = rest
+    return at + 1
+  }
+
+  #reserve(bytes: number): void {
+    if (this.#at + bytes > this.#buffer.length) this.#move(bytes)
+  }
+
+  /** Continues the message in a new buffer, with room for so many bytes more. */
+  #move(bytes: number): void {
+    const message = this.#message()
+    this.#buffer = Buffer.allocUnsafeSlow(Math.max(BUFFER_BYTES, 2 * (message.length + bytes)))
+    this.#memory = this.#buffer.buffer
+    this.#buffer.set(message)
+    this.#start = 0
+    this.#at = message.length
+  }
+}
+
+function isCount(value: Long): value is number {
+  return typeof value === 'number' && value >= 0 && Number.isSafeInteger(value)
+}
+
+function varintBytes(value: number): number {
+  return Math.ceil((32 - Math.clz32(value)) / 7)
+}
