@@ -22,5 +22,5 @@ export function withComplete(marks: Marks, complete: number): Marks {
   if (complete <= marks.complete) return marks
   const joined = marks.from <= complete + 1 ? Math.max(complete, marks.applied) : complete
   const applied = Math.max(marks.applied, joined)
-  return { ...marks, complete: joined, applied, from: applied === joined ? joined + 1 : marks.from }
+  return { complete: joined, from: applied === joined ? joined + 1 : marks.from, applied, floor: marks.floor }
 }

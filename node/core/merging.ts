@@ -46,7 +46,13 @@ function setMarks(step: Step, merged: Marks): void {
   const marks = floor > merged.floor ? { ...merged, floor } : merged
   if (marks === state.marks) return
   state.marks = marks
-  step.persist({ type: 'marks', ...marks })
+  step.persist({
+    type: 'marks',
+    complete: marks.complete,
+    from: marks.from,
+    applied: marks.applied,
+    floor: marks.floor,
+  })
 }
 
 function remember(step: Step, slot: number, decree: Decree): void {

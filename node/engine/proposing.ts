@@ -49,7 +49,7 @@ export class Proposing {
       // apart, because they then respond to their own clients.
       const votesToAll = this.#timing.isOn || this.#host.isWatched()
       const batch = this.#executor.takeBatch(isNeeded, votesToAll)
-      if (batch !== null) this.#host.step({ type: 'propose', ...batch, votesToAll })
+      if (batch !== null) this.#host.step({ type: 'propose', body: batch.body, count: batch.count, votesToAll })
     }
     if (this.#executor.wantsRound && !core.awaitsRound) this.#host.step({ type: 'confirm' })
     if (this.#executor.wantsTurn) this.proposeSoon()

@@ -178,13 +178,14 @@ function refuse(term: Term, request: Request, why: string, respond: Respond, con
 function runOptions(term: Term, program: Program, guard: Guard | undefined, context: ExecutionContext): RunOptions {
   const { options, timeMs, uuid } = context
   const { costMax } = options
-  return {
+  const given: { -readonly [name in keyof RunOptions]: RunOptions[name] } = {
     nowMs: timeMs(term.layers.building.timeMs),
     uuid,
     onCost: (cost) => context.ran(program, cost),
-    ...(costMax === undefined ? {} : { costMax }),
-    ...(guard === undefined ? {} : { guard }),
   }
+  if (costMax !== undefined) given.costMax = costMax
+  if (guard !== undefined) given.guard = guard
+  return given
 }
 
 /** Adds an execution and its result to the batch being built, if they fit. */

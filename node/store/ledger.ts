@@ -1,4 +1,4 @@
-import { encoded } from '../../proto/encode.ts'
+import { encodedBriefly } from '../../proto/encode.ts'
 import { LogRecord } from '../../proto/gen/decree/v1/record.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import type { Config, Write } from '../core/index.ts'
@@ -9,9 +9,10 @@ import { rangesOf, toldBy } from './cursor.ts'
 import { Entries } from './entries.ts'
 import { unreadable, WriteError } from './errors.ts'
 import { type MergedRows, mergedRows } from './merged-rows.ts'
-import { decodePatch, type Patch } from './patch.ts'
+import { decodePatch, type Patch, type PatchEntry } from './patch.ts'
 import { RecentDecrees } from './recent-decrees.ts'
 import { decodeWrite, encodeWrite } from './record.ts'
+import { type Entry, withTraits } from './rows.ts'
 import { Sessions } from './sessions.ts'
 import { type NodeState, readState, type StoreLog, stateChange } from './state.ts'
 import type { IdentityWrite, ReadView, Restored } from './store.ts'
@@ -54,7 +55,7 @@ export class Ledger {
   readonly #entries: Entries
   readonly #sessions: Sessions
   readonly #collected: CollectedRevision
-  #state: NodeState
+  readonly #state: { -readonly [name in keyof NodeState]: NodeState[name] }
   /** Patches that must be merged before entries or sessions are read. See `settle`. */
   #unsettled: { readonly slot: number; readonly patch: Patch }[] = []
 
@@ -79,7 +80,7 @@ export class Ledger {
     const { state, accepted, log } = readState(snapshot, tables.place)
     this.log = log
     this.place = tables.place
-    this.#state = state
+    this.#state = { ...state }
     this.#journal = new RecentDecrees(snapshot, accepted)
     this.#entries = new Entries(tables, state.marks, state)
     this.#sessions = new Sessions(tables, state.marks)
@@ -140,7 +141,7 @@ export class Ledger {
       this.#apply(one)
       return record
     })
-    return encoded(LogRecord, { writes: records })
+    return encodedBriefly((writer) => LogRecord.encode({ writes: records }, writer))
   }
 
   /** The rows in the tables include every slot up to this one, and perhaps some later ones. */
@@ -240,27 +241,27 @@ export class Ledger {
       this.#collected.received(prepared.chunk.revision)
       this.#lookForRestore(prepared.chunk)
       this.#mergeChunk(prepared.chunk, prepared.write)
-      this.#change({ sync: prepared.write.sync })
+      this.#state.sync = prepared.write.sync
       return
     }
     const { write } = prepared
     switch (write.type) {
       case 'identity':
-        this.#change({ identity: write.id })
+        this.#state.identity = write.id
         return
       case 'pledge':
-        this.#change({ pledge: write.config })
+        this.#state.pledge = write.config
         return
       case 'formed':
-        this.#change({ config: write.config })
+        this.#state.config = write.config
         return
       case 'promised':
-        this.#change({ promised: write.ballot })
+        this.#state.promised = write.ballot
         return
       case 'marks': {
         const { complete, from, applied, floor } = write
         if (floor > this.#state.marks.floor) this.#collected.raise(floor)
-        this.#change({ marks: { complete, from, applied, floor } })
+        this.#state.marks = { complete, from, applied, floor }
         // Patches that are not merged yet may need the tombstones.
         if (!this.isUnsettled) this.#collect()
         return
@@ -287,16 +288,16 @@ export class Ledger {
 
   #learn(config: Config): void {
     const { config: known } = this.#state
-    if (known === null || config.version > known.version) this.#change({ config })
+    if (known === null || config.version > known.version) this.#state.config = config
   }
 
   #mergePatch(slot: number, { revision, timeMs, entries, sessions }: Patch): void {
     const isTold = toldBy(this.#state.sync, slot)
     for (const [key, entry] of entries) {
-      if (entry.value === null || !isTold('entries', key)) this.#entries.merge(key, { slot, ...entry })
+      if (entry.value === null || !isTold('entries', key)) this.#entries.merge(key, inSlot(slot, entry))
     }
-    for (const [id, update] of sessions) {
-      if (update.dropped || !isTold('sessions', id)) this.#sessions.merge(id, { slot, timeMs, ...update })
+    for (const [id, { dropped, acked, results }] of sessions) {
+      if (dropped || !isTold('sessions', id)) this.#sessions.merge(id, { slot, timeMs, dropped, acked, results })
     }
     this.#advance(revision, timeMs)
   }
@@ -319,15 +320,15 @@ export class Ledger {
   }
 
   #advance(revision: number, timeMs: number): void {
-    this.#change({
-      revision: Math.max(this.#state.revision, revision),
-      timeMs: Math.max(this.#state.timeMs, timeMs),
-    })
+    this.#state.revision = Math.max(this.#state.revision, revision)
+    this.#state.timeMs = Math.max(this.#state.timeMs, timeMs)
   }
+}
 
-  #change(changes: Partial<NodeState>): void {
-    this.#state = { ...this.#state, ...changes }
-  }
+/** Names each field, because spreading them takes five times as long. */
+function inSlot(slot: number, entry: PatchEntry): Entry {
+  const { revision, version, value, expiresMs = 0, created = 0, owner = '' } = entry
+  return withTraits({ slot, revision, version, value }, expiresMs, created, owner)
 }
 
 function* chain<T>(...parts: readonly Iterable<T>[]): Iterable<T> {

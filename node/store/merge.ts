@@ -1,5 +1,5 @@
 import { isOfKind } from '../codec/session-name.ts'
-import type { Session } from './rows.ts'
+import { inOrder, type Session } from './rows.ts'
 
 // Merging is idempotent, and its result does not depend on the order in which decrees arrive. Patches may arrive in any
 // order, repeatedly, or as part of a snapshot; all replicas end with equal rows.
@@ -15,22 +15,33 @@ import type { Session } from './rows.ts'
 export function mergeSession(id: string, held: Session | undefined, arriving: Session): Session {
   if (held === undefined) return settle(arriving)
   if (isOfKind('execute', id) || isOfKind('lattiStore', id)) return arriving.slot > held.slot ? settle(arriving) : held
-  const [earlier, later] = arriving.slot < held.slot ? [arriving, held] : [held, arriving]
-  const merged = settle({
-    slot: later.slot,
-    timeMs: Math.max(held.timeMs, arriving.timeMs),
-    dropped: held.dropped || arriving.dropped,
-    acked: Math.max(held.acked, arriving.acked),
-    results: new Map([...earlier.results, ...later.results]),
-  })
+  const earlier = arriving.slot < held.slot ? arriving : held
+  const later = earlier === held ? arriving : held
+  const dropped = held.dropped || arriving.dropped
+  const acked = Math.max(held.acked, arriving.acked)
+  const results = dropped ? new Map() : unsettled(acked, earlier.results, later.results)
+  const merged = { slot: later.slot, timeMs: Math.max(held.timeMs, arriving.timeMs), dropped, acked, results }
   return isSame(held, merged) ? held : merged
 }
 
 /** Removes what is settled: results below `acked`, and everything of a dropped session. */
-function settle(session: Session): Session {
-  const { acked, dropped, results } = session
-  const kept = dropped ? [] : [...results].filter(([number]) => number >= acked).sort(([a], [b]) => a - b)
-  return { ...session, results: new Map(kept) }
+function settle({ slot, timeMs, dropped, acked, results }: Session): Session {
+  return { slot, timeMs, dropped, acked, results: dropped ? new Map() : unsettled(acked, results) }
+}
+
+/** The results from `acked` on, by ascending number. They usually come in that order. */
+function unsettled(acked: number, ...parts: readonly Session['results'][]): Session['results'] {
+  const kept = new Map<number, Uint8Array>()
+  let last = Number.NEGATIVE_INFINITY
+  let isOrdered = true
+  const keep = (result: Uint8Array, number: number): void => {
+    if (number < acked) return
+    if (number < last) isOrdered = false
+    last = number
+    kept.set(number, result)
+  }
+  for (const results of parts) results.forEach(keep)
+  return isOrdered ? kept : new Map(inOrder(kept))
 }
 
 /**

@@ -27,8 +27,12 @@ export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | n
       return { write: { $case: 'formed', value: encodeConfig(write.config) } }
     case 'promised':
       return { write: { $case: 'promised', value: write.ballot } }
-    case 'accepted':
-      return { write: { $case: 'accepted', value: { ...write, decree: encodeUnlessHeld(write, accepted) } } }
+    case 'accepted': {
+      const { ballot, slot, origin } = write
+      return {
+        write: { $case: 'accepted', value: { ballot, slot, origin, decree: encodeUnlessHeld(write, accepted) } },
+      }
+    }
     case 'merge':
       return { write: { $case: 'merge', value: { slot: write.slot, decree: encodeUnlessHeld(write, accepted) } } }
     case 'marks':

@@ -250,8 +250,8 @@ export const MUTANTS: readonly Mutant[] = [
     changes: [
       change(
         'node/store/ledger.ts',
-        'this.#sessions.merge(id, { slot, timeMs, ...update })',
-        "this.#sessions.merge(id, { slot, timeMs: timeMs + ((this.restored?.identity ?? '') < '4' ? 1 : 0), ...update })",
+        'this.#sessions.merge(id, { slot, timeMs, dropped, acked, results })',
+        "this.#sessions.merge(id, { slot, timeMs: timeMs + ((this.restored?.identity ?? '') < '4' ? 1 : 0), dropped, acked, results })",
       ),
       ONLY_COMPARED,
     ],
@@ -396,8 +396,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'results of earlier slots forgotten',
     'node/store/merge.ts',
-    'new Map([...earlier.results, ...later.results])',
-    'new Map(later.results)',
+    'unsettled(acked, earlier.results, later.results)',
+    'unsettled(acked, later.results)',
   ),
   mutant(
     'requests looked up in the merged state only',
