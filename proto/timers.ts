@@ -4,7 +4,7 @@
  * first, so that a test can also let time pass.
  */
 
-const real = { setTimeout, clearTimeout, setInterval, clearInterval, now: performance.now.bind(performance) }
+const real = { setTimeout, clearTimeout, now: performance.now.bind(performance) }
 
 /** That of the process, even if a test fakes it. */
 const immediate = setImmediate
@@ -35,20 +35,46 @@ export function later(run: () => void, ms: number): () => void {
   return cancel
 }
 
-/** Calls `run` every `ms` milliseconds, with the time since the last call. Returns a function that ends it. */
-export function every(ms: number, run: (passedMs: number) => void): () => void {
-  let [lastMs, fakedMs] = [real.now(), performance.now()]
-  const next = () => {
-    const [nowMs, nowFakedMs] = [real.now(), performance.now()]
-    const passedMs = Math.max(nowMs - lastMs, nowFakedMs - fakedMs)
-    lastMs = nowMs
-    fakedMs = nowFakedMs
-    run(passedMs)
+/** A timer that is set again and again, with a clock. It follows faked time only if that was faked when it was created. */
+export class Alarm {
+  readonly #run: () => void
+  readonly #faked = setTimeout === real.setTimeout ? null : { setTimeout, clearTimeout }
+  #timer: NodeJS.Timeout | undefined
+  #fakedTimer: NodeJS.Timeout | undefined
+  #nowMs = 0
+  #realMs = real.now()
+  #fakedMs = performance.now()
+
+  constructor(run: () => void) {
+    this.#run = () => {
+      // To clear a timer that has fired takes time, too.
+      if (this.#faked === null) this.#timer = undefined
+      this.clear()
+      run()
+    }
   }
-  const timer = real.setInterval(next, ms)
-  const faked = setInterval === real.setInterval ? undefined : setInterval(next, ms)
-  return () => {
-    real.clearInterval(timer)
-    if (faked !== undefined) clearInterval(faked)
+
+  /** Milliseconds since it was created. */
+  nowMs(): number {
+    const realMs = real.now()
+    const fakedMs = this.#faked === null ? this.#fakedMs : performance.now()
+    this.#nowMs += Math.max(realMs - this.#realMs, fakedMs - this.#fakedMs)
+    this.#realMs = realMs
+    this.#fakedMs = fakedMs
+    return this.#nowMs
+  }
+
+  /** Calls `run` once after `ms` milliseconds, instead of at the time that was set before. */
+  set(ms: number): void {
+    this.clear()
+    this.#timer = real.setTimeout(this.#run, ms)
+    this.#fakedTimer = this.#faked?.setTimeout(this.#run, ms)
+  }
+
+  clear(): void {
+    if (this.#timer === undefined) return
+    real.clearTimeout(this.#timer)
+    this.#faked?.clearTimeout(this.#fakedTimer)
+    this.#timer = undefined
   }
 }

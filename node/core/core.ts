@@ -15,6 +15,7 @@ import { onVoteHeard } from './learner.ts'
 import { hasMajority, onConfig, tellConfig, wantsDecree } from './membership.ts'
 import type { Message } from './messages.ts'
 import { type CoreOptions, DEFAULT_OPTIONS } from './options.ts'
+import { restTicks } from './rest.ts'
 import { beginHandoff, continueHandoff, tickRotation } from './rotation.ts'
 import { onConfirm, onHeartbeat, onHeartbeatAck, tickRounds } from './rounds.ts'
 import { RULES, type Rules } from './rules.ts'
@@ -94,6 +95,11 @@ export class Core {
   /** The member that keeps the others from dropping tombstones; null if there is none or this node does not lead. */
   get collectingDelay(): CollectingDelay | null {
     return collectingDelay(this.#state, this.#options)
+  }
+
+  /** See `restTicks`. */
+  get restTicks(): number {
+    return restTicks(this.#state, this.#options, this.#rules)
   }
 
   step(event: Event): Effects {

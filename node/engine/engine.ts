@@ -45,6 +45,8 @@ const FOUNDING_TICKS = 10
 const CLOCK_TICKS = 100
 /** Ticks between two checks whether a leader still has its storage. */
 const STORAGE_TICKS = 10
+/** However rare heartbeats are, pings and checks are late by less than so many ticks. */
+const REST_TICKS_MAX = 10
 
 /**
  * All logic of a node, without clock, disk or network: it forms the cluster, steps consensus and runs programs. It is
@@ -96,8 +98,8 @@ export class Engine {
     const ping = (message: PingMessage): void => {
       // Another process that has the data may have accepted more.
       const state = host.holdsStorage() ? (this.#core?.state ?? null) : null
-      const news = message.answer === null ? {} : this.#news.own(state)
-      this.#post(message.to, { type: 'ping', ping: { ...message, ...news } })
+      const ping = message.answer === null ? message : Object.assign(this.#news.own(state), message)
+      this.#post(message.to, { type: 'ping', ping })
     }
     const wallClockMs = (): number => host.wallClockMs()
     this.#distances = new Distances(options.id, ping, wallClockMs, options.isPlacing ?? false)
@@ -206,6 +208,15 @@ export class Engine {
     else this.#found()
   }
 
+  /**
+   * The number of the next tick that must come on time, from 1. Those before it may come late and together, but before the next
+   * `receive`, and when the engine calls `wake`. Each tick and each message may change it.
+   */
+  get restTicks(): number {
+    if (this.#core === null || this.#isStepping || !this.#executor.isQuiet || this.watches.size > 0) return 1
+    return Math.min(REST_TICKS_MAX, this.#core.restTicks)
+  }
+
   /** `TICK_MS` have passed. */
   tick(): void {
     this.#ticks += 1
@@ -230,6 +241,7 @@ export class Engine {
 
   /** All nodes' clocks were set forward by `ms`, on purpose. To be called on each of them. */
   advance(ms: number): void {
+    this.#wake()
     this.time.advance(ms)
   }
 
@@ -246,6 +258,7 @@ export class Engine {
 
   /** Accepts a client's request. `respond` is called once, possibly before this call returns. */
   submit(request: Request, respond: Respond): void {
+    this.#wake()
     const answer = this.#distances.timing.isOn ? this.#distances.timing.watch(request, respond, this.#nowMs) : respond
     this.#guarded(() => this.#executor.submit(request, answer, this.#host.nowMs()))
     this.#proposing.proposeSoon()
@@ -253,12 +266,14 @@ export class Engine {
 
   /** See `Executor.restore`. `respond` is called once, possibly before this call returns. */
   restore(piece: RestorePiece | null, respond: Respond): void {
+    this.#wake()
     this.#guarded(() => this.#executor.restore(piece, respond, this.#host.nowMs()))
     this.#proposing.proposeSoon()
   }
 
   /** See `Executor.changeTokens`. `respond` is called once, possibly before this call returns. */
   changeTokens(request: TokenRequest, caller: Caller, respond: Respond): void {
+    this.#wake()
     this.#guarded(() => this.#executor.changeTokens(request, caller, respond, this.#host.nowMs()))
     this.#proposing.proposeSoon()
   }
@@ -311,6 +326,7 @@ export class Engine {
 
   /** Decides on a change of the members, and begins it. */
   changeMembers(request: MemberRequest): MemberAnswer {
+    this.#wake()
     if (this.#core === null) return { type: 'refused', why: 'This node belongs to no cluster yet.', isTemporary: true }
     const answer = decide(this.#core, request, this.#host.wallClockMs())
     if (answer.type !== 'accepted' || answer.config === null) return answer
@@ -321,6 +337,7 @@ export class Engine {
 
   /** The connection to this peer is broken and cannot be opened again at present. */
   unreachable(address: string): void {
+    this.#wake()
     // An address outside the cluster has only received replies, so its loss does not matter.
     for (const id of this.#addresses.at(address)) {
       if (this.#core !== null) this.#log.lost(address)
@@ -330,6 +347,7 @@ export class Engine {
 
   /** Transfers the leadership, because this node is about to stop or `to` should lead. */
   handOff(to?: NodeId): void {
+    this.#wake()
     this.#step(to === undefined ? { type: 'handoff' } : { type: 'handoff', to })
   }
 
@@ -359,6 +377,11 @@ export class Engine {
     this.#founding = null
     this.#executor.deposed(null)
     this.watches.refuse('This node is stopping.')
+  }
+
+  /** A response may cause a request in the middle of a step, where no tick belongs. */
+  #wake(): void {
+    if (!this.#isStepping) this.#host.wake?.()
   }
 
   /** A failed assertion is a defect: the node stops, because continuing in an unexpected state could damage data. */

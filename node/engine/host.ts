@@ -47,6 +47,11 @@ export interface EngineHost {
   soon(run: () => void): void
   /** Calls `run` after about this time. */
   later(ms: number, run: () => void): void
+  /**
+   * For a host that puts off ticks (see `Engine.restTicks`): gives them now, and the next one on time. The engine calls it before
+   * it does what it is asked, except in `receive`.
+   */
+  wake?(): void
   /** Monotonic time, ms. Deadlines of requests refer to it. */
   nowMs(): number
   /** Wall-clock time, ms since 1970. */

@@ -325,10 +325,7 @@ export class Executor {
   expire(nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     this.#turn.begin()
-    const expired = [...this.#queue.takeExpired(this.#nowMs), ...this.#preparation.takeExpired(this.#nowMs)]
-    for (const { respond } of expired) {
-      this.#answer({ respond, response: failed('timeout', 'the deadline passed before the request was executed') })
-    }
+    if (!this.#room.isEmpty) this.#expireWaiting()
     const term = this.#term
     if (term === null) return this.#time.saw(this.#view.timeMs, this.#nowMs)
     this.#drain(term)
@@ -338,6 +335,20 @@ export class Executor {
     const isRestoring = term.restore !== null && isUnderWay(term.restore)
     const mayExpire = !isRestoring && this.#host.servedMs() >= this.#options.renewalMs
     term.keyExpiry.look(this.#view, mayExpire ? timeMs : null)
+  }
+
+  /** Whether nobody waits for the next calls of `expire`, so that they may come 100 ms late. */
+  get isQuiet(): boolean {
+    if (!this.#room.isEmpty) return false
+    const term = this.#term
+    return term === null || (term.underWay === 0 && !this.hasBatch && term.keyExpiry.isQuiet(this.#view))
+  }
+
+  #expireWaiting(): void {
+    const expired = [...this.#queue.takeExpired(this.#nowMs), ...this.#preparation.takeExpired(this.#nowMs)]
+    for (const { respond } of expired) {
+      this.#answer({ respond, response: failed('timeout', 'the deadline passed before the request was executed') })
+    }
   }
 
   #timeMs(lastMs: number): number {
@@ -357,7 +368,8 @@ export class Executor {
   #enqueue(work: Work): void {
     const bytes = requestBytes(work.request)
     if (!this.#room.enter(work.request.session, bytes)) return this.#refuse(work.respond)
-    this.#queue.push({ ...work, bytes, parsed: null })
+    const { request, respond, program } = work
+    this.#queue.push({ request, respond, program, bytes, parsed: null })
   }
 
   /** Refuses a request because too many are waiting. */

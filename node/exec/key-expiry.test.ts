@@ -168,3 +168,19 @@ test.each([{ batchBytesMax: 1_000 }, { ownedMax: 9 }])(
     expect(left.slice(0, -1).every((entries) => entries > 0)).toBe(true)
   },
 )
+
+test('a leader is quiet only while no key expires soon', () => {
+  const cluster = new LoneCluster().lead()
+  expect(cluster.executor.isQuiet).toBe(true)
+  cluster.run('l1', 1, 'put lease A 1000')
+  expect(cluster.executor.isQuiet).toBe(false)
+  cluster.decree()
+  expect(cluster.executor.isQuiet).toBe(false)
+  advance(cluster, 10)
+  expect(cluster.executor.isQuiet).toBe(true)
+  advance(cluster, 890)
+  expect(cluster.executor.isQuiet).toBe(false)
+  expect(pass(cluster, 100)).toBe(true)
+  advance(cluster, 10)
+  expect(cluster.executor.isQuiet).toBe(true)
+})

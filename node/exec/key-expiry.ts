@@ -3,6 +3,9 @@ import type { Layers } from './layers.ts'
 import type { ExecutorOptions } from './options.ts'
 import { entryBytes } from './size.ts'
 
+/** Longer than a quiet leader waits for its next look, ms. */
+const SOON_MS = 200
+
 /**
  * Deletes the keys that have expired. Only decrees do that, so all nodes and all readers agree on whether a key exists, and
  * watches see the deletion.
@@ -10,6 +13,8 @@ import { entryBytes } from './size.ts'
 export class KeyExpiry {
   /** The next decree deletes the keys that have expired by this time; null: none have. */
   #dueMs: number | null = null
+  /** The revision of the view in which no key was to expire soon; null: some may. */
+  #quietRevision: number | null = null
 
   /** Whether a decree should delete keys even if there are no requests. */
   get isDue(): boolean {
@@ -22,11 +27,15 @@ export class KeyExpiry {
    */
   look(view: ReadView, timeMs: number | null): void {
     this.#dueMs = null
+    this.#quietRevision = null
     if (timeMs === null || !view.expires) return
-    for (const _ of view.expiring(timeMs)) {
-      this.#dueMs = timeMs
-      return
-    }
+    if (!hasExpiring(view, timeMs + SOON_MS)) this.#quietRevision = view.revision
+    else if (hasExpiring(view, timeMs)) this.#dueMs = timeMs
+  }
+
+  /** Whether no key expires soon after the latest `look`. */
+  isQuiet(view: ReadView): boolean {
+    return !view.expires || view.revision === this.#quietRevision
   }
 
   /** Deletes expired keys, and those that they own, in the layer being built, as one transaction after all others. */
@@ -61,6 +70,11 @@ export class KeyExpiry {
     }
     if (building.revision === revision) building.count += 1
   }
+}
+
+function hasExpiring(view: ReadView, timeMs: number): boolean {
+  for (const _ of view.expiring(timeMs)) return true
+  return false
 }
 
 /** The keys that it owns, or some of them if there are more than `most`. */

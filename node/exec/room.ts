@@ -19,6 +19,10 @@ export class WaitingRoom {
     this.#bytesMax = bytesMax
   }
 
+  get isEmpty(): boolean {
+    return this.#count === 0
+  }
+
   /** Returns false if there is no space. A single request may exceed the limit for bytes if nothing else is waiting. */
   enter(session: string, bytes: number): boolean {
     const own = this.#shares.get(session)

@@ -1,5 +1,5 @@
 import { randomInt, randomUUID } from 'node:crypto'
-import { every, later, setImmediate } from '../../proto/timers.ts'
+import { later, setImmediate } from '../../proto/timers.ts'
 import type { Gatekeeper } from '../access/index.ts'
 import {
   type AdminHandler,
@@ -19,11 +19,11 @@ import type { Observer } from '../metrics/index.ts'
 import { Parser, warmParser } from '../parser/index.ts'
 import type { PeerMessage, PeerTransport, PeerTransportFactory } from '../peer/index.ts'
 import { after } from '../shared/event-loop.ts'
-import { TICK_MS } from '../shared/tick.ts'
 import type { Store } from '../store/index.ts'
 import { administer } from './administration.ts'
 import { checkMembership, newIdentity, sha256 } from './identity.ts'
 import { statusOf } from './status.ts'
+import { Ticker } from './ticker.ts'
 
 export type { Log } from '../engine/event-log.ts'
 
@@ -62,7 +62,7 @@ export class Node implements ApiHandler {
   readonly #store: Store
   readonly #transport: PeerTransport
   readonly #parser: Parser
-  readonly #stopTicking: () => void
+  readonly #ticker: Ticker
   readonly #calls: CallTimes
   readonly #onMembership: (() => void)[] = []
   #hasFailed = false
@@ -107,6 +107,7 @@ export class Node implements ApiHandler {
         send: (to, message) => this.#transport.send(to, message),
         soon: (run) => setImmediate(this.#observed(run)),
         later: (ms, run) => later(this.#observed(run), Math.ceil(ms)),
+        wake: () => this.#ticker.wake(),
         nowMs: () => this.nowMs(),
         wallClockMs: options.wallClockMs ?? (() => Date.now()),
         uuid: () => randomUUID(),
@@ -120,17 +121,18 @@ export class Node implements ApiHandler {
     this.administration = administer(this.engine, store, log)
     this.#transport = options.peers(address, {
       received: this.#observed((message: PeerMessage) => {
+        this.#ticker.catchUp()
         options.observer?.received(message, this.engine.config)
         this.engine.receive(message)
+        this.#ticker.rest()
       }),
       unreachable: (peer) => this.engine.unreachable(peer),
       misbehaved: (peer, why) => log.error({ peer }, why),
     })
-    this.#stopTicking = startTicking(
-      this.#observed((ticks: number) => {
-        for (let count = ticks; count > 0; count -= 1) this.engine.tick()
-      }),
-    )
+    this.#ticker = new Ticker({
+      tick: this.#observed(() => this.engine.tick()),
+      restTicks: () => this.engine.restTicks,
+    })
     this.engine.begin()
     warmParser(() => this.#hasFailed || this.stopping)
   }
@@ -241,7 +243,7 @@ export class Node implements ApiHandler {
   }
 
   #end(): void {
-    this.#stopTicking()
+    this.#ticker.end()
     this.engine.end()
   }
 
@@ -261,23 +263,4 @@ async function within(ms: number, holds: () => boolean): Promise<void> {
   }, ms)
   while (!holds() && !isOver) await after(HANDOFF_POLL_MS)
   cancel()
-}
-
-/**
- * Maximum number of ticks per call of the timer. In a busy process the timer fires a little late each time; without
- * catching up, suspecting a leader would take longer the busier the node is. After a longer stall of the event loop,
- * the missed ticks are dropped, so that the messages that arrived meanwhile are processed before the node suspects the
- * leader.
- */
-const TICKS_AT_ONCE_MAX = 2
-
-/** Calls `run` about every `TICK_MS`, with the number of ticks that are due. Returns a function that ends it. */
-function startTicking(run: (ticks: number) => void): () => void {
-  let waitedMs = 0
-  return every(TICK_MS, (passedMs) => {
-    waitedMs += passedMs
-    const due = Math.round(waitedMs / TICK_MS)
-    waitedMs = due > TICKS_AT_ONCE_MAX ? 0 : waitedMs - due * TICK_MS
-    run(Math.min(due, TICKS_AT_ONCE_MAX))
-  })
 }

@@ -1,0 +1,55 @@
+import { expect, test } from 'vitest'
+import type { Core } from './core.ts'
+import { RULES } from './rules.ts'
+import { copyState } from './testing/copy-state.ts'
+import { World } from './testing/world.ts'
+
+/** Three nodes with a leader. `pass` gives each a tick, and delivers all messages unless the network is `isCut`. */
+function cluster() {
+  const world = new World(3, {}, 10, RULES)
+  const pass = (isCut = false): void => {
+    for (const node of world.nodes) world.tick(node, 1)
+    if (isCut) world.network = []
+    for (let next = world.network[0]; next !== undefined; next = world.network[0]) world.deliver(next)
+  }
+  const cores = world.nodes.flatMap(({ core }) => core ?? [])
+  for (let tick = 0; tick < 100; tick += 1) pass()
+  const leader = cores.find(({ role }) => role === 'leader')
+  const follower = cores.find(({ role }) => role === 'follower')
+  if (leader === undefined || follower === undefined) throw new Error('there is no leader')
+  return { cores, leader, follower, pass }
+}
+
+function expectNothingWhileItRests(core: Core): void {
+  const fork = core.fork(copyState)
+  for (let tick = 1; tick < core.restTicks; tick += 1) {
+    expect(fork.step({ type: 'tick' })).toEqual({ persist: null, send: [], notices: [] })
+  }
+}
+
+test('a quiet leader rests until its next heartbeat, and a follower until that is overdue', () => {
+  const { leader, follower, pass } = cluster()
+  expect([leader.restTicks, follower.restTicks]).toEqual([5, 7])
+  pass()
+  expect([leader.restTicks, follower.restTicks]).toEqual([4, 6])
+})
+
+test('a leader with a slot in flight does not rest', () => {
+  const { leader } = cluster()
+  leader.step({ type: 'propose', body: Uint8Array.of(1), count: 1 })
+  expect(leader.restTicks).toBe(1)
+})
+
+test('a follower that cannot reach its leader does not rest', () => {
+  const { leader, follower } = cluster()
+  follower.step({ type: 'unreachable', node: leader.state.id })
+  expect(follower.restTicks).toBe(1)
+})
+
+test('no tick that may come late does anything, also while the nodes lose each other and meet again', () => {
+  const { cores, pass } = cluster()
+  for (let tick = 0; tick < 150; tick += 1) {
+    for (const core of cores) expectNothingWhileItRests(core)
+    pass(tick > 10 && tick < 70)
+  }
+})
