@@ -7,7 +7,7 @@ import { ProtocolError } from '../codec/protocol-error.ts'
 import type { MessageBody } from '../core/messages.ts'
 import { type Ballot, type Config, type Decree, NO_BALLOT } from '../core/types.ts'
 import { decodePeerMessage, encodePeerMessage } from './codec.ts'
-import { decodeFrame, encodeFrame } from './frame.ts'
+import { decodeFrame, encodeFrame, helloOf } from './frame.ts'
 import { FrequentMessages } from './frequent.ts'
 import type { PeerMessage } from './transport.ts'
 
@@ -287,6 +287,15 @@ test('fields that are not known are ignored', () => {
   // Field 1,000, wire type 2, three bytes.
   const unknown = Uint8Array.of(0xc2, 0x3e, 3, 1, 2, 3)
   expect(decodePeerMessage(WireMessage.decode(Buffer.concat([known, unknown])))).toStrictEqual(message)
+})
+
+test('a frame with a hello shares its memory with no other', () => {
+  fc.assert(
+    fc.property(ofCore(bodies.voted), (message) => {
+      const frame = encodeFrame(message, helloOf('a:1', false))
+      expect(frame.buffer.byteLength).toBe(frame.length)
+    }),
+  )
 })
 
 describe('frequent messages', () => {

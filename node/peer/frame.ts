@@ -1,4 +1,4 @@
-import { encodedBriefly } from '../../proto/encode.ts'
+import { encodedBriefly, encodedBy } from '../../proto/encode.ts'
 import { PeerFrame, type PeerHello } from '../../proto/gen/decree/v1/peer.ts'
 import { ProtocolError } from '../codec/protocol-error.ts'
 import type { MessageBody } from '../core/index.ts'
@@ -64,7 +64,9 @@ export function trafficOf(message: PeerMessage): Traffic {
  */
 export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array {
   const messages = [encodePeerMessage(message)]
-  const frame = encodedBriefly((writer) => PeerFrame.encode({ hello, messages }, writer))
+  // A frame with a hello may go to the network of another program, which can do with its memory what it likes.
+  const encode = hello === undefined ? encodedBriefly : encodedBy
+  const frame = encode((writer) => PeerFrame.encode({ hello, messages }, writer))
   if (frame.length > LIMITS.peerMessageBytesMax) {
     const kind = kindOf(message)
     throw new Error(`A ${kind} message has ${frame.length} bytes; at most ${LIMITS.peerMessageBytesMax} can be sent.`)

@@ -1,4 +1,4 @@
-import { encodedBriefly } from '../../proto/encode.ts'
+import { encoded } from '../../proto/encode.ts'
 import { LogRecord } from '../../proto/gen/decree/v1/record.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import type { Config, Write } from '../core/index.ts'
@@ -141,7 +141,7 @@ export class Ledger {
       this.#apply(one)
       return record
     })
-    return encodedBriefly((writer) => LogRecord.encode({ writes: records }, writer))
+    return encoded(LogRecord, { writes: records })
   }
 
   /** The rows in the tables include every slot up to this one, and perhaps some later ones. */
