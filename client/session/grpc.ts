@@ -1,5 +1,5 @@
 import { type ChannelCredentials, Metadata, status } from '@grpc/grpc-js'
-import { encoded } from '../../proto/encode.ts'
+import { encodedBriefly } from '../../proto/encode.ts'
 import { ClientFrame, ServerFrame, StoreService, WatchRequest, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import { decodeMembers, HEADERS } from '../../proto/headers.ts'
 import type { Status } from '../../proto/http2/stream.ts'
@@ -23,13 +23,13 @@ interface Method<Sent, Received> {
 
 const SESSION: Method<ClientFrame, ServerFrame> = {
   path: StoreService.session.path,
-  encode: (frame) => encoded(ClientFrame, frame),
+  encode: (frame) => encodedBriefly((writer) => ClientFrame.encode(frame, writer)),
   decode: (bytes) => ServerFrame.decode(bytes),
 }
 
 const WATCH: Method<WatchRequest, WatchResponse> = {
   path: StoreService.watch.path,
-  encode: (request) => encoded(WatchRequest, request),
+  encode: (request) => encodedBriefly((writer) => WatchRequest.encode(request, writer)),
   decode: (bytes) => WatchResponse.decode(bytes),
 }
 
