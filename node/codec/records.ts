@@ -19,7 +19,7 @@ import { reasonOf } from '../shared/reason.ts'
 import { ProtocolError } from './protocol-error.ts'
 
 /** The format of the headers of most decrees. */
-export const DECREE_FORMAT = 1
+const DECREE_FORMAT = 1
 /** The format of decrees that change the configuration. Older software must not take them for others. */
 const CHANGE_FORMAT = 2
 
@@ -121,8 +121,7 @@ export function decodeDecree(record: RecordDecree | undefined, what = 'decree'):
 const encodings = new WeakMap<Config, Buffer>()
 let latest: { readonly bytes: Buffer; readonly config: Config } | null = null
 
-/** The bytes of a configuration in the header of a decree. */
-export function encodedConfig(config: Config): Buffer {
+function encodedConfig(config: Config): Buffer {
   let bytes = encodings.get(config)
   if (bytes === undefined) {
     bytes = asBuffer(encoded(RecordConfig, encodeConfig(config)))

@@ -1,12 +1,13 @@
 import { expect, test } from 'vitest'
 import type { Core } from './core.ts'
+import type { CoreOptions } from './options.ts'
 import { RULES } from './rules.ts'
 import { copyState } from './testing/copy-state.ts'
 import { World } from './testing/world.ts'
 
 /** Three nodes with a leader. `pass` gives each a tick, and delivers all messages unless the network is `isCut`. */
-function cluster() {
-  const world = new World(3, {}, 10, RULES)
+function cluster(options: Partial<CoreOptions> = {}) {
+  const world = new World(3, options, 10, RULES)
   const pass = (isCut = false): void => {
     for (const node of world.nodes) world.tick(node, 1)
     if (isCut) world.network = []
@@ -44,6 +45,26 @@ test('a follower that cannot reach its leader does not rest', () => {
   const { leader, follower } = cluster()
   follower.step({ type: 'unreachable', node: leader.state.id })
   expect(follower.restTicks).toBe(1)
+})
+
+test('a follower does not rest while its disk writes', () => {
+  const { leader, follower } = cluster()
+  const { send } = leader.step({ type: 'propose', body: Uint8Array.of(1), count: 1 })
+  const { persist } = follower.step({ type: 'message', message: send.find(({ to }) => to === follower.state.id)! })
+  expect(follower.restTicks).toBe(1)
+  follower.step({ type: 'persisted', token: persist!.token })
+  expect(follower.restTicks).toBe(7)
+})
+
+test('no hand-over begins with a tick that may come late', () => {
+  const { cores, pass } = cluster({ rotateTicks: 123 })
+  const leaders = new Set<Core>()
+  for (let tick = 0; tick < 700; tick += 1) {
+    for (const core of cores) expectNothingWhileItRests(core)
+    pass()
+    for (const core of cores) if (core.role === 'leader') leaders.add(core)
+  }
+  expect(leaders.size).toBe(3)
 })
 
 test('no tick that may come late does anything, also while the nodes lose each other and meet again', () => {

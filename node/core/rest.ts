@@ -12,21 +12,25 @@ const OVERDUE_TICKS = 2
 export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules): number {
   const { phase, tick } = state
   if (state.sync !== null || state.marks.complete < state.knownChosen) return 1
+  // A disk that blocks the process must not count as the silence of others.
+  if (state.durableToken < state.token) return 1
   if (phase.type === 'leading') {
-    return isQuiet(state, phase, options, rules) ? options.heartbeatTicks - (tick % options.heartbeatTicks) : 1
+    const heartbeatAt = tick - (tick % options.heartbeatTicks) + options.heartbeatTicks
+    if (!isQuiet(state, phase, heartbeatAt - options.suspectTicksMax, rules)) return 1
+    const rotateAt = options.rotateTicks > 0 ? phase.since + options.rotateTicks : heartbeatAt
+    return Math.max(1, Math.min(heartbeatAt, rotateAt) - tick)
   }
   if (phase.type !== 'follower') return 1
   // Not until the election: a host that wakes up late cannot tell whether the leader was silent, or the whole machine stood still.
   const overdueAt = state.leaderHeardAt + options.heartbeatTicks + OVERDUE_TICKS
-  return Math.max(1, Math.min(overdueAt, state.electionAt) - tick)
+  return state.electionAt > overdueAt + 1 ? Math.max(1, overdueAt - tick) : 1
 }
 
-/** Whether a leader has nothing in progress, and keeps its majority at least until the next heartbeat. */
-function isQuiet({ id, tick }: Readonly<State>, phase: Leading, options: CoreOptions, rules: Rules): boolean {
+/** Whether a leader has nothing in progress, and has heard a majority at the tick `since` or later. */
+function isQuiet({ id }: Readonly<State>, phase: Leading, since: number, rules: Rules): boolean {
   if (phase.stage !== 'established' || phase.inFlight !== null || phase.handoff !== null || phase.wantsRound)
     return false
   if (phase.requested !== null || phase.ruling.change !== undefined) return false
-  const since = tick + options.heartbeatTicks - options.suspectTicksMax
   return rules.isQuorum(phase.ruling, (member) => {
     const follower = phase.followers.get(member)
     return member === id || (follower !== undefined && follower.heardAt >= since)

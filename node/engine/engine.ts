@@ -213,8 +213,10 @@ export class Engine {
    * `receive`, and when the engine calls `wake`. Each tick and each message may change it.
    */
   get restTicks(): number {
-    if (this.#core === null || this.#isStepping || !this.#executor.isQuiet || this.watches.size > 0) return 1
-    return Math.min(REST_TICKS_MAX, this.#core.restTicks)
+    let ticks = this.#core === null || this.#isStepping || this.watches.size > 0 ? 1 : this.#core.restTicks
+    // The executor reads the store, which may turn out to be damaged.
+    if (ticks > 1) this.#guarded(() => (ticks = this.#executor.isQuiet ? ticks : 1))
+    return Math.min(REST_TICKS_MAX, ticks)
   }
 
   /** `TICK_MS` have passed. */

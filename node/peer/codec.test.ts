@@ -1,14 +1,13 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { encoded } from '../../proto/encode.ts'
-import { PeerFrame, PeerMessage as WireMessage } from '../../proto/gen/decree/v1/peer.ts'
+import { PeerMessage as WireMessage } from '../../proto/gen/decree/v1/peer.ts'
 import { Config as WireConfig } from '../../proto/gen/decree/v1/record.ts'
 import { ProtocolError } from '../codec/protocol-error.ts'
 import type { MessageBody } from '../core/messages.ts'
 import { type Ballot, type Config, type Decree, NO_BALLOT } from '../core/types.ts'
 import { decodePeerMessage, encodePeerMessage } from './codec.ts'
-import { decodeFrame, encodeFrame, helloOf } from './frame.ts'
-import { FrequentMessages } from './frequent.ts'
+import { encodeFrame, helloOf } from './frame.ts'
 import type { PeerMessage } from './transport.ts'
 
 const nodeId = fc.bigInt({ min: 1n, max: (1n << 63n) - 1n }).map((n) => n.toString(16).padStart(16, '0'))
@@ -296,71 +295,4 @@ test('a frame with a hello shares its memory with no other', () => {
       expect(frame.buffer.byteLength).toBe(frame.length)
     }),
   )
-})
-
-describe('frequent messages', () => {
-  const small = fc.oneof(fc.nat(200), fc.nat(), fc.integer({ min: 0, max: 2 ** 49 - 1 }))
-  const smallSlot = small.map((number) => Math.max(1, number))
-  const header = fc.record({ config, collectable: small, count: uint32 })
-  const usual = ofCore(
-    fc.oneof(
-      fc.record({
-        type: fc.constant('accept'),
-        ballot,
-        slot: smallSlot,
-        origin: ballot,
-        decree: fc.record({ header, body: fc.uint8Array({ minLength: 1, maxLength: 300 }) }),
-        votesToAll: fc.boolean(),
-      }),
-      fc.record({ type: fc.constant('voted'), ballot, slot: smallSlot }),
-      fc.record({ type: fc.constant('heartbeat'), ballot, chosen: small, round: small, collectable: small }),
-      fc.record({
-        type: fc.constant('heartbeatAck'),
-        ballot,
-        round: small,
-        complete: small,
-        applied: small,
-        collects: fc.boolean(),
-        configVersion: small,
-      }),
-    ),
-  )
-
-  test('are recognized once they are learned, also several in a frame', () => {
-    fc.assert(
-      fc.property(fc.array(usual, { minLength: 1, maxLength: 3 }), (messages) => {
-        const frame = Buffer.concat(messages.map((message) => encodeFrame(message)))
-        const frequent = new FrequentMessages()
-        expect(frequent.decode(frame)).toBeNull()
-        for (const message of messages) frequent.learn(message)
-        expect(frequent.decode(frame)).toEqual(messages)
-      }),
-    )
-  })
-
-  test('come out of a frame the second time as they do the first time, like all others', () => {
-    fc.assert(
-      fc.property(ofCore(fc.oneof(...Object.values<fc.Arbitrary<MessageBody>>(bodies))), (message) => {
-        const frame = encodeFrame(message)
-        expect([...decodeFrame(frame).messages, ...decodeFrame(frame).messages]).toEqual([message, message])
-      }),
-      { numRuns: 300 },
-    )
-  })
-
-  test('are left to generated code if they are damaged, or mean the same to it', () => {
-    fc.assert(
-      fc.property(usual, fc.nat(255), (message, byte) => {
-        const frequent = new FrequentMessages()
-        frequent.learn(message)
-        const frame = encodeFrame(message)
-        for (let at = 0; at < frame.length; at += 1) {
-          for (const damaged of [frame.with(at, byte), frame.subarray(0, at)]) {
-            const read = frequent.decode(damaged)
-            if (read !== null) expect(read).toEqual(PeerFrame.decode(damaged).messages.map(decodePeerMessage))
-          }
-        }
-      }),
-    )
-  })
 })

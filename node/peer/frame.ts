@@ -5,7 +5,6 @@ import type { MessageBody } from '../core/index.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { decodePeerMessage, encodePeerMessage } from './codec.ts'
-import { FrequentMessages } from './frequent.ts'
 import type { Traffic } from './network.ts'
 import type { PeerMessage } from './transport.ts'
 
@@ -74,21 +73,14 @@ export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array
   return frame
 }
 
-const FREQUENT = new FrequentMessages()
-
 /** Throws a ProtocolError with one sentence if the frame cannot be decoded. */
 export function decodeFrame(frame: Uint8Array): {
   readonly hello: PeerHello | undefined
   readonly messages: readonly PeerMessage[]
 } {
-  const frequent = FREQUENT.decode(frame)
-  if (frequent !== null) return { hello: undefined, messages: frequent }
   try {
-    const { hello, messages: wire } = PeerFrame.decode(frame)
-    const messages = wire.map(decodePeerMessage)
-    // On some networks each frame has a hello, so there is nothing to gain.
-    if (hello === undefined) for (const message of messages) FREQUENT.learn(message)
-    return { hello, messages }
+    const { hello, messages } = PeerFrame.decode(frame)
+    return { hello, messages: messages.map(decodePeerMessage) }
   } catch (error) {
     if (error instanceof ProtocolError) throw error
     throw new ProtocolError(`A frame cannot be decoded: ${reasonOf(error)}.`)

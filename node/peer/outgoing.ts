@@ -125,7 +125,8 @@ export function outgoingStream(
     send: (part: Uint8Array): void => {
       if (state === 'failing' || state === 'closed') return
       if (queue.bytes + part.length > bufferBytesMax) return
-      queue.add(part)
+      // A small part shares its memory with other messages, and would keep all of that while it waits.
+      queue.add(queue.bytes > BACKLOG_BYTES && part.length < part.buffer.byteLength ? new Uint8Array(part) : part)
       if (state !== 'open') return
       if (isLiveness) queue.flush()
       else if (!isFlushDue) {
@@ -178,6 +179,9 @@ const REFUSALS: ReadonlySet<status> = new Set([
   status.RESOURCE_EXHAUSTED,
   status.UNIMPLEMENTED,
 ])
+
+/** With more than this in its queue, a peer does not keep up. */
+const BACKLOG_BYTES = 16 * 1024
 
 /** Pauses between attempts to open a stream, in ms. The first attempt after a break has no pause. */
 const PAUSE_MS_MIN = 100

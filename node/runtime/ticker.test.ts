@@ -103,8 +103,8 @@ test('a stall of a busy node counts for two ticks, even if a message comes first
   expect(ticks).toEqual([500, 500])
 })
 
-test('what a late tick begins gets its time', () => {
+test('no tick is lost if one that comes late ends the rest', () => {
   restTicks = () => (ticks.length < 2 ? 9 : 1)
   runUntil(100)
-  expect(ticks).toEqual([10, 100, 100])
+  expect(ticks).toEqual([10, ...Array(9).fill(100)])
 })

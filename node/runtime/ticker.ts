@@ -76,15 +76,11 @@ export class Ticker {
   }
 
   #tick(due: number): void {
-    const most = this.#restTicks + 1
+    const most = Math.max(2, this.#restTicks)
     this.#tickedAtMs = due > most ? this.#alarm.nowMs() : this.#tickedAtMs + due * TICK_MS
     this.#isTicking = true
     try {
-      for (let left = Math.min(due, most); left > 0 && !this.#hasEnded; ) {
-        this.#ticked.tick()
-        // What a late tick begins, such as a hand-over, must not lose its time to the ticks that follow at once.
-        left = left > 2 ? Math.min(left - 1, this.#ticked.restTicks()) : left - 1
-      }
+      for (let left = Math.min(due, most); left > 0 && !this.#hasEnded; left -= 1) this.#ticked.tick()
     } finally {
       this.#isTicking = false
     }

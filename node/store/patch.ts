@@ -120,13 +120,9 @@ function readEntry(reader: WireReader, end: number, values: ValueReader): Replac
 function readSession(reader: WireReader, end: number, sessions: Map<string, SessionUpdate>): void {
   let [id, dropped, acked] = ['', false, 0]
   const results = new Map<number, Uint8Array>()
-  const start = reader.pos
-  // Copied, because results are kept much longer than the decree that contained them. Those of a session are settled at
-  // about the same time, so they share one copy.
-  const copy = asBytes(Buffer.from(reader.source.subarray(start, end)))
   while (reader.pos < end) {
     const tag = reader.uint32()
-    if (tag === 34) readResult(reader, reader.partEnd(end), results, copy, start)
+    if (tag === 34) readResult(reader, reader.partEnd(end), results)
     else if (tag === 10) id = reader.string()
     else if (tag === 16) dropped = reader.bool()
     else if (tag === 24) acked = reader.count()
@@ -136,24 +132,15 @@ function readSession(reader: WireReader, end: number, sessions: Map<string, Sess
   sessions.set(id, { dropped, acked, results })
 }
 
-/** `copy` has the reader's bytes from `start` on. */
-function readResult(
-  reader: WireReader,
-  end: number,
-  results: Map<number, Uint8Array>,
-  copy: Uint8Array,
-  start: number,
-): void {
+function readResult(reader: WireReader, end: number, results: Map<number, Uint8Array>): void {
   let number = 0
   let result: Uint8Array = NO_RESULT
   while (reader.pos < end) {
     const tag = reader.uint32()
     if (tag === 8) number = reader.count()
-    else if (tag === 18) {
-      const resultEnd = reader.partEnd(end)
-      result = copy.subarray(reader.pos - start, resultEnd - start)
-      reader.pos = resultEnd
-    } else reader.pass(tag, end)
+    // Copied, because results are kept much longer than the decree that contained them.
+    else if (tag === 18) result = asBytes(Buffer.from(reader.bytes()))
+    else reader.pass(tag, end)
   }
   reader.ends(end)
   results.set(number, result)
