@@ -1,5 +1,8 @@
-import { arch, cpus, release, totalmem, type } from 'node:os'
+import { closeSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs'
+import { arch, cpus, release, tmpdir, totalmem, type } from 'node:os'
+import { join } from 'node:path'
 import { VERSION } from '../../node/shared/version.ts'
+import { percentile } from './statistics.ts'
 
 /** A table of texts. The first `labels` columns contain words, the others numbers. */
 export interface Table {
@@ -39,7 +42,26 @@ export function machineLine(): string {
   const [first] = cpus()
   const memoryGiB = Math.round(totalmem() / 2 ** 30)
   const processors = `${cpus().length} cores (${first?.model.trim() ?? 'unknown'})`
-  return `${processors}, ${memoryGiB} GiB of memory, ${type()} ${release()} ${arch()}, Node ${process.versions.node}, Decree ${VERSION}`
+  const disk = `a disk that syncs in ${syncMs().toFixed(2)} ms`
+  return `${processors}, ${memoryGiB} GiB of memory, ${disk}, ${type()} ${release()} ${arch()}, Node ${process.versions.node}, Decree ${VERSION}`
+}
+
+/** The median time to overwrite one block and sync it, where the servers have their data. */
+function syncMs(): number {
+  const directory = mkdtempSync(join(tmpdir(), 'decree-disk-'))
+  const file = openSync(join(directory, 'written'), 'w')
+  try {
+    const timesMs = Float64Array.from({ length: 51 }, () => {
+      const fromMs = performance.now()
+      writeSync(file, Buffer.alloc(4_096), 0, 4_096, 0)
+      fdatasyncSync(file)
+      return performance.now() - fromMs
+    })
+    return percentile(timesMs.sort(), 0.5)
+  } finally {
+    closeSync(file)
+    rmSync(directory, { recursive: true })
+  }
 }
 
 function aligned({ labels, heads, rows }: Table): readonly string[] {
