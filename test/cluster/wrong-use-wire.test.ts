@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto'
 import { status } from '@grpc/grpc-js'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { connect, type Database } from '../../client/index.ts'
@@ -6,11 +5,15 @@ import { LIMITS } from '../../node/shared/limits.ts'
 import { PeerFrame, type PeerMessage, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import { ClientFrame, type Request, Response, ServerFrame, StoreService } from '../../proto/gen/decree/v1/store.ts'
 import { ProcessCluster } from '../support/cluster.ts'
+import { Random } from '../support/random.ts'
 import { stream, tcp, unary } from '../support/raw.ts'
 import { commonState, leaders } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const GARBAGE = Buffer.alloc(40, 0xff)
+const random = new Random(1)
+/** Always the same, because some bytes look like the beginning of a frame. */
+const NOISE = Buffer.from(Array.from({ length: 5_000 }, () => random.below(256)))
 const TOO_LARGE = Buffer.alloc(LIMITS.messageBytesMax + 1)
 const A = '00000000000000aa'
 
@@ -64,13 +67,10 @@ describe('three nodes that are sent what nobody should send', () => {
   const each = <T>(ask: (address: string) => Promise<T>): Promise<T[]> => Promise.all(cluster.addresses.map(ask))
 
   it.each([
-    ['random bytes', randomBytes(5_000)],
+    ['random bytes', NOISE],
     ['a request of HTTP/1', Buffer.from('GET / HTTP/1.1\r\nHost: x\r\n\r\n')],
     ['a hello of TLS', Buffer.from('16030100c8010000c40303', 'hex')],
-    [
-      'HTTP/2 that turns to garbage',
-      Buffer.concat([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), randomBytes(5_000)]),
-    ],
+    ['HTTP/2 that turns to garbage', Buffer.concat([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), NOISE])],
   ])('close a connection of %s', async (_, bytes) => {
     for (const tookMs of await each((address) => tcp(address, bytes))) expect(tookMs).toBeLessThan(5_000)
   })
