@@ -45,7 +45,8 @@ it('names the program of an older result, and leads from keys to their values', 
   await result.getByRole('link', { name: 'links/a' }).waitFor()
   await page.keyboard.type(' // later')
   await result.getByText('Result of an earlier program').waitFor()
-  await result.getByRole('button', { name: 'Open it again' }).click()
+  // A click could miss the button, which moves when the explanation of the new text arrives.
+  await result.getByRole('button', { name: 'Open it again' }).press('Enter')
   await result.getByText('Result of an earlier program').waitFor({ state: 'detached' })
   await result.getByRole('link', { name: 'links/a' }).press('Enter')
   await page.getByRole('textbox', { name: 'Value' }).getByText('the value').waitFor()
