@@ -26,6 +26,7 @@ import type { CrashKind } from './files.ts'
 import { MachineClock } from './machine-clock.ts'
 import { isPassable, passOn } from './passing-on.ts'
 import { NodePrograms, outcomeOf } from './programs.ts'
+import { RestingTicks } from './resting.ts'
 import { Shadow } from './shadow.ts'
 import { tellMessage } from './tell.ts'
 import { WALL_CLOCK_MS } from './true-clock.ts'
@@ -51,6 +52,8 @@ export interface MachineOptions {
   readonly parserDies: number
   /** Whether requests are forwarded to the leader instead of redirected. */
   readonly isForwarding: boolean
+  /** Whether ticks that nobody waits for are put off. */
+  readonly isResting: boolean
 }
 
 /** Usual time to read a piece of a snapshot, ms. */
@@ -76,6 +79,8 @@ export class Machine {
   readonly #parser: Random
   readonly #uuids: Random
   #engine: Engine | null = null
+  /** Null if every tick comes on time. */
+  #resting: RestingTicks | null = null
   /** Null until it is open. */
   #store: DurableStore | null = null
   /** Writes given to the store that are not yet in the log, in order. */
@@ -298,10 +303,14 @@ export class Machine {
     this.#act(() => {
       if (this.#engine === null) return
       if (this.#world.losesHandOvers && message.type === 'core' && message.message.body.type === 'handoff') return
+      const ticker = this.#resting?.ticker
+      ticker?.catchUp()
+      if (this.#engine === null) return
       this.#note(`hears ${from}: ${tellMessage(message)}`)
       const { rotateTicks = 0 } = this.#options.core
       if (message.type === 'core') this.#world.witness.delivered(this.#engine, message.message, rotateTicks)
       this.#engine.receive(message)
+      ticker?.rest()
     })
   }
 
@@ -367,6 +376,7 @@ export class Machine {
         })
         respond(response)
       })
+      if (this.#waiting > 0) this.#resting?.awaited()
     })
   }
 
@@ -583,6 +593,9 @@ export class Machine {
           this.#world.witness.saw('slot waited for callers')
           schedule.after(ms / clockRate, () => this.#ifRunning(life, run))
         },
+        wake: () => {
+          if (life === this.#life) this.#resting?.ticker.wake()
+        },
         nowMs: () => this.#nowMs(),
         wallClockMs: () => Math.floor(WALL_CLOCK_MS + schedule.now + this.clock.aheadMs),
         uuid: () => Array.from({ length: 4 }, () => this.#uuids.below(2 ** 32).toString(16)).join('-'),
@@ -608,11 +621,13 @@ export class Machine {
         },
       },
     )
+    const server = { name: this.name, clockRate, act: (run: () => void) => this.#ifAlive(life, run) }
+    if (this.#options.isResting) this.#resting = new RestingTicks(this.#world, server, this.#engine)
     this.#engine.begin()
     const tick = (): void => {
       if (life !== this.#life || !this.#isRunning) return
       // A paused process misses its timers; they are not made up for later.
-      if (this.#held === null) this.#act(() => this.#engine?.tick())
+      if (this.#held === null && this.#resting === null) this.#act(() => this.#engine?.tick())
       if (this.leads && this.#held === null) this.#world.truth.decrees.uptime.led(schedule.now)
       this.#checkComparison()
       schedule.after(TICK_MS / clockRate, tick)
@@ -646,6 +661,7 @@ export class Machine {
     }
     this.#world.checkSoon(() => this.#world.truth.sent(message))
     this.#world.witness.sent(message)
+    this.#resting?.sent(message)
   }
 
   /** Runs a function in the server process: now, when the process is resumed, or never. */
@@ -674,6 +690,8 @@ export class Machine {
     if (this.#waiting > 0 && this.leads) this.#world.witness.leaderLostWithRequests()
     this.#isRunning = false
     this.#engine = null
+    this.#resting?.ticker.end()
+    this.#resting = null
     this.#store = null
     this.#held = null
     this.#actionsLeft = Number.POSITIVE_INFINITY

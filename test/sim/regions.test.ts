@@ -28,6 +28,7 @@ const MACHINE: Omit<MachineOptions, 'isForwarding'> = {
   },
   chunkBytes: 500_000,
   clockRate: 1,
+  isResting: false,
   comparisonTicks: 100,
   parseMs: 1,
   parserDies: 0,

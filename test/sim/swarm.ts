@@ -104,6 +104,7 @@ function drawAny(random: Random): Swarm {
   const comparisonTicks = random.stream('comparison').pick([5, 20, 100])
   const parserDies = random.pick([0, 0, 0.2])
   const isForwarding = random.stream('forwarding').chance(0.3)
+  const isResting = random.stream('put off').chance(0.3)
   const chunkBytes = random.pick([150, 2_000, 512 * 1024])
   const store = drawStore(random)
   const watches = drawWatches(random.stream('watches'))
@@ -178,6 +179,7 @@ function drawAny(random: Random): Swarm {
       parserDies,
       comparisonTicks,
       isForwarding,
+      isResting,
       clockRate: drifts ? drawn.between(0.8, 1.25) : 1,
     }),
     commitMs: random.pick([0.2, 1, 4]),

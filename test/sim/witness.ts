@@ -31,6 +31,7 @@ export const WITNESSES = [
   'rotation waited for a returned member',
   'rotation waited for a silent member',
   'slot waited for callers',
+  'tick put off',
   'session expired',
   'read confirmed by a round',
   'read confirmed by the node that passed it on',

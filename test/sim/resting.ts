@@ -1,0 +1,82 @@
+import type { Message } from '../../node/core/index.ts'
+import type { Engine } from '../../node/engine/engine.ts'
+import { Ticker } from '../../node/runtime/ticker.ts'
+import { TICK_MS } from '../../node/shared/tick.ts'
+import { Failure } from './failure.ts'
+import type { World } from './world.ts'
+
+/** What `RestingTicks` needs of a server process. */
+interface Server {
+  readonly name: string
+  readonly clockRate: number
+  /** Runs a function now, when the process is resumed, or never. */
+  act(run: () => void): void
+}
+
+/** Gives ticks as a real node does, which puts off some of them, and checks that nobody has waited for those. */
+export class RestingTicks {
+  readonly ticker: Ticker
+  readonly #world: World
+  readonly #server: Server
+  /** When the alarm is due, in simulated time. */
+  #ringsAt = Number.POSITIVE_INFINITY
+  /** When the latest tick was given. */
+  #tickedAt = Number.NEGATIVE_INFINITY
+  /** A message that the latest tick has sent, and that others wait for. */
+  #urgent: string | null = null
+  #isTicking = false
+
+  constructor(world: World, server: Server, engine: Engine) {
+    this.#world = world
+    this.#server = server
+    const { schedule } = world
+    let alarms = 0
+    this.ticker = new Ticker({ tick: () => this.#tick(engine), restTicks: () => engine.restTicks }, (run) => ({
+      nowMs: () => schedule.now * server.clockRate,
+      set: (ms) => {
+        const alarm = ++alarms
+        this.#ringsAt = schedule.now + ms / server.clockRate
+        schedule.after(ms / server.clockRate, () => server.act(() => alarm === alarms && run()))
+      },
+      clear: () => {
+        alarms += 1
+      },
+    }))
+  }
+
+  sent({ body }: Message): void {
+    if (this.#isTicking && URGENT.has(body.type)) this.#urgent = body.type
+  }
+
+  /** A request waits, and its deadline is checked at ticks. */
+  awaited(): void {
+    const ms = (this.#ringsAt - this.#world.schedule.now) * this.#server.clockRate
+    if (ms > TICK_MS + ROUNDING_MS) this.#fail(`rests for ${Math.round(ms)} ms while a request waits`)
+  }
+
+  #tick(engine: Engine): void {
+    const { now } = this.#world.schedule
+    // After a pause, every tick is late.
+    if (now === this.#tickedAt && now <= this.#ringsAt) {
+      this.#world.witness.saw('tick put off')
+      if (this.#urgent !== null) this.#fail(`has put off the tick for its ${this.#urgent}`)
+    }
+    this.#tickedAt = now
+    this.#urgent = null
+    this.#isTicking = true
+    engine.tick()
+    this.#isTicking = false
+  }
+
+  #fail(what: string): void {
+    this.#world.checkSoon(() => {
+      throw new Failure('liveness', `${this.#server.name} ${what}`)
+    })
+  }
+}
+
+/** Not `accept`: a decree that only drops idle sessions may be late. */
+const URGENT: ReadonlySet<Message['body']['type']> = new Set(['heartbeat', 'preVote', 'prepare', 'handoff'])
+
+/** A tick may come a millisecond early, and the alarm for the next one is rounded up. */
+const ROUNDING_MS = 2
