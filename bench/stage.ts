@@ -8,7 +8,7 @@ import { etcdVersion, startEtcd } from '../test/harness/systems/etcd.ts'
 import { postgresVersion, startPostgres } from '../test/harness/systems/postgres.ts'
 import { redisVersion, startRedis } from '../test/harness/systems/redis.ts'
 import type { System, WatchableSystem } from '../test/harness/systems/system.ts'
-import { freeAddresses } from '../test/support/cluster.ts'
+import { freeAddresses } from '../test/support/addresses.ts'
 import { type Measured, measure, type Run, type Times } from './measure.ts'
 import type { Options, Peer } from './options.ts'
 

@@ -1,4 +1,4 @@
-import { type Metadata, Server, ServerCredentials, type sendUnaryData, status } from '@grpc/grpc-js'
+import { type Metadata, Server, type sendUnaryData, status } from '@grpc/grpc-js'
 import { expect, it } from 'vitest'
 import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
 import {
@@ -8,6 +8,7 @@ import {
   type TokensResponse,
 } from '../../proto/gen/decree/v1/store.ts'
 import { hashOfSecret } from '../../proto/secret.ts'
+import { listen } from '../../test/support/addresses.ts'
 import { addToken } from './tokens.ts'
 
 const NO_TOKEN = { code: status.UNAUTHENTICATED, details: 'This cluster can only be used with an access token.' }
@@ -34,11 +35,9 @@ it('the first token is told although the connection broke when the cluster had a
     ...{ addToken: addOne, revokeToken: refused, listTokens: refused },
   })
   server.addService(StoreService, { session: () => {}, execute: refused, watch: () => {}, status: refused })
-  const port = await new Promise<number>((resolve) => {
-    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (_, bound) => resolve(bound))
-  })
+  const address = await listen(server)
   try {
-    const access = { servers: [`127.0.0.1:${port}`], credentials: PLAIN_CREDENTIALS }
+    const access = { servers: [address], credentials: PLAIN_CREDENTIALS }
     const { secret, isFirst } = await addToken(access, { name: 'ops', admin: true })
     expect([hashOfSecret(secret), isFirst]).toEqual([added, true])
   } finally {

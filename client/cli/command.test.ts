@@ -5,16 +5,8 @@ import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import {
-  type Behaviour,
-  committed,
-  FakeServer,
-  failed,
-  freeAddress,
-  programs,
-  redirect,
-  text,
-} from '../testing/fake-server.ts'
+import { freeAddress } from '../../test/support/addresses.ts'
+import { type Behaviour, committed, FakeServer, failed, programs, redirect, text } from '../testing/fake-server.ts'
 import { runClient as run } from '../testing/run-client.ts'
 import { clientCommand } from './command.ts'
 import { historyFile } from './repl/history.ts'
@@ -26,8 +18,8 @@ afterEach(() => {
   for (const close of open.splice(0).reverse()) close()
 })
 
-async function serve(behave?: Behaviour): Promise<FakeServer> {
-  const server = await FakeServer.start(behave)
+async function serve(behave?: Behaviour, address?: string): Promise<FakeServer> {
+  const server = await FakeServer.start(behave, address)
   open.push(() => server.stop())
   return server
 }
@@ -254,8 +246,8 @@ describe('client status', () => {
   const hash = Buffer.from('00112233445566778899', 'hex')
 
   /** A cluster with a leader, a follower that lags behind, and an unreachable member. */
-  async function cluster() {
-    const leader = await serve()
+  async function cluster(leaderAddress?: string) {
+    const leader = await serve(undefined, leaderAddress)
     const follower = await serve()
     const gone = await freeAddress()
     const members = [leader.address, follower.address, gone].map((address, index) => ({ id: `000${index}`, address }))
@@ -433,7 +425,7 @@ describe('client status', () => {
   })
 
   test('a node that is asked by another name is listed once, by its own', async () => {
-    const { leader, follower, gone } = await cluster()
+    const { leader, follower, gone } = await cluster('127.0.0.1:0')
     const other = leader.address.replace('127.0.0.1', 'localhost')
     const { stdout } = await run(['--server-ip', other, 'status', '--json'])
     const { nodes } = JSON.parse(stdout) as { nodes: readonly { address: string }[] }

@@ -1,6 +1,8 @@
 import { once } from 'node:events'
-import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
+import { createServer, type Server, type Socket } from 'node:net'
 import { afterEach, expect, test, vi } from 'vitest'
+import { hostOf, portOf } from '../../proto/address.ts'
+import { freeAddress } from '../../test/support/addresses.ts'
 import { closeAll, join, serve } from '../testing/connections.ts'
 
 afterEach(closeAll)
@@ -8,28 +10,28 @@ afterEach(closeAll)
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000, interval: 5 })
 
 /** Accepts connections but never sends anything. */
-async function listen(port = 0): Promise<{ readonly server: Server; readonly sockets: Socket[] }> {
+async function listen(address: string): Promise<{ readonly server: Server; readonly sockets: Socket[] }> {
   const sockets: Socket[] = []
   const server = createServer((socket) => {
     socket.on('error', () => undefined).resume()
     sockets.push(socket)
   })
-  server.listen(port, '127.0.0.1')
+  server.listen(portOf(address), hostOf(address))
   await once(server, 'listening')
   return { server, sockets }
 }
 
 test('a client connects to servers that it asks nothing yet, and again when they come back', async () => {
-  const { server, sockets } = await listen()
-  const { port } = server.address() as AddressInfo
+  const address = await freeAddress()
+  const { server, sockets } = await listen(address)
   const asked = await serve()
-  const db = await join(asked, `127.0.0.1:${port}`)
+  const db = await join(asked, address)
   await until(() => expect(sockets).toHaveLength(1))
 
   server.close()
   sockets[0]?.destroy()
   await once(server, 'close')
-  const again = await listen(port)
+  const again = await listen(address)
   await until(() => expect(again.sockets.length).toBeGreaterThan(0))
 
   await db.put('a', 1)

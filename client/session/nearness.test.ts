@@ -1,4 +1,4 @@
-import { type handleUnaryCall, Metadata, Server, ServerCredentials } from '@grpc/grpc-js'
+import { type handleUnaryCall, Metadata, Server } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
 import {
@@ -10,6 +10,7 @@ import {
   StoreService,
 } from '../../proto/gen/decree/v1/store.ts'
 import { HEADERS } from '../../proto/headers.ts'
+import { listen } from '../../test/support/addresses.ts'
 import { Nearness } from './nearness.ts'
 
 const EVERY_MS = 5
@@ -57,13 +58,7 @@ describe('what a caller tells of where it is', () => {
         },
       },
     )
-    const port = await new Promise<number>((resolve, reject) => {
-      server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) => {
-        if (error === null) resolve(bound)
-        else reject(error)
-      })
-    })
-    address = `127.0.0.1:${port}`
+    address = await listen(server)
   })
 
   afterEach(() => {

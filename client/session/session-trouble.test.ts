@@ -1,12 +1,12 @@
 import { status } from '@grpc/grpc-js'
 import { afterEach, describe, expect, test, vi } from 'vitest'
+import { freeAddress } from '../../test/support/addresses.ts'
 import { LIMITS } from '../limits.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
 import {
   type Behaviour,
   committed,
   failed,
-  freeAddress,
   isGreeting,
   type Met,
   obey,

@@ -1,19 +1,10 @@
 import { status } from '@grpc/grpc-js'
 import { afterEach, describe, expect, test, vi } from 'vitest'
+import { freeAddress } from '../../test/support/addresses.ts'
 import { connect } from '../connect.ts'
 import { program } from '../program/program.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
-import {
-  type Behaviour,
-  committed,
-  failed,
-  freeAddress,
-  obey,
-  programs,
-  redirect,
-  SESSION,
-  text,
-} from '../testing/fake-server.ts'
+import { type Behaviour, committed, failed, obey, programs, redirect, SESSION, text } from '../testing/fake-server.ts'
 
 afterEach(closeAll)
 

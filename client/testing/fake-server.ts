@@ -1,12 +1,4 @@
-import { once } from 'node:events'
-import {
-  Metadata,
-  Server,
-  ServerCredentials,
-  type ServerDuplexStream,
-  type ServiceError,
-  type status,
-} from '@grpc/grpc-js'
+import { Metadata, Server, type ServerDuplexStream, type ServiceError, type status } from '@grpc/grpc-js'
 import {
   type ClientFrame,
   type Request,
@@ -20,6 +12,7 @@ import {
 } from '../../proto/gen/decree/v1/store.ts'
 import type { Value } from '../../proto/gen/decree/v1/value.ts'
 import { encodeMembers, HEADERS } from '../../proto/headers.ts'
+import { listen } from '../../test/support/addresses.ts'
 import { GREETING_TEXT } from '../session/call.ts'
 
 /** A request that a fake server has received. */
@@ -69,14 +62,9 @@ export class FakeServer {
     this.address = address
   }
 
-  static async start(behave: Behaviour = obey, address = '127.0.0.1:0'): Promise<FakeServer> {
+  static async start(behave: Behaviour = obey, address?: string): Promise<FakeServer> {
     const server = new Server()
-    const port = await new Promise<number>((resolve, reject) => {
-      server.bindAsync(address, ServerCredentials.createInsecure(), (error, bound) =>
-        error === null ? resolve(bound) : reject(error),
-      )
-    })
-    const fake = new FakeServer(server, `${address.slice(0, address.lastIndexOf(':'))}:${port}`)
+    const fake = new FakeServer(server, await listen(server, address))
     fake.behave = behave
     server.addService(StoreService, {
       session: (call: ServerDuplexStream<ClientFrame, ServerFrame>) => fake.#serve(call),
@@ -212,15 +200,4 @@ export function committed(
 
 export function text(value: string): Value {
   return { kind: { $case: 'string', value } }
-}
-
-/** Returns an address where nothing listens. */
-export async function freeAddress(): Promise<string> {
-  const { createServer } = await import('node:net')
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const bound = server.address()
-  server.close()
-  await once(server, 'close')
-  return `127.0.0.1:${typeof bound === 'object' ? bound?.port : 0}`
 }

@@ -4,26 +4,21 @@ import {
   credentials,
   loadPackageDefinition,
   Server,
-  ServerCredentials,
   status,
 } from '@grpc/grpc-js'
 import { service } from 'grpc-health-check'
 import { expect, test } from 'vitest'
+import { listen } from '../../test/support/addresses.ts'
 import { serveHealth } from './index.ts'
 
 test('the node and its store are healthy exactly while the node says so, and watchers learn each change once', async () => {
   const server = new Server()
   const health = serveHealth(server)
-  const port = await new Promise<number>((resolve, reject) => {
-    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, port) => {
-      if (error) reject(error)
-      else resolve(port)
-    })
-  })
+  const address = await listen(server)
   const { health: loaded } = loadPackageDefinition({ 'health.Health': service }) as unknown as {
     health: { Health: new (address: string, credentials: unknown) => Client & { check: Check; watch: Watch } }
   }
-  const client = new loaded.Health(`127.0.0.1:${port}`, credentials.createInsecure())
+  const client = new loaded.Health(address, credentials.createInsecure())
   const check = (name: string) =>
     new Promise<string>((resolve, reject) => {
       client.check({ service: name }, (error, response) => (error ? reject(error) : resolve(response.status)))

@@ -1,13 +1,7 @@
-import {
-  type Client,
-  type ClientUnaryCall,
-  credentials,
-  loadPackageDefinition,
-  Server,
-  ServerCredentials,
-} from '@grpc/grpc-js'
+import { type Client, type ClientUnaryCall, credentials, loadPackageDefinition, Server } from '@grpc/grpc-js'
 import { loadSync } from '@grpc/proto-loader'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { listen } from '../../test/support/addresses.ts'
 import { ANONYMOUS } from '../access/index.ts'
 import type { Request, Response } from '../exec/requests.ts'
 import { SERVER_OPTIONS } from '../shared/limits.ts'
@@ -54,13 +48,8 @@ beforeEach(async () => {
   }
   server = new Server(SERVER_OPTIONS)
   serveClients(server, handler)
-  const port = await new Promise<number>((resolve, reject) => {
-    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, port) => {
-      if (error) reject(error)
-      else resolve(port)
-    })
-  })
-  client = connect(`127.0.0.1:${port}`)
+  const address = await listen(server)
+  client = connect(address)
 })
 
 afterEach(() => {

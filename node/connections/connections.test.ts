@@ -2,8 +2,9 @@ import { once } from 'node:events'
 import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from 'node:http2'
 import { connect as connectSocket, type Socket } from 'node:net'
 import { promisify } from 'node:util'
-import { credentials, Metadata, ServerCredentials, type ServiceError, status } from '@grpc/grpc-js'
+import { credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { hostOf, portOf } from '../../proto/address.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
 import { PeerFrame, type PeerHello, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import { ClientFrame, type ExecuteRequest, StoreClient, StoreService } from '../../proto/gen/decree/v1/store.ts'
@@ -11,6 +12,7 @@ import { OPENINGS, STREAM_WINDOW_BYTES } from '../../proto/http2/frames.ts'
 import { OutgoingConnection } from '../../proto/http2/outgoing.ts'
 import type { Status } from '../../proto/http2/stream.ts'
 import { nextTurn } from '../../proto/timers.ts'
+import { listen } from '../../test/support/addresses.ts'
 import { serveClients } from '../api/index.ts'
 import { COMMITTED, FakeHandler } from '../api/testing/fixture.ts'
 import { grpcPeers } from '../peer/index.ts'
@@ -38,9 +40,8 @@ describe('the connections of a server', () => {
     server = new NodeServer()
     const peers = grpcPeers(server)
     serveClients(server, handler)
-    const port = await promisify(server.bindAsync.bind(server))('127.0.0.1:0', ServerCredentials.createInsecure())
+    address = await listen(server)
     countClients = takeConnections(server, CLIENTS_MAX, () => (full += 1))
-    address = `127.0.0.1:${port}`
     const transport = peers(address, { received: () => {}, unreachable: () => {}, misbehaved: () => {} })
     ends = [() => server.forceShutdown(), () => void transport.close()]
   })
@@ -103,7 +104,7 @@ describe('the connections of a server', () => {
   it('go around grpc-js if they begin as those of Decree do, even byte by byte', async () => {
     await openClients(1)
     expect(server.direct.size).toBe(0)
-    const socket = connectSocket({ port: Number(address.split(':')[1]), host: '127.0.0.1', noDelay: true })
+    const socket = connectSocket({ port: portOf(address), host: hostOf(address), noDelay: true })
     ends.push(() => socket.destroy())
     for (const byte of OPENINGS.client) {
       await promisify(socket.write.bind(socket))(Buffer.of(byte))
@@ -140,7 +141,7 @@ describe('the connections of a server', () => {
   })
 
   it('that have said nothing do not delay the end of the server', async () => {
-    const socket = connectSocket(Number(address.split(':')[1]), '127.0.0.1')
+    const socket = connectSocket(portOf(address), hostOf(address))
     ends.push(() => socket.destroy())
     await until(() => expect(countClients()).toBe(1))
     const [accepted] = server.opening

@@ -1,6 +1,7 @@
-import { Server, ServerCredentials } from '@grpc/grpc-js'
+import { Server } from '@grpc/grpc-js'
 import { afterEach, describe, expect, it } from 'vitest'
 import { ForwardFrame } from '../../proto/gen/decree/v1/peer.ts'
+import { listen } from '../../test/support/addresses.ts'
 import { callerWith } from '../access/index.ts'
 import type { NodeStatus } from '../api/status.ts'
 import type { Backing } from '../core/index.ts'
@@ -68,15 +69,10 @@ const ends: (() => void | Promise<void>)[] = []
 async function serve(node: FakeNode): Promise<{ readonly address: string; stop(): void; close(): void }> {
   const server = new Server(SERVER_OPTIONS)
   const served = serveForwarded(server, node)
-  const port = await new Promise<number>((resolve, reject) => {
-    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) => {
-      if (error === null) resolve(bound)
-      else reject(error)
-    })
-  })
+  const address = await listen(server)
   const stop = () => server.forceShutdown()
   ends.push(stop)
-  return { address: `127.0.0.1:${port}`, stop, close: () => served.close() }
+  return { address, stop, close: () => served.close() }
 }
 
 const redirect = (address: string | null, proposed = false): Response => ({

@@ -4,12 +4,12 @@ import {
   credentials,
   Metadata,
   Server,
-  ServerCredentials,
   type ServerDuplexStream,
   status,
 } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { PeerFrame, PeerService } from '../../proto/gen/decree/v1/peer.ts'
+import { listen } from '../../test/support/addresses.ts'
 import { LIMITS, SERVER_OPTIONS } from '../shared/limits.ts'
 import { decodePeerMessage, encodePeerMessage } from './codec.ts'
 import { grpcPeers } from './grpc.ts'
@@ -31,15 +31,6 @@ function recorder() {
     misbehaved: (address, why) => misbehaved.push([address, why]),
   }
   return { heard, unreachable, misbehaved, events }
-}
-
-function bind(server: Server): Promise<string> {
-  return new Promise((resolve, reject) => {
-    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, port) => {
-      if (error) reject(error)
-      else resolve(`127.0.0.1:${port}`)
-    })
-  })
 }
 
 function handoff(counter: number): PeerMessage {
@@ -67,7 +58,7 @@ describe('a node whose peer is a stranger', () => {
     node = recorder()
     server = new Server(SERVER_OPTIONS)
     const factory = grpcPeers(server)
-    address = await bind(server)
+    address = await listen(server)
     transport = factory(address, node.events)
     client = new Client(address, credentials.createInsecure(), { 'grpc.max_send_message_length': -1 })
   })
@@ -204,10 +195,10 @@ describe('a node at a strange peer', () => {
     stranger.addService(PeerService, {
       exchange: (call: ServerDuplexStream<PeerFrame, object>) => takes(call),
     })
-    address = await bind(stranger)
+    address = await listen(stranger)
     node = recorder()
     server = new Server(SERVER_OPTIONS)
-    transport = grpcPeers(server)(await bind(server), node.events)
+    transport = grpcPeers(server)(await listen(server), node.events)
   })
 
   afterEach(async () => {

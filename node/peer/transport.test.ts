@@ -1,6 +1,7 @@
-import { Server, ServerCredentials } from '@grpc/grpc-js'
+import { Server } from '@grpc/grpc-js'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { PeerFrame } from '../../proto/gen/decree/v1/peer.ts'
+import { listen } from '../../test/support/addresses.ts'
 import { SERVER_OPTIONS } from '../shared/limits.ts'
 import { DividedNetwork } from './divided-network.ts'
 import { grpcPeers } from './grpc.ts'
@@ -53,17 +54,11 @@ function overMemory(): Network {
 
 function overGrpc(): Network {
   return {
-    start: async (address = '127.0.0.1:0') => {
+    start: async (address) => {
       const { events, ...heard } = recorder()
       const server = new Server(SERVER_OPTIONS)
       const factory = grpcPeers(server)
-      const port = await new Promise<number>((resolve, reject) => {
-        server.bindAsync(address, ServerCredentials.createInsecure(), (error, port) => {
-          if (error) reject(error)
-          else resolve(port)
-        })
-      })
-      const own = `127.0.0.1:${port}`
+      const own = await listen(server, address)
       const transport = factory(own, events)
       const stop = async () => {
         server.forceShutdown()

@@ -1,5 +1,4 @@
-import { promisify } from 'node:util'
-import { Server, ServerCredentials } from '@grpc/grpc-js'
+import { Server } from '@grpc/grpc-js'
 import { connectSession } from '../../client/connect.ts'
 import { encodeProgram } from '../../client/program/program.ts'
 import type { Session } from '../../client/session/session.ts'
@@ -9,6 +8,7 @@ import { Node } from '../../node/runtime/node.ts'
 import { SERVER_OPTIONS } from '../../node/shared/limits.ts'
 import { openMemoryStore } from '../../node/store/index.ts'
 import type { ThreadCall } from '../../proto/thread-call.ts'
+import { listen } from '../support/addresses.ts'
 
 const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined, debug: () => undefined }
 const ADDRESS = 'alone:1'
@@ -36,8 +36,7 @@ export async function startFreshNode(): Promise<FreshNode> {
   const node = await Node.start(options)
   const server = new Server(SERVER_OPTIONS)
   const served = serveClients(server, node)
-  const port = await promisify(server.bindAsync.bind(server))('127.0.0.1:0', ServerCredentials.createInsecure())
-  const address = `127.0.0.1:${port}`
+  const address = await listen(server)
   const session = await connectSession(address)
   // Opens the session, which takes a revision, before anybody counts them.
   await session.execute(encodeProgram('if false { put "k" 1; }'), true)

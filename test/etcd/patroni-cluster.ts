@@ -1,6 +1,7 @@
 import { chownSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { freeAddresses, Processes } from '../support/cluster.ts'
+import { freeAddresses } from '../support/addresses.ts'
+import { Processes } from '../support/cluster.ts'
 import { idsOf, USER, VERSIONS } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
 

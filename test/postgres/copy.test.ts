@@ -2,7 +2,8 @@ import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { connect, type Database } from '../../client/index.ts'
-import { freeAddresses, ProcessCluster, withCluster } from '../support/cluster.ts'
+import { freeAddresses } from '../support/addresses.ts'
+import { ProcessCluster, withCluster } from '../support/cluster.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 
 const CLIENT = fileURLToPath(new URL('../../dist/client/main.js', import.meta.url))

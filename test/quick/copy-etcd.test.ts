@@ -7,9 +7,9 @@ import { EtcdError } from '../../client/etcd/errors.ts'
 import { bytesOf } from '../../client/etcd/keys.ts'
 import { openLocal } from '../../client/local.ts'
 import { FakeEtcd } from '../../client/testing/fake-etcd.ts'
-import { freeAddress } from '../../client/testing/fake-server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { limits } from '../../lang/limits.ts'
+import { freeAddress } from '../support/addresses.ts'
 import { TestAuthority } from '../support/certificates.ts'
 
 let etcd: FakeEtcd

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished }
 import { serveEtcd } from '../../client/etcd/server.ts'
 import { connect, type Database } from '../../client/index.ts'
 import { startFreshNode } from '../conformance/fresh-node.ts'
-import { freePort } from '../support/cluster.ts'
+import { freeAddress } from '../support/addresses.ts'
 
 let address: string
 let db: Database
@@ -20,7 +20,7 @@ function clientOf(options: Partial<IOptions> = {}): Etcd3 {
 
 beforeAll(async () => {
   const node = await startFreshNode()
-  address = `127.0.0.1:${await freePort('127.0.0.1')}`
+  address = await freeAddress()
   const log = (_: object, message: string) => void logged.push(message)
   const options = { address, servers: [node.address], tls: null, origins: [], connectionsMax: 100, version: '1' }
   const close = await serveEtcd(options, { info: log, warn: log, error: log }, node.accept)

@@ -1,11 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect, type Database } from '../../client/index.ts'
+import { freeAddresses } from './addresses.ts'
 import { orStop, SERVER } from './commands.ts'
 import { leaders } from './status.ts'
 import { waitFor } from './wait.ts'
@@ -179,25 +178,4 @@ export async function withCluster(
   } finally {
     await cluster.stop()
   }
-}
-
-/** Free addresses: in a random loopback network on Linux, and otherwise free ports of 127.0.0.1. */
-export async function freeAddresses(count: number): Promise<string[]> {
-  const network = `127.${randomInt(1, 255)}.${randomInt(0, 255)}`
-  const addresses: string[] = []
-  for (let n = 1; n <= count; n += 1) {
-    const host = process.platform === 'linux' ? `${network}.${n}` : '127.0.0.1'
-    addresses.push(`${host}:${await freePort(host)}`)
-  }
-  return addresses
-}
-
-export async function freePort(host: string): Promise<number> {
-  const server = createServer().listen(0, host)
-  await once(server, 'listening')
-  const address = server.address()
-  server.close()
-  await once(server, 'close')
-  if (address === null || typeof address === 'string') throw new Error('no port')
-  return address.port
 }

@@ -1,5 +1,6 @@
 import { hostOf } from '../../proto/address.ts'
-import { freeAddresses, ProcessCluster } from './cluster.ts'
+import { freeAddresses } from './addresses.ts'
+import { ProcessCluster } from './cluster.ts'
 import { orStop } from './commands.ts'
 import { waitFor } from './wait.ts'
 

@@ -1,4 +1,5 @@
-import { freeAddresses, ProcessCluster } from './cluster.ts'
+import { freeAddresses } from './addresses.ts'
+import { ProcessCluster } from './cluster.ts'
 import { waitFor } from './wait.ts'
 
 /** A cluster of processes that serve HTTP, too. */

@@ -1,4 +1,5 @@
-import { freeAddresses, ProcessCluster } from './cluster.ts'
+import { freeAddresses } from './addresses.ts'
+import { ProcessCluster } from './cluster.ts'
 import { orStop } from './commands.ts'
 import { DURABLE, RedisServer } from './redis-server.ts'
 import { leaders } from './status.ts'

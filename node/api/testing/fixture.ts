@@ -1,4 +1,4 @@
-import { type ClientDuplexStream, credentials, Server, ServerCredentials } from '@grpc/grpc-js'
+import { type ClientDuplexStream, credentials, Server } from '@grpc/grpc-js'
 import {
   type ClientFrame,
   type ServerFrame,
@@ -6,6 +6,7 @@ import {
   type Request as WireRequest,
   type Response as WireResponse,
 } from '../../../proto/gen/decree/v1/store.ts'
+import { listen } from '../../../test/support/addresses.ts'
 import type { Request, Respond, Response } from '../../exec/requests.ts'
 import { SERVER_OPTIONS } from '../../shared/limits.ts'
 import { type ApiHandler, type LoadStatus, type Membership, type NodeStatus, serveClients } from '../index.ts'
@@ -132,13 +133,7 @@ export async function startApi(): Promise<TestApi> {
   const server = new Server(SERVER_OPTIONS)
   const handler = new FakeHandler()
   const api = serveClients(server, handler)
-  const port = await new Promise<number>((resolve, reject) => {
-    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, port) => {
-      if (error) reject(error)
-      else resolve(port)
-    })
-  })
-  const address = `127.0.0.1:${port}`
+  const address = await listen(server)
   const client = new StoreClient(address, credentials.createInsecure(), SERVER_OPTIONS)
   const stop = () => {
     client.close()

@@ -1,4 +1,5 @@
-import { freeAddresses, type Launch } from '../../support/cluster.ts'
+import { freeAddresses } from '../../support/addresses.ts'
+import type { Launch } from '../../support/cluster.ts'
 import { Gate } from './gate.ts'
 import { CLIENTS, type ConditionName, Network, type Party, type Path, type PathChange } from './network.ts'
 import { Owners } from './owner.ts'

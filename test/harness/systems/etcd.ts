@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { hostOf, portOf } from '../../../proto/address.ts'
-import { freeAddresses, Processes } from '../../support/cluster.ts'
+import { freeAddresses } from '../../support/addresses.ts'
+import { Processes } from '../../support/cluster.ts'
 import { orStop } from '../../support/commands.ts'
 import { waitFor } from '../../support/wait.ts'
 import { runningPid, type WatchableSystem } from './system.ts'

@@ -1,5 +1,6 @@
-import { Server, ServerCredentials, type ServerDuplexStream, status } from '@grpc/grpc-js'
+import { Server, type ServerDuplexStream, status } from '@grpc/grpc-js'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { listen } from '../../support/addresses.ts'
 import { GrpcConnection, GrpcFailure } from './grpc-connection.ts'
 
 const same = (bytes: Buffer) => bytes
@@ -28,12 +29,7 @@ beforeAll(async () => {
       },
     },
   )
-  const port = await new Promise<number>((resolve, reject) => {
-    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) =>
-      error === null ? resolve(bound) : reject(error),
-    )
-  })
-  address = `127.0.0.1:${port}`
+  address = await listen(server)
   connection = await GrpcConnection.open(address)
 })
 
