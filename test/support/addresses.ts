@@ -8,7 +8,8 @@ import { type Server, ServerCredentials } from '@grpc/grpc-js'
 // use it later or to find nobody there, is on a host of its own. Only Linux has such hosts without any set-up.
 
 function ownHosts(count: number): string[] {
-  const network = `127.${randomInt(1, 255)}.${randomInt(0, 255)}`
+  // All are equally long, so that tables of nodes look the same in each run.
+  const network = `127.${randomInt(100, 255)}.${randomInt(100, 255)}`
   return Array.from({ length: count }, (_, n) => (process.platform === 'linux' ? `${network}.${n + 1}` : '127.0.0.1'))
 }
 
