@@ -97,28 +97,28 @@ export class BoundProgram implements Program {
       const frame = new Frame(facts, this.#literals, checked, view, options)
       try {
         perform(frame)
-        const { hasAborted, value } = frame
-        const status = hasAborted ? 'aborted' : 'committed'
-        return this.#result(frame, { status, value, writes: hasAborted ? NO_WRITES : frame.writes })
+        return this.#result(frame)
       } finally {
         options.onCost?.(frame.cost)
       }
     })
   }
 
-  #result(frame: Frame, ended: Omit<RunResult, 'reads'>): RunResult {
+  #result(frame: Frame): RunResult {
+    const { hasAborted, value } = frame
+    const status = hasAborted ? 'aborted' : 'committed'
     const { literalReads, parameterReads } = this.#compiled.facts
     // They have been checked to be keys.
     for (const slot of literalReads) frame.promise(this.#literals[slot] as string)
     for (const name of parameterReads) frame.promise(frame.parameters.get(name) as string)
     const reads = new Map<string, Value>()
-    let bytes = valueBytes(ended.value)
-    for (const [key, { value }] of frame.readEntries()) {
-      reads.set(key, value)
-      bytes += Buffer.byteLength(key) + valueBytes(value) + READ_BYTES
+    let bytes = valueBytes(value)
+    for (const [key, before] of frame.readEntries()) {
+      reads.set(key, before.value)
+      bytes += Buffer.byteLength(key) + valueBytes(before.value) + READ_BYTES
     }
     if (bytes > limits.resultBytesMax) throw exceeded('resultBytesMax', `a result of ${bytes} bytes`, bytes, undefined)
-    return { reads, ...ended }
+    return { reads, status, value, writes: hasAborted ? NO_WRITES : frame.writes }
   }
 }
 
