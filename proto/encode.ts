@@ -29,6 +29,11 @@ export function encodedBriefly(write: Write): Uint8Array {
   return written(SHARED, write).finishShared()
 }
 
+/** The bytes in memory of their own: a copy if they share theirs with others. */
+export function unshared(bytes: Uint8Array): Uint8Array {
+  return bytes.length < bytes.buffer.byteLength ? new Uint8Array(bytes) : bytes
+}
+
 function written(writer: WireWriter, write: Write): WireWriter {
   try {
     write(writer)

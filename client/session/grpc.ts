@@ -1,8 +1,11 @@
+import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { type ChannelCredentials, Metadata, status } from '@grpc/grpc-js'
 import { encodedBriefly } from '../../proto/encode.ts'
 import { ClientFrame, ServerFrame, StoreService, WatchRequest, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import { decodeMembers, HEADERS } from '../../proto/headers.ts'
+import type { CallEvents } from '../../proto/http2/outgoing.ts'
 import type { Status } from '../../proto/http2/stream.ts'
+import { WireReader } from '../../proto/reader.ts'
 import { DecreeError } from '../errors.ts'
 import type { Channel, Dial, Ending, Greeting, Line, LineEvents } from './channel.ts'
 import { Link } from './link.ts'
@@ -11,40 +14,46 @@ import { plainTrouble } from './network-trouble.ts'
 
 /** Makes channels to servers over the network. */
 export function dialGrpc(credentials: ChannelCredentials): Dial {
-  return (address) => grpcChannel(address, credentials)
+  return (address) => {
+    const link = new Link(address, credentials)
+    const channel = channelOf(address, credentials, (method, events) => link.call(StoreService[method].path, events))
+    return {
+      ...channel,
+      connect: () => link.keep(),
+      arrived: () => link.bytesRead,
+      close() {
+        channel.close()
+        link.close()
+      },
+    }
+  }
 }
 
-/** A method with streams, and how its messages are encoded. */
+/** Begins a call with encoded messages. It must copy those that it keeps. */
+export type BeginCall = (method: 'session' | 'watch', events: Required<CallEvents>) => Line<Uint8Array>
+
+/** A method with streams, and the types of its messages. */
 interface Method<Sent, Received> {
-  readonly path: string
-  encode(frame: Sent): Uint8Array
-  decode(bytes: Uint8Array): Received
+  readonly name: Parameters<BeginCall>[0]
+  readonly sent: { encode(frame: Sent, writer: BinaryWriter): unknown }
+  readonly received: { decode(reader: WireReader): Received }
 }
 
-const SESSION: Method<ClientFrame, ServerFrame> = {
-  path: StoreService.session.path,
-  encode: (frame) => encodedBriefly((writer) => ClientFrame.encode(frame, writer)),
-  decode: (bytes) => ServerFrame.decode(bytes),
-}
+const SESSION: Method<ClientFrame, ServerFrame> = { name: 'session', sent: ClientFrame, received: ServerFrame }
+const WATCH: Method<WatchRequest, WatchResponse> = { name: 'watch', sent: WatchRequest, received: WatchResponse }
 
-const WATCH: Method<WatchRequest, WatchResponse> = {
-  path: StoreService.watch.path,
-  encode: (request) => encodedBriefly((writer) => WatchRequest.encode(request, writer)),
-  decode: (bytes) => WatchResponse.decode(bytes),
-}
-
-function grpcChannel(address: string, credentials: ChannelCredentials): Channel {
+/** The channel to the server at `address`, on calls from `begin`. `credentials` are for reports of distances. */
+export function channelOf(address: string, credentials: ChannelCredentials, begin: BeginCall): Channel {
   const nearness = new Nearness(address, credentials)
-  const link = new Link(address, credentials)
 
   const open = <Sent, Received>(
-    { path, encode, decode }: Method<Sent, Received>,
+    { name, sent, received }: Method<Sent, Received>,
     events: Pick<LineEvents, 'ended'> & { received(frame: Received): void },
     taken?: (headers: Metadata) => void,
   ): Line<Sent> => {
     let isTaken = false
     let misread: Status | undefined
-    const call = link.call(path, {
+    const call = begin(name, {
       accepted: (headers) => {
         isTaken = true
         taken?.(Metadata.fromHttp2Headers(headers))
@@ -52,7 +61,7 @@ function grpcChannel(address: string, credentials: ChannelCredentials): Channel 
       message: (bytes) => {
         let frame: Received
         try {
-          frame = decode(bytes)
+          frame = received.decode(new WireReader(bytes))
         } catch (error) {
           misread = { code: status.INTERNAL, details: `its response cannot be decoded: ${error}` }
           return call.cancel()
@@ -63,7 +72,10 @@ function grpcChannel(address: string, credentials: ChannelCredentials): Channel 
         events.ended(explain(address, misread ?? (how.code === status.OK ? undefined : how), isTaken, wasSent))
       },
     })
-    return { write: (frame) => call.write(encode(frame)), cancel: () => call.cancel() }
+    return {
+      write: (frame) => call.write(encodedBriefly((writer) => sent.encode(frame, writer))),
+      cancel: () => call.cancel(),
+    }
   }
 
   return {
@@ -78,12 +90,7 @@ function grpcChannel(address: string, credentials: ChannelCredentials): Channel 
       })
     },
     watch: (events) => open(WATCH, events),
-    connect: () => link.keep(),
-    arrived: () => link.bytesRead,
-    close() {
-      nearness.close()
-      link.close()
-    },
+    close: () => nearness.close(),
   }
 }
 
@@ -106,7 +113,7 @@ export function explain(
   address: string,
   cause: { readonly code: status; readonly details: string } | undefined,
   isTaken = true,
-  wasSent = !NEVER_CONNECTED.test(cause?.details ?? ''),
+  wasSent = mayHaveArrived(cause?.details ?? ''),
 ): Ending {
   const details = cause?.details ?? ''
   switch (cause?.code) {
@@ -133,7 +140,9 @@ export function explain(
 }
 
 /**
- * The messages of grpc-js for requests that were never sent. If their wording changes, such calls count as possibly
- * executed, which is safe but less exact.
+ * False for the messages that grpc-js has for requests that were never sent, and that a starting node gives its threads. If their
+ * wording changes, such calls count as possibly executed, which is safe but less exact.
  */
-const NEVER_CONNECTED = /^(No connection established|Name resolution failed)/
+export function mayHaveArrived(details: string): boolean {
+  return !/^(No connection established|Name resolution failed)/.test(details)
+}

@@ -34,7 +34,7 @@ interface AdminLog {
 type Listener = Parameters<ServerInterceptingCall['start']>[0]
 
 /** A call that can be refused at any time. */
-export interface Guarded {
+interface Guarded {
   readonly caller: Caller
   /** Whether any number of responses may follow. */
   readonly isStream: boolean
@@ -90,7 +90,7 @@ export class Gate {
     return mayEnter === null ? new ServerInterceptingCall(call) : new GuardedCall(this, call, responseStream, mayEnter)
   }
 
-  /** Does for a call on a direct connection what `interceptor` does for those of grpc-js. */
+  /** Does for a call on a direct connection or from another thread what `interceptor` does for those of grpc-js. */
   enter(call: DirectCall, enter: () => void): void {
     const mayEnter = this.#ruleFor(call.path)
     if (mayEnter === null) return enter()

@@ -1,21 +1,19 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { Metadata } from '@grpc/grpc-js'
+import { StoreService } from '../../proto/gen/decree/v1/store.ts'
 import type { NodeMessage, ThreadCall } from '../../proto/thread-call.ts'
 import { nextTick } from '../../proto/timers.ts'
-import { type Caller, callerOf, type Holder } from '../access/index.ts'
 import { asBuffer } from '../codec/records.ts'
 import type { Refusal, StreamCall } from './answer-stream.ts'
-import type { Guarded } from './gate.ts'
 import { PausableCall } from './pausable-call.ts'
 
 /** So many bytes of responses count as received without asking, because each answer of the client wakes this thread. */
 const UNASKED_BYTES_MAX = 64 * 1024
 
 /** The node's end of a `ThreadCall`. */
-export class ServedThreadCall extends PausableCall implements Guarded, StreamCall {
+export class ServedThreadCall extends PausableCall implements StreamCall {
   readonly metadata: Metadata = new Metadata()
-  readonly isStream = true
-  enteredAs: Holder | null = null
+  readonly path: string
   readonly #port: ThreadCall['port']
   /** For each frame about which the client is being asked. */
   readonly #unread: (() => void)[] = []
@@ -25,6 +23,7 @@ export class ServedThreadCall extends PausableCall implements Guarded, StreamCal
   constructor({ method, token, port }: ThreadCall) {
     super()
     if (token !== '') this.metadata.set('authorization', `Bearer ${token}`)
+    this.path = StoreService[method].path
     this.#port = port
     // Changes are merged while a frame is unread, so a busy client gets few of them.
     this.#unaskedBytesMax = method === 'watch' ? 0 : UNASKED_BYTES_MAX
@@ -34,13 +33,9 @@ export class ServedThreadCall extends PausableCall implements Guarded, StreamCal
       else this.arrived(asBuffer(message))
     })
     port.on('close', () => {
-      if (this.endOnce()) this.emit('cancelled')
-      this.emit('over')
+      this.endOnce()
+      this.emit('cancelled')
     })
-  }
-
-  get caller(): Caller {
-    return callerOf(this.metadata)
   }
 
   refuse(refusal: Refusal): void {

@@ -60,9 +60,7 @@ export class ClientServer {
     const call = new ServedThreadCall(threadCall)
     // The first frames may arrive before the token is known here.
     call.pause()
-    call.on('over', () => this.#gate.ended(call))
-    this.#gate.admit(call, (holder) => {
-      call.enteredAs = holder
+    this.#gate.enter(call, () => {
       clients.accept(threadCall.method, call)
       call.resume()
     })
