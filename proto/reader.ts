@@ -10,6 +10,8 @@ import { BinaryReader } from '@bufbuild/protobuf/wire'
 export class WireReader extends BinaryReader {
   /** The bytes that are read. */
   readonly source: Uint8Array
+  /** The same memory, once it is needed. */
+  #text: Buffer | undefined
   #passed = 0
 
   constructor(source: Uint8Array) {
@@ -74,9 +76,30 @@ export class WireReader extends BinaryReader {
 
   /** Reads a uint64 that must be a safe integer. */
   count(): number {
+    const { source } = this
+    // Without a bigint, which takes five times as long.
+    for (let at = this.pos, sum = 0, weight = 1; weight <= WEIGHT_MAX; weight *= 0x80) {
+      const byte = source[at++]
+      if (byte === undefined) break
+      sum += (byte & 0x7f) * weight
+      if (byte >= 0x80) continue
+      this.pos = at
+      return sum
+    }
     const value = Number(this.uint64())
     if (!Number.isSafeInteger(value)) throw new Error(`the number ${value} is too large`)
     return value
+  }
+
+  /** The base class takes twice as long for all but short strings. */
+  override string(strict?: boolean): string {
+    const { source, pos } = this
+    if (strict === true || (source[pos] ?? 0) <= SHORT_BYTES_MAX) return super.string(strict)
+    const end = this.partEnd(source.length)
+    this.#text ??= Buffer.from(source.buffer, source.byteOffset, source.length)
+    const text = this.#text.toString(undefined, this.pos, end)
+    this.pos = end
+    return text
   }
 }
 
@@ -86,3 +109,6 @@ const PART = 2
 const FIXED_32 = 5
 
 const PASSED_MAX = 10_000
+/** That of the seventh byte of a varint. Seven bytes always hold a safe integer. */
+const WEIGHT_MAX = 2 ** 42
+const SHORT_BYTES_MAX = 12

@@ -1,4 +1,4 @@
-import { encoded, encodedBy } from '../../proto/encode.ts'
+import { encoded, encodedBriefly, encodedBy } from '../../proto/encode.ts'
 import { Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { encodeWhole } from '../codec/result.ts'
 import { failed, type Response } from '../exec/requests.ts'
@@ -33,7 +33,7 @@ export function numbered(number: number, response: Uint8Array): Uint8Array {
 
 /** Encodes a frame with the response to request `number`, which is already encoded without a number. */
 export function encodedAnswer(number: number, response: Uint8Array): Uint8Array {
-  return encodedBy((writer) => writer.uint32(RESPONSES).fork().uint32(NUMBER).uint64(number).raw(response).join())
+  return encodedBriefly((writer) => writer.uint32(RESPONSES).fork().uint32(NUMBER).uint64(number).raw(response).join())
 }
 
 /** The tags of `ServerFrame.responses` and `Response.number` in store.proto. */

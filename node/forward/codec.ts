@@ -1,6 +1,6 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Value } from '../../lang/index.ts'
-import { encodedBy } from '../../proto/encode.ts'
+import { encodedBriefly, encodedBy } from '../../proto/encode.ts'
 import { ForwardedRequest } from '../../proto/gen/decree/v1/peer.ts'
 import {
   type Program as WireProgram,
@@ -64,7 +64,7 @@ export function decodePassed(
 
 /** Encodes `ForwardAnswers` with one response. `result`: the encoded response, if it already exists. */
 export function encodeAnswer(id: number, response: Response, result = encodeResponse(response)): Uint8Array {
-  return encodedBy((writer) =>
+  return encodedBriefly((writer) =>
     writer.uint32(RESPONSES).fork().uint32(ID).uint64(id).uint32(RESPONSE).bytes(result).join(),
   )
 }

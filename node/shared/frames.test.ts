@@ -39,3 +39,11 @@ test('what the other end does not take waits, and its bytes are known', () => {
   written()
   expect(queue.bytes).toBe(0)
 })
+
+test('a part that has to wait does not hold the memory that it shares with others', () => {
+  const { queue } = sink(2)
+  for (const part of ['aa', 'bb']) queue.add(Buffer.from(part))
+  queue.flush()
+  queue.add(Buffer.from('..cc..').subarray(2, 4))
+  expect(queue.takeWaiting().map(({ buffer }) => Buffer.from(buffer).toString())).toEqual(['cc'])
+})

@@ -1,3 +1,5 @@
+import { unshared } from '../../proto/encode.ts'
+
 /** For methods of gRPC whose handlers get the encoded requests. */
 export const RAW_REQUESTS = {
   requestSerialize: (frame: Buffer) => frame,
@@ -43,7 +45,8 @@ export class FrameQueue {
   }
 
   add(part: Uint8Array): void {
-    this.#parts.push(part)
+    // A part that has to wait must not keep the memory that it shares with others from being freed.
+    this.#parts.push(this.#writingFrames < FRAMES_WRITING_MAX ? part : unshared(part))
     this.#waitingBytes += part.length
   }
 

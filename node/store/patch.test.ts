@@ -24,6 +24,13 @@ describe('a patch', () => {
     expect(decodePatch(encodePatch(patch))).toEqual(patch)
   })
 
+  it('shares no memory with its bytes', () => {
+    const bytes = encodePatch(patch)
+    const read = decodePatch(bytes)
+    bytes.fill(0)
+    expect(read).toEqual(patch)
+  })
+
   it('of another format is refused', () => {
     const bytes = WirePatch.encode({ ...WirePatch.decode(encodePatch(patch)), format: 5 }).finish()
     expect(() => decodePatch(bytes)).toThrow('a patch of format 5; this software knows formats up to 4')

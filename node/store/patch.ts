@@ -3,7 +3,6 @@ import type { Value } from '../../lang/index.ts'
 import { encodedBy } from '../../proto/encode.ts'
 import { formatFor, isKnownFormat, TRACKED_FORMAT } from '../../proto/entries-format.ts'
 import { WireReader } from '../../proto/reader.ts'
-import { asBytes } from '../codec/records.ts'
 import { ValueReader } from '../codec/value-reader.ts'
 import { writeValueField } from '../codec/value-writer.ts'
 import { type Entry, inOrder, type Session, withTraits, writeCount, writeTraits } from './rows.ts'
@@ -120,9 +119,12 @@ function readEntry(reader: WireReader, end: number, values: ValueReader): Replac
 function readSession(reader: WireReader, end: number, sessions: Map<string, SessionUpdate>): void {
   let [id, dropped, acked] = ['', false, 0]
   const results = new Map<number, Uint8Array>()
+  // Copied, because results are kept much longer than the decree that contained them.
+  const copy = Buffer.from(reader.source.subarray(reader.pos, end))
+  const [memory, shift] = [copy.buffer, copy.byteOffset - reader.pos]
   while (reader.pos < end) {
     const tag = reader.uint32()
-    if (tag === 34) readResult(reader, reader.partEnd(end), results)
+    if (tag === 34) readResult(reader, reader.partEnd(end), results, memory, shift)
     else if (tag === 10) id = reader.string()
     else if (tag === 16) dropped = reader.bool()
     else if (tag === 24) acked = reader.count()
@@ -132,15 +134,24 @@ function readSession(reader: WireReader, end: number, sessions: Map<string, Sess
   sessions.set(id, { dropped, acked, results })
 }
 
-function readResult(reader: WireReader, end: number, results: Map<number, Uint8Array>): void {
+/** `memory` has a copy of the bytes, `shift` bytes further on. */
+function readResult(
+  reader: WireReader,
+  end: number,
+  results: Map<number, Uint8Array>,
+  memory: ArrayBuffer,
+  shift: number,
+): void {
   let number = 0
   let result: Uint8Array = NO_RESULT
   while (reader.pos < end) {
     const tag = reader.uint32()
     if (tag === 8) number = reader.count()
-    // Copied, because results are kept much longer than the decree that contained them.
-    else if (tag === 18) result = asBytes(Buffer.from(reader.bytes()))
-    else reader.pass(tag, end)
+    else if (tag === 18) {
+      const resultEnd = reader.partEnd(end)
+      result = new Uint8Array(memory, reader.pos + shift, resultEnd - reader.pos)
+      reader.pos = resultEnd
+    } else reader.pass(tag, end)
   }
   reader.ends(end)
   results.set(number, result)
