@@ -1,4 +1,5 @@
 import { status } from '@grpc/grpc-js'
+import { unshared } from '../../proto/encode.ts'
 import { PeerFrame, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import type { OutgoingCall, OutgoingConnection } from '../../proto/http2/outgoing.ts'
 import type { Status } from '../../proto/http2/stream.ts'
@@ -126,7 +127,7 @@ export function outgoingStream(
       if (state === 'failing' || state === 'closed') return
       if (queue.bytes + part.length > bufferBytesMax) return
       // A small part shares its memory with other messages, and would keep all of that while it waits.
-      queue.add(queue.bytes > BACKLOG_BYTES && part.length < part.buffer.byteLength ? new Uint8Array(part) : part)
+      queue.add(queue.bytes > BACKLOG_BYTES ? unshared(part) : part)
       if (state !== 'open') return
       if (isLiveness) queue.flush()
       else if (!isFlushDue) {

@@ -376,7 +376,6 @@ export class Machine {
         })
         respond(response)
       })
-      if (this.#waiting > 0) this.#resting?.awaited()
     })
   }
 
@@ -629,6 +628,7 @@ export class Machine {
       // A paused process misses its timers; they are not made up for later.
       if (this.#held === null && this.#resting === null) this.#act(() => this.#engine?.tick())
       if (this.leads && this.#held === null) this.#world.truth.decrees.uptime.led(schedule.now)
+      if (this.#waiting > 0) this.#resting?.awaited()
       this.#checkComparison()
       schedule.after(TICK_MS / clockRate, tick)
     }

@@ -45,13 +45,21 @@ export class RestingTicks {
   }
 
   sent({ body }: Message): void {
-    if (this.#isTicking && URGENT.has(body.type)) this.#urgent = body.type
+    if (!this.#isTicking || !URGENT.has(body.type)) return
+    this.#urgent = body.type
+    // Only another event has brought this tick.
+    if (this.#restMs > ROUNDING_MS) this.#fail(`had set no alarm for its ${body.type}`)
   }
 
   /** A request waits, and its deadline is checked at ticks. */
   awaited(): void {
-    const ms = (this.#ringsAt - this.#world.schedule.now) * this.#server.clockRate
-    if (ms > TICK_MS + ROUNDING_MS) this.#fail(`rests for ${Math.round(ms)} ms while a request waits`)
+    if (this.#restMs > TICK_MS + ROUNDING_MS)
+      this.#fail(`rests for ${Math.round(this.#restMs)} ms while a request waits`)
+  }
+
+  /** The time until the alarm, by the server's clock. */
+  get #restMs(): number {
+    return (this.#ringsAt - this.#world.schedule.now) * this.#server.clockRate
   }
 
   #tick(engine: Engine): void {
