@@ -133,7 +133,7 @@ export async function writeEntry(
   const ttl = ttlFor(request.query)
   if (value === undefined) throw invalid('The body is missing. It must be the value, as JSON.')
   if (value === null) throw invalid('The value must not be null. To delete the key, use DELETE.')
-  const parameters = { ...preconditionOf(request.headers), value }
+  const parameters = { value, ...preconditionOf(request.headers) }
   const answer = await (ttl === undefined
     ? run(sessions, key, request, reply, 'put', parameters)
     : needingTtl(run(sessions, key, request, reply, 'put with ttl', { ...parameters, ttl })))
