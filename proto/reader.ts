@@ -77,7 +77,7 @@ export class WireReader extends BinaryReader {
   /** Reads a uint64 that must be a safe integer. */
   count(): number {
     const { source } = this
-    // Without a bigint, which takes five times as long.
+    // `uint64` makes a bigint, which takes longer than all of this.
     for (let at = this.pos, sum = 0, weight = 1; weight <= WEIGHT_MAX; weight *= 0x80) {
       const byte = source[at++]
       if (byte === undefined) break
