@@ -1,3 +1,4 @@
+import { freeAddresses } from '../proto/testing/addresses.ts'
 import { Callers } from '../test/harness/callers/callers.ts'
 import { type KeyOptions, Keys } from '../test/harness/callers/keys.ts'
 import type { Setup } from '../test/harness/callers/process.ts'
@@ -8,7 +9,6 @@ import { etcdVersion, startEtcd } from '../test/harness/systems/etcd.ts'
 import { postgresVersion, startPostgres } from '../test/harness/systems/postgres.ts'
 import { redisVersion, startRedis } from '../test/harness/systems/redis.ts'
 import type { System, WatchableSystem } from '../test/harness/systems/system.ts'
-import { freeAddresses } from '../test/support/addresses.ts'
 import { type Measured, measure, type Run, type Times } from './measure.ts'
 import type { Options, Peer } from './options.ts'
 

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { administer } from '../../client/admin.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import type { EndEvent, Event } from '../../test/check/event.ts'
 import {
   callsIn,
@@ -13,7 +14,6 @@ import {
 } from '../../test/harness/callers/gaps.ts'
 import { explain, JudgedClients } from '../../test/harness/callers/judged-clients.ts'
 import type { Table } from '../../test/harness/page.ts'
-import { freeAddresses } from '../../test/support/addresses.ts'
 import { clockMs } from '../../test/support/clock.ts'
 import { ProcessCluster } from '../../test/support/cluster.ts'
 import { Random } from '../../test/support/random.ts'

@@ -8,7 +8,7 @@ import {
   type TokensResponse,
 } from '../../proto/gen/decree/v1/store.ts'
 import { hashOfSecret } from '../../proto/secret.ts'
-import { listen } from '../../test/support/addresses.ts'
+import { listen } from '../../proto/testing/addresses.ts'
 import { addToken } from './tokens.ts'
 
 const NO_TOKEN = { code: status.UNAUTHENTICATED, details: 'This cluster can only be used with an access token.' }

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { describe, expect, test } from 'vitest'
-import { freeAddress } from '../../test/support/addresses.ts'
+import { freeAddress } from '../../proto/testing/addresses.ts'
 import { probe } from './local-servers.ts'
 
 describe('an address for a server', () => {

@@ -10,7 +10,7 @@ import {
   StoreService,
 } from '../../proto/gen/decree/v1/store.ts'
 import { HEADERS } from '../../proto/headers.ts'
-import { listen } from '../../test/support/addresses.ts'
+import { listen } from '../../proto/testing/addresses.ts'
 import { Nearness } from './nearness.ts'
 
 const EVERY_MS = 5

@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js'
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { freeAddress } from '../../test/support/addresses.ts'
+import { freeAddress } from '../../proto/testing/addresses.ts'
 import { connect } from '../connect.ts'
 import { program } from '../program/program.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'

@@ -12,7 +12,7 @@ import {
 } from '../../proto/gen/decree/v1/store.ts'
 import type { Value } from '../../proto/gen/decree/v1/value.ts'
 import { encodeMembers, HEADERS } from '../../proto/headers.ts'
-import { listen } from '../../test/support/addresses.ts'
+import { listen } from '../../proto/testing/addresses.ts'
 import { GREETING_TEXT } from '../session/call.ts'
 
 /** A request that a fake server has received. */

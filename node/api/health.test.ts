@@ -8,7 +8,7 @@ import {
 } from '@grpc/grpc-js'
 import { service } from 'grpc-health-check'
 import { expect, test } from 'vitest'
-import { listen } from '../../test/support/addresses.ts'
+import { listen } from '../../proto/testing/addresses.ts'
 import { serveHealth } from './index.ts'
 
 test('the node and its store are healthy exactly while the node says so, and watchers learn each change once', async () => {

@@ -1,7 +1,7 @@
 import { type Client, type ClientUnaryCall, credentials, loadPackageDefinition, Server } from '@grpc/grpc-js'
 import { loadSync } from '@grpc/proto-loader'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { listen } from '../../test/support/addresses.ts'
+import { listen } from '../../proto/testing/addresses.ts'
 import { ANONYMOUS } from '../access/index.ts'
 import type { Request, Response } from '../exec/requests.ts'
 import { SERVER_OPTIONS } from '../shared/limits.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { freeAddresses } from '../../test/support/addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { createMemoryNetwork, DividedNetwork, type Link, type Network, type NetworkEvents } from '../peer/index.ts'
 import { networkTests } from './network-tests.ts'
 import { grpcNetwork } from './testing/grpc-network.ts'

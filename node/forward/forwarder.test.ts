@@ -1,7 +1,7 @@
 import { Server } from '@grpc/grpc-js'
 import { afterEach, describe, expect, it } from 'vitest'
 import { ForwardFrame } from '../../proto/gen/decree/v1/peer.ts'
-import { listen } from '../../test/support/addresses.ts'
+import { listen } from '../../proto/testing/addresses.ts'
 import { callerWith } from '../access/index.ts'
 import type { NodeStatus } from '../api/status.ts'
 import type { Backing } from '../core/index.ts'

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { freeAddresses } from '../../test/support/addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import type { NodeStatus } from '../api/index.ts'
 import { type Metrics, serveMetrics } from './index.ts'
 

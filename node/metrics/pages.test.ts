@@ -3,7 +3,7 @@ import type { Server } from 'node:http'
 import { connect } from 'node:net'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { hostOf, portOf } from '../../proto/address.ts'
-import { freeAddresses } from '../../test/support/addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { waitFor } from '../../test/support/wait.ts'
 import { servePages } from './pages.ts'
 

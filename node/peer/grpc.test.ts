@@ -9,7 +9,7 @@ import {
 } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { PeerFrame, PeerService } from '../../proto/gen/decree/v1/peer.ts'
-import { listen } from '../../test/support/addresses.ts'
+import { listen } from '../../proto/testing/addresses.ts'
 import { LIMITS, SERVER_OPTIONS } from '../shared/limits.ts'
 import { decodePeerMessage, encodePeerMessage } from './codec.ts'
 import { grpcPeers } from './grpc.ts'

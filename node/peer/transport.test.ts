@@ -1,7 +1,7 @@
 import { Server } from '@grpc/grpc-js'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { PeerFrame } from '../../proto/gen/decree/v1/peer.ts'
-import { listen } from '../../test/support/addresses.ts'
+import { listen } from '../../proto/testing/addresses.ts'
 import { SERVER_OPTIONS } from '../shared/limits.ts'
 import { DividedNetwork } from './divided-network.ts'
 import { grpcPeers } from './grpc.ts'

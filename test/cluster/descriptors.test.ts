@@ -1,7 +1,7 @@
 import { connect as connectSocket } from 'node:net'
 import { expect, it } from 'vitest'
 import { connect } from '../../client/index.ts'
-import { freeAddresses } from '../support/addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
 import { waitFor } from '../support/wait.ts'

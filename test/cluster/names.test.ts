@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { connect } from '../../client/index.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { Names } from '../../proto/testing/names.ts'
-import { freeAddresses } from '../support/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { commonState, leaders, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'

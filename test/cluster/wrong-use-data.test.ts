@@ -7,7 +7,7 @@ import { openLmdbStore } from '../../node/store/index.ts'
 import { seal, unsealed } from '../../node/store/lmdb/seal.ts'
 import { LATEST_STORE_FORMAT } from '../../node/store/state.ts'
 import { State } from '../../proto/gen/decree/v1/record.ts'
-import { freeAddresses } from '../support/addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { lastWords } from '../support/commands.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const

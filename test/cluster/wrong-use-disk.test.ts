@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { connect, type Database, DecreeError, type Outcome } from '../../client/index.ts'
-import { freeAddresses } from '../support/addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { commonState, leaders, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { EtcdNodes } from '../harness/systems/etcd.ts'
-import { freeAddresses } from '../support/addresses.ts'
 import { CLIENT, orStop, run, runCommand } from '../support/commands.ts'
 import { type EtcdCluster, startEtcdCluster } from '../support/etcd-cluster.ts'
 

@@ -1,6 +1,6 @@
 import { chownSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { freeAddresses } from '../support/addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { Processes } from '../support/cluster.ts'
 import { idsOf, USER, VERSIONS } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { EtcdNodes } from '../harness/systems/etcd.ts'
-import { freeAddresses } from '../support/addresses.ts'
 import { orStop, projectRoot, runCommand } from '../support/commands.ts'
 import { type EtcdCluster, startEtcdCluster } from '../support/etcd-cluster.ts'
 import { mask } from './mask.ts'

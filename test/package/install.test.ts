@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, normalize } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { freeAddresses } from '../support/addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { waitFor } from '../support/wait.ts'
 import { copyTree, lendPackages, makeProject, ROOT, succeed } from './project.ts'
 

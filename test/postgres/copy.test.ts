@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { connect, type Database } from '../../client/index.ts'
-import { freeAddresses } from '../support/addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster, withCluster } from '../support/cluster.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connectPostgres } from '../../client/postgres.ts'
-import { freePort } from '../support/addresses.ts'
+import { freePort } from '../../proto/testing/addresses.ts'
 import { endProcess } from '../support/commands.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { type Admin, administer } from '../../client/admin.ts'
 import { connect } from '../../client/index.ts'
 import { type Server, startServer } from '../../client/server.ts'
-import { freeAddresses } from '../support/addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { waitFor } from '../support/wait.ts'
 
 let directory: string

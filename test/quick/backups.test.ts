@@ -11,7 +11,7 @@ import { asking, type Request } from '../../client/program/requests.ts'
 import { type Server, startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
-import { freeAddresses } from '../support/addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 
 /** Every second, because backups are named by the second. */
 const EVERY_MS = 1_000

@@ -9,7 +9,7 @@ import { openLocal } from '../../client/local.ts'
 import { FakeEtcd } from '../../client/testing/fake-etcd.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { limits } from '../../lang/limits.ts'
-import { freeAddress } from '../support/addresses.ts'
+import { freeAddress } from '../../proto/testing/addresses.ts'
 import { TestAuthority } from '../support/certificates.ts'
 
 let etcd: FakeEtcd

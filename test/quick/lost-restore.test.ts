@@ -6,7 +6,7 @@ import { administer } from '../../client/admin.ts'
 import { connect } from '../../client/index.ts'
 import { startServer } from '../../client/server.ts'
 import { hostOf, portOf } from '../../proto/address.ts'
-import { freeAddresses } from '../support/addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { Relay } from '../support/relay.ts'
 import { waitFor } from '../support/wait.ts'
 

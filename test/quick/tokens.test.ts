@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { type Admin, administer } from '../../client/admin.ts'
 import { connect } from '../../client/index.ts'
 import { type Server, startServer } from '../../client/server.ts'
-import { freeAddresses } from '../support/addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { Load } from '../support/load.ts'
 
 let server: Server

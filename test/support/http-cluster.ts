@@ -1,4 +1,4 @@
-import { freeAddresses } from './addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from './cluster.ts'
 import { waitFor } from './wait.ts'
 

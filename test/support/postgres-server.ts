@@ -2,7 +2,7 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { appendFileSync, chownSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { freePort } from './addresses.ts'
+import { freePort } from '../../proto/testing/addresses.ts'
 import { endProcess, orStop } from './commands.ts'
 import { waitFor } from './wait.ts'
 

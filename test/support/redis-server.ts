@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createClient } from '@redis/client'
-import { freeAddresses } from './addresses.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { endProcess } from './commands.ts'
 import { waitFor } from './wait.ts'
 

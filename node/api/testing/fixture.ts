@@ -6,7 +6,7 @@ import {
   type Request as WireRequest,
   type Response as WireResponse,
 } from '../../../proto/gen/decree/v1/store.ts'
-import { listen } from '../../../test/support/addresses.ts'
+import { listen } from '../../../proto/testing/addresses.ts'
 import type { Request, Respond, Response } from '../../exec/requests.ts'
 import { SERVER_OPTIONS } from '../../shared/limits.ts'
 import { type ApiHandler, type LoadStatus, type Membership, type NodeStatus, serveClients } from '../index.ts'

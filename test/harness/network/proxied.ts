@@ -1,4 +1,4 @@
-import { freeAddresses } from '../../support/addresses.ts'
+import { freeAddresses } from '../../../proto/testing/addresses.ts'
 import type { Launch } from '../../support/cluster.ts'
 import { Gate } from './gate.ts'
 import { CLIENTS, type ConditionName, Network, type Party, type Path, type PathChange } from './network.ts'

@@ -1,6 +1,6 @@
 import { Server, type ServerDuplexStream, status } from '@grpc/grpc-js'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { listen } from '../../support/addresses.ts'
+import { listen } from '../../../proto/testing/addresses.ts'
 import { GrpcConnection, GrpcFailure } from './grpc-connection.ts'
 
 const same = (bytes: Buffer) => bytes
