@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { freeAddress } from '../../proto/testing/addresses.ts'
-import { type Behaviour, committed, FakeServer, failed, programs, redirect, text } from '../testing/fake-server.ts'
+import { closeAll, serve } from '../testing/connections.ts'
+import { type Behaviour, committed, failed, programs, redirect, text } from '../testing/fake-server.ts'
 import { runClient as run } from '../testing/run-client.ts'
 import { clientCommand } from './command.ts'
 import { historyFile } from './repl/history.ts'
@@ -14,15 +15,10 @@ import { UsageError } from './usage.ts'
 
 const open: (() => void)[] = []
 
+afterEach(closeAll)
 afterEach(() => {
   for (const close of open.splice(0).reverse()) close()
 })
-
-async function serve(behave?: Behaviour, address?: string): Promise<FakeServer> {
-  const server = await FakeServer.start(behave, address)
-  open.push(() => server.stop())
-  return server
-}
 
 /** Runs the client against a server with this behaviour. */
 async function runOn(behave: Behaviour | undefined, args: readonly string[], input: string | Uint8Array = '') {

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { promisify } from 'node:util'
 import { type Server, ServerCredentials } from '@grpc/grpc-js'
+import { hostOf } from '../address.ts'
 
 // The system gives a port that was just released to the next server on the same host, now and then. So an address that a test releases, to
 // use it later or to find nobody there, is on a host of its own. Only Linux has such hosts without any set-up.
@@ -38,5 +39,5 @@ export async function freePort(host: string): Promise<number> {
 /** Makes the server listen without TLS, and returns its address. Port 0 stands for a free one. */
 export async function listen(server: Server, address = `${ownHosts(1)[0]}:0`): Promise<string> {
   const port = await promisify(server.bindAsync.bind(server))(address, ServerCredentials.createInsecure())
-  return `${address.slice(0, address.lastIndexOf(':'))}:${port}`
+  return `${hostOf(address)}:${port}`
 }
