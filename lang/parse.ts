@@ -53,14 +53,13 @@ export function parseParts(shape: string, tokensMax = Number.POSITIVE_INFINITY):
 }
 
 /**
- * Parses a shape a part at a time, so that the calling thread can do other work in between. Null if a part or all of them together
- * take so long that another thread should do it.
+ * Parses a shape a part at a time, so that the calling thread can do other work in between. Null if a part takes so long that
+ * another thread should do it.
  */
 export function parseInTurns({ shape }: ParseJob): Turns | null {
   const split = splitShape(shape)
-  const { different } = split
-  const isQuick = different.every((part) => part.tokens <= TURN_TOKENS_MAX && part.depth <= TURN_DEPTH_MAX)
-  return isQuick && tokensIn(different) <= TURNS_TOKENS_MAX ? parsing(split) : null
+  const isQuick = split.different.every((part) => part.tokens <= TURN_TOKENS_MAX && part.depth <= TURN_DEPTH_MAX)
+  return isQuick ? parsing(split) : null
 }
 
 type Turns = Generator<undefined, ParseOutcome | null>
@@ -117,6 +116,5 @@ const BLOCKS: ReadonlySet<string> = new Set(['if', 'for'])
 /** A turn takes up to 10 ms, as the parser needs up to 45 µs for a token, and more for nested brackets. */
 const TURN_TOKENS_MAX = 200
 const TURN_DEPTH_MAX = 12
-const TURNS_TOKENS_MAX = 1_000
 
 const shapeBuilder = new TreeBuilder(shapeGrammar)

@@ -1,4 +1,5 @@
 import type { Block } from './ast.ts'
+import { isWordStart } from './literal-text.ts'
 import { SEPARATOR } from './shape-writer.ts'
 import { languageWords, statementWords } from './words.ts'
 
@@ -33,7 +34,8 @@ export function partsOf(tokens: readonly string[]): readonly Part[] {
     first = next
     deepest = 0
   }
-  for (const [index, token] of tokens.entries()) {
+  for (let index = 0; index < tokens.length; index++) {
+    const token = tokens[index] ?? ''
     if (token === '(' || token === '[' || token === '{') depth += 1
     else if (token === ')' || token === ']' || token === '}') depth -= 1
     else if (depth !== 0) continue
@@ -46,8 +48,8 @@ export function partsOf(tokens: readonly string[]): readonly Part[] {
 }
 
 function withoutName(token: string): string {
-  if (token.startsWith('$') && token.length > 1) return '$x'
-  return /^\w/.test(token) && !languageWords.has(token) ? 'x' : token
+  if (isWordStart(token.charCodeAt(0))) return languageWords.has(token) ? token : 'x'
+  return token.length > 1 && token[0] === '$' ? '$x' : token
 }
 
 /** The block of a part of the same structure, with the names and places of this one, before which so many literals stand. */
@@ -56,8 +58,10 @@ export function blockOf(block: Block, { first }: Part, literals: number, tokens:
     if (typeof value !== 'object' || value === null) return value
     if (Array.isArray(value)) return Object.freeze(value.map(moved)) as T
     const copy: Record<string, unknown> = {}
-    for (const [name, old] of Object.entries(value)) {
-      copy[name] = name === 'at' ? old + first : name === 'slot' ? old + literals : moved(old)
+    // `Object.entries` would take three times as long, until V8 has optimized this.
+    for (const name in value) {
+      const old = value[name]
+      copy[name] = typeof old === 'number' ? old + (name === 'at' ? first : literals) : moved(old)
     }
     return Object.freeze(named(copy, tokens)) as T
   }

@@ -6,7 +6,7 @@ import type { Value } from './value.ts'
 
 /**
  * Warms up the parser with programs that use every feature, because its first runs take ten times as long as later
- * ones, and then the execution of loops, whose first runs take up to five times as long. Each step parses or runs one
+ * ones, and then large programs and loops, whose first runs take up to five times as long. Each step parses or runs one
  * program, for a few milliseconds. Run it before the first requests, with other work between the steps.
  */
 export function* warmUp(): Generator<undefined, void> {
@@ -16,8 +16,12 @@ export function* warmUp(): Generator<undefined, void> {
       yield
     }
   }
-  const program = compile(LOOP)
   const view = { revision: 0, get: () => undefined, scan: () => ROWS }
+  for (let round = 0; round < IMPORTS; round++) {
+    compile(IMPORT).run(view, new Map())
+    yield
+  }
+  const program = compile(LOOP)
   for (let run = 0; run < RUNS; run++) {
     yield
     program.run(view, new Map())
@@ -25,7 +29,11 @@ export function* warmUp(): Generator<undefined, void> {
 }
 
 const ROUNDS = 4
+const IMPORTS = 10
 const RUNS = 20
+
+/** Many statements of one structure, as most large programs have. */
+export const IMPORT = 'put "a/1" {name: "b", n: 17, tags: ["c"]};'.repeat(50)
 
 /** Filters, groups and sorts. */
 export const LOOP = `

@@ -24,13 +24,8 @@ export class ProgramLoads {
       load.cost += cost
       return
     }
-    const text = withoutLiterals(program.text)
-    const shown = text.length > LENGTH_MAX ? `${text.slice(0, LENGTH_MAX)}…` : text
-    this.#loads.add(
-      program.shapeKey,
-      { text: shown, runs: 1, cost, id: ++this.#lastId },
-      BYTES_MIN + program.shapeKey.length,
-    )
+    const text = withoutLiterals(program.text, LENGTH_MAX)
+    this.#loads.add(program.shapeKey, { text, runs: 1, cost, id: ++this.#lastId }, BYTES_MIN + program.shapeKey.length)
   }
 
   get all(): readonly ProgramLoad[] {

@@ -1,7 +1,7 @@
 import { warmUp } from '../../lang/index.ts'
 
 /**
- * Pause between two steps, about five seconds in total, because a node that has just started has more urgent work.
+ * Pause between two steps, about six seconds in total, because a node that has just started has more urgent work.
  */
 const PAUSE_MS = 100
 
