@@ -31,14 +31,20 @@ import {
   WRITTEN,
 } from './schemas.ts'
 
-/** Programs by what they do, which is also their `name` in `HttpProgram`. */
-const PROGRAMS = {
-  read: 'get $key; return [version $key, revision $key];',
-  put: `${CHECK} put $key $value; return at > 0;`,
+const READ = 'get $key; return [version $key, revision $key];'
+
+/** Programs that write, by what they do, which is also their `name` in `HttpProgram`. */
+const WRITES = {
+  put: writing('put $key $value;'),
   /** Servers that do not know `ttl` can run the others. */
-  'put with ttl': `${CHECK} put $key $value ttl $ttl; return at > 0;`,
-  delete: `${CHECK} delete $key; return at > 0;`,
+  'put with ttl': writing('put $key $value ttl $ttl;'),
+  delete: writing('delete $key;'),
 } as const
+
+/** The program for a statement, with a precondition and without. */
+function writing(statement: string): { readonly checked: string; readonly plain: string } {
+  return { checked: `${CHECK} ${statement} return at > 0;`, plain: `at = revision $key; ${statement} return at > 0;` }
+}
 
 /** A request about one key. */
 interface ReadRequest extends Asked {
@@ -64,16 +70,22 @@ export const RAW = {
   },
 } as const
 
-/** Runs a program for the key. */
-function run(
+/** Runs a program that writes, if the precondition of the request holds. */
+function runWrite(
   sessions: SessionPool,
-  key: string,
   request: Asked,
   reply: Reply,
-  name: keyof typeof PROGRAMS,
-  more: Parameters = {},
+  name: keyof typeof WRITES,
+  parameters: Parameters,
 ): Promise<ProgramResult> {
-  return runCall(sessions, request, reply, { name, text: PROGRAMS[name], parameters: { key, ...more } })
+  const { headers } = request
+  const { checked, plain } = WRITES[name]
+  // All versions recognize the repeat of a request by its parameters, which therefore include an empty precondition.
+  const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
+  const program = isPlain
+    ? { name, text: plain, parameters }
+    : { name, text: checked, parameters: { ...parameters, ...preconditionOf(headers) } }
+  return runCall(sessions, request, reply, program)
 }
 
 /** Responds with the entry of the key. */
@@ -83,7 +95,7 @@ export async function readEntry(
   request: ReadRequest,
   reply: Reply,
 ): Promise<Reply> {
-  const answer = await run(sessions, key, request, reply, 'read')
+  const answer = await runCall(sessions, request, reply, { name: 'read', text: READ, parameters: { key } })
   const quoted = JSON.stringify(key)
   const [version, revision] = listOf(answer.value.value).map(({ kind }) =>
     kind?.$case === 'int' ? kind.value : undefined,
@@ -133,10 +145,9 @@ export async function writeEntry(
   const ttl = ttlFor(request.query)
   if (value === undefined) throw invalid('The body is missing. It must be the value, as JSON.')
   if (value === null) throw invalid('The value must not be null. To delete the key, use DELETE.')
-  const parameters = { value, ...preconditionOf(request.headers) }
   const answer = await (ttl === undefined
-    ? run(sessions, key, request, reply, 'put', parameters)
-    : needingTtl(run(sessions, key, request, reply, 'put with ttl', { ...parameters, ttl })))
+    ? runWrite(sessions, request, reply, 'put', { key, value })
+    : needingTtl(runWrite(sessions, request, reply, 'put with ttl', { key, value, ttl })))
   const { revision, existed } = writtenBy(answer)
   return reply
     .code(existed ? 200 : 201)
@@ -163,7 +174,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
   const write = (key: string, request: WriteRequest, reply: Reply) => writeEntry(sessions, key, request, reply)
 
   const remove = async (key: string, request: Asked, reply: Reply) => {
-    const answer = await run(sessions, key, request, reply, 'delete', preconditionOf(request.headers))
+    const answer = await runWrite(sessions, request, reply, 'delete', { key })
     const { revision, existed } = writtenBy(answer)
     return reply.type('application/json').send(`{"revision":${revision},"existed":${existed}}`)
   }
