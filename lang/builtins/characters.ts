@@ -1,13 +1,9 @@
 /** The UTF-16 units of a text. In strings that were concatenated or cut, single units are slow to access. */
 export function unitsOf(text: string): Uint16Array {
-  const units = new Uint16Array(text.length)
-  if (text.length > SHORT_UNITS) Buffer.from(units.buffer).write(text, 'utf16le')
-  else for (let at = 0; at < text.length; at++) units[at] = text.charCodeAt(at)
-  return units
+  // Small buffers share memory. To allocate it for each text would take longer than most uses of the units.
+  const { buffer, byteOffset } = Buffer.from(text, 'utf16le')
+  return new Uint16Array(buffer, byteOffset, text.length)
 }
-
-/** Up to this length, copying the units one by one takes less time than a buffer. */
-const SHORT_UNITS = 100
 
 /** The number of characters (code points) in a well-formed text. */
 export function characterCount(text: string): number {
