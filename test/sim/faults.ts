@@ -69,16 +69,6 @@ function bothWays(a: Machine, b: Machine): [string, string][] {
   ]
 }
 
-/** Calls `then` as soon as `isSo`, and looks every millisecond; after `msMax` in any case. */
-function onceSo({ schedule }: World, isSo: () => boolean, msMax: number, then: () => void): void {
-  const endMs = schedule.now + msMax
-  const look = (): void => {
-    if (isSo() || schedule.now >= endMs) then()
-    else schedule.after(1, look)
-  }
-  look()
-}
-
 /**
  * The leader is lost while a member that was away for long votes again, but has not caught up. It must complete itself
  * from others that lack the latest decrees, and no longer have the tombstones that it needs.
@@ -103,7 +93,7 @@ export const LEADER_LOST_TO_RETURNED: Fault = {
       }
       const before = voted()
       const hasVoted = () => voted() > before + 2
-      onceSo(world, hasVoted, 1_000, () => {
+      schedule.onceSo(hasVoted, 1_000, () => {
         for (const machine of lost) {
           machine.crash()
           restartLater(machine, world, random)
@@ -122,7 +112,7 @@ export const LEADER_LOST_TO_RETURNED: Fault = {
       schedule.after(1_500, () => {
         for (const machine of machines) machine.serveMs = SERVE_MS
       })
-      onceSo(world, () => voted() > slot, 500, loseLeader)
+      schedule.onceSo(() => voted() > slot, 500, loseLeader)
     })
     return true
   },

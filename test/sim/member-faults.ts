@@ -48,6 +48,51 @@ export function removeLeader(world: World): Machine | null {
   return leader
 }
 
+/**
+ * A new node crashes before it learns that it has become a member, and is removed. It returns when new nodes have the addresses of all
+ * members that it knows. It strikes once.
+ */
+export const LOST_ON_JOINING: Fault = {
+  name: 'member lost on joining',
+  strike: (world) => {
+    const { schedule, truth, machines, addresses } = world
+    if (leaderOf(world) === undefined || machines.length > addresses.length) return false
+    const olds = [...machines]
+    const lost = world.addMachine()
+    const isMember = ({ identity }: Machine) => truth.config?.members.some(({ id }) => id === identity) === true
+    const comeBack = (): void => {
+      lost.mayStart = true
+      lost.start()
+    }
+    const once = (isSo: () => boolean, then: () => void, msMax = Number.POSITIVE_INFINITY): void => {
+      const goOn = () => (world.isStorm ? then() : comeBack())
+      schedule.onceSo(() => !world.isStorm || isSo(), msMax, goOn)
+    }
+    const remove = (machine: Machine, isGone: () => boolean, then: () => void): void => {
+      leaderOf(world)?.engine?.changeMembers({ type: 'remove', address: machine.address })
+      once(isGone, () => (isGone() ? then() : remove(machine, isGone, then)), REPEAT_MS / 4)
+    }
+    const replaceNext = (): void => {
+      const old = olds.pop()
+      if (old === undefined) return comeBack()
+      const rejoin = (): void => {
+        old.wipe()
+        old.start()
+        once(() => isMember(old), replaceNext)
+      }
+      remove(old, () => old.isRemoved, rejoin)
+    }
+    const lose = (): void => {
+      lost.crash('power')
+      lost.mayStart = false
+      remove(lost, () => !isMember(lost), replaceNext)
+    }
+    lost.start()
+    once(() => isMember(lost), lose)
+    return true
+  },
+}
+
 /** Changes of members, which happen to a cluster in trouble, too. */
 export const MEMBER_FAULTS: readonly Fault[] = [
   {

@@ -165,10 +165,7 @@ export const MUTANTS: readonly Mutant[] = [
     ),
     from: 10_000_873,
   },
-  {
-    from: 7_770_438,
-    ...mutant('nobody in the places of the others answers', 'node/core/core.ts', " || body.type === 'config'", ''),
-  },
+  mutant('nobody in the places of the others answers', 'node/core/core.ts', " || body.type === 'config'", ''),
   mutant(
     'quorum of one less than a majority',
     'node/core/types.ts',

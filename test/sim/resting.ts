@@ -83,8 +83,8 @@ export class RestingTicks {
   }
 }
 
-/** Not `accept`: a decree that only drops idle sessions may be late. */
-const URGENT: ReadonlySet<Message['body']['type']> = new Set(['heartbeat', 'preVote', 'prepare', 'handoff'])
+/** Not `accept` and `handoff`: a decree that only drops idle sessions may be late, and so may the check of the leader's clock. */
+const URGENT: ReadonlySet<Message['body']['type']> = new Set(['heartbeat', 'preVote', 'prepare'])
 
 /** A tick may come a millisecond early, and the alarm for the next one is rounded up. */
 const ROUNDING_MS = 2

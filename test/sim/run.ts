@@ -59,7 +59,6 @@ class Run {
   readonly #faults = new Map<string, number>()
   readonly #restores: Randomness
   readonly #tenants: Tenants | null
-  #isStorm = true
   #processes = 0
   #isUndecided = false
 
@@ -114,7 +113,7 @@ class Run {
       this.#tenants?.begin()
       this.#inTurn(setup, () => {
         this.#world.isSetUp = true
-        for (const client of this.#clients) client.begin(() => (this.#isStorm ? this.#nextCall() : null))
+        for (const client of this.#clients) client.begin(() => (this.#world.isStorm ? this.#nextCall() : null))
       })
     }
     if (this.#restores.chance(RESTORE_SHARE)) this.#restore(begin)
@@ -122,7 +121,7 @@ class Run {
     for (const watcher of this.#watchers) watcher.begin()
     for (const { fault, everyMs } of this.#swarm.faults) this.#strike(fault.name, everyMs)
     await schedule.run(this.#swarm.stormMs)
-    this.#isStorm = false
+    this.#world.isStorm = false
     const final = await this.#calm()
     this.#check(final)
     const { network } = this.#world
@@ -170,7 +169,7 @@ class Run {
     if (fault === undefined) throw new Error(`no fault ${name}`)
     this.#faults.set(name, 0)
     const next = (): void => {
-      if (!this.#isStorm) return
+      if (!this.#world.isStorm) return
       const struck = fault.strike(this.#world, this.#random)
       if (struck) {
         this.#world.note(`fault: ${name}`)

@@ -32,6 +32,16 @@ export class Schedule {
     heap[index] = planned
   }
 
+  /** Calls `then` as soon as `isSo`, and looks every millisecond; after `msMax` in any case. */
+  onceSo(isSo: () => boolean, msMax: number, then: () => void): void {
+    const endMs = this.now + msMax
+    const look = (): void => {
+      if (isSo() || this.now >= endMs) then()
+      else this.after(1, look)
+    }
+    look()
+  }
+
   /**
    * Processes all events up to `untilMs`, or until `isDone` returns true. What was settled before is handled before each
    * event, so that code that awaits promises takes no simulated time, and the order is always the same.

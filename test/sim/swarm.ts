@@ -5,6 +5,7 @@ import type { Random } from '../support/random.ts'
 import type { ClientManners } from './client.ts'
 import { FAULTS, type Fault, LEADER_LOST_TO_RETURNED } from './faults.ts'
 import type { MachineOptions } from './machine.ts'
+import { LOST_ON_JOINING } from './member-faults.ts'
 import type { NetworkManners } from './network.ts'
 import { LONG_TICKS, type TruthBounds } from './truth.ts'
 import type { WatcherManners } from './watcher.ts'
@@ -36,7 +37,8 @@ export function drawSwarm(random: Random): Swarm {
   const swarm = drawAny(random)
   const drawn = random.stream('undisturbed').fraction()
   if (drawn < 0.04) return withReturns(swarm)
-  return drawn < 0.08 ? withNewWatchers(swarm) : swarm
+  if (drawn < 0.08) return withNewWatchers(swarm)
+  return drawn < 0.11 ? withNewMembers(swarm) : swarm
 }
 
 /** A busy cluster without faults, in which one thing can happen that faults rarely let come so far. */
@@ -68,6 +70,12 @@ function withReturns(swarm: Swarm): Swarm {
       return { ...options, core: { ...options.core, absentTicks }, retention: { keptTicks: 0 } }
     },
   }
+}
+
+/** All members are replaced while one is down. */
+function withNewMembers(swarm: Swarm): Swarm {
+  const faults = [{ fault: LOST_ON_JOINING, everyMs: 500 }]
+  return { ...undisturbed(swarm), stormMs: 10_000, manners: { ...swarm.manners, thinkMs: 200 }, faults }
 }
 
 /** Watches get all entries in small pieces, while the next decrees are chosen. */

@@ -24,6 +24,8 @@ export class World {
   caller: Caller | undefined = undefined
   /** Whether the initial data of the workloads is written. */
   isSetUp = false
+  /** Whether faults still strike. */
+  isStorm = true
   hasHadOutage = false
   /** Whether messages that ask a node to take over are lost. */
   losesHandOvers = false
