@@ -6,7 +6,7 @@ import { credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { hostOf, portOf } from '../../proto/address.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
-import { PeerFrame, type PeerHello, PeerService } from '../../proto/gen/decree/v1/peer.ts'
+import { ForwardService, PeerFrame, type PeerHello, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import { ClientFrame, type ExecuteRequest, StoreClient, StoreService } from '../../proto/gen/decree/v1/store.ts'
 import { OPENINGS, STREAM_WINDOW_BYTES } from '../../proto/http2/frames.ts'
 import { OutgoingConnection } from '../../proto/http2/outgoing.ts'
@@ -128,6 +128,19 @@ describe('the connections of a server', () => {
     const frame = PeerFrame.encode({ hello, messages: [] }).finish()
     expect(await callDirectly(PeerService.exchange.path, frame)).toHaveProperty('connection')
     expect(countClients()).toBe(CLIENTS_MAX)
+  })
+
+  it('that are direct end only the call whose handler throws', async () => {
+    server.addService(ForwardService, {
+      pass: () => {
+        throw new Error('a defect')
+      },
+    })
+    expect(await callDirectly(ForwardService.pass.path, Buffer.alloc(0))).toEqual({
+      code: status.UNKNOWN,
+      details: 'The call could not be served: a defect',
+    })
+    expect(await callDirectly(StoreService.session.path, GREETING)).toHaveProperty('connection')
   })
 
   it('that are direct take no more calls when the server stops, and end after the last one', async () => {

@@ -4,6 +4,7 @@ import { ForwardService, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import { StoreService } from '../../proto/gen/decree/v1/store.ts'
 import type { Http2Connection } from '../../proto/http2/connection.ts'
 import { SERVER_OPTIONS } from '../shared/limits.ts'
+import { reasonOf } from '../shared/reason.ts'
 import type { DirectCall } from './direct-call.ts'
 
 /** The methods that direct connections can call. Their handlers encode and decode the messages, and use only what `DirectCall` has. */
@@ -57,7 +58,12 @@ export class NodeServer extends Server {
     }
     const enter = () => {
       call.resume()
-      handler(call)
+      try {
+        handler(call)
+      } catch (error) {
+        // As grpc-js does, so that one call cannot end the process.
+        call.refuse({ code: status.UNKNOWN, details: `The call could not be served: ${reasonOf(error)}` })
+      }
     }
     if (this.#guard === undefined) enter()
     else this.#guard.enter(call, enter)
