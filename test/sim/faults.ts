@@ -290,23 +290,26 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     // The leader is paused and deposed, and then continues. It receives new reads before the older messages from the
-    // other members.
+    // other members. Of five nodes, one follower is treated likewise, and still backs it.
     name: 'leader hears late',
     strike: (world, random) => {
       const leader = world.machines.find(({ leads, isPaused }) => leads && !isPaused)
       if (leader === undefined) return false
       const lateMs = random.between(300, 1200)
       const others = world.machines.filter((machine) => machine !== leader)
+      const late = [leader, ...others.splice(0, world.addresses.length === 5 ? 1 : 0)]
       const clog = (forMs: number) => {
-        for (const other of others) world.network.clog(other.name, leader.name, forMs)
+        for (const other of others) for (const one of late) world.network.clog(other.name, one.name, forMs)
       }
       clog(lateMs)
       world.schedule.after(random.between(1, 12), () => {
         // Messages sent under the next leader arrive even later.
         clog(lateMs + 100)
-        leader.pause()
+        for (const one of late) one.pause()
       })
-      world.schedule.after(lateMs + 30, () => leader.resume())
+      world.schedule.after(lateMs + 30, () => {
+        for (const one of late) one.resume()
+      })
       return true
     },
   },

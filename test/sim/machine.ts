@@ -629,6 +629,9 @@ export class Machine {
       if (this.#held === null && this.#resting === null) this.#act(() => this.#engine?.tick())
       if (this.leads && this.#held === null) this.#world.truth.decrees.uptime.led(schedule.now)
       if (this.#waiting > 0) this.#resting?.awaited()
+      if (this.#waiting > 0 && this.#engine?.core?.role === 'follower') {
+        throw new Failure('liveness', `${this.name} follows, and has not redirected ${this.#waiting} requests`)
+      }
       this.#checkComparison()
       schedule.after(TICK_MS / clockRate, tick)
     }

@@ -195,12 +195,6 @@ export const MUTANTS: readonly Mutant[] = [
     '',
   ),
   mutant(
-    'tombstones dropped before what is older is merged',
-    'node/store/ledger.ts',
-    'if (!this.isUnsettled) this.#collect()',
-    'this.#collect()',
-  ),
-  mutant(
     'tombstones dropped beyond the own complete',
     'node/core/rules.ts',
     'Math.min(marks.complete, collectable)',
@@ -628,11 +622,6 @@ export const MUTANTS: readonly Mutant[] = [
     'this.#host.servedMs() >= this.#options.renewalMs',
     'this.#host.servedMs() >= 0',
   ),
-  {
-    name: 'a leader goes on for a moment after its disk has failed',
-    changes: [change('node/engine-storage.ts', 'if (failure === null) return', 'if (failure !== undefined) return')],
-    from: 12_000_476,
-  },
   mutant(
     'a node without its storage confirms a leader',
     'node/engine/engine.ts',

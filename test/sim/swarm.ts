@@ -38,7 +38,8 @@ export function drawSwarm(random: Random): Swarm {
   const drawn = random.stream('undisturbed').fraction()
   if (drawn < 0.04) return withReturns(swarm)
   if (drawn < 0.08) return withNewWatchers(swarm)
-  return drawn < 0.11 ? withNewMembers(swarm) : swarm
+  if (drawn < 0.11) return withNewMembers(swarm)
+  return drawn < 0.13 ? withStaleLeaders(swarm) : swarm
 }
 
 /** A busy cluster without faults, in which one thing can happen that faults rarely let come so far. */
@@ -76,6 +77,19 @@ function withReturns(swarm: Swarm): Swarm {
 function withNewMembers(swarm: Swarm): Swarm {
   const faults = [{ fault: LOST_ON_JOINING, everyMs: 500 }]
   return { ...undisturbed(swarm), stormMs: 10_000, manners: { ...swarm.manners, thinkMs: 200 }, faults }
+}
+
+/** Reads reach leaders that are deposed and do not know it. On slow disks, they do not wait for the slot in flight. */
+function withStaleLeaders(swarm: Swarm): Swarm {
+  const faults = FAULTS.filter(({ name }) => name === 'leader hears late' || name === 'disk taken over')
+  return {
+    ...undisturbed(swarm),
+    readShare: 0.8,
+    manners: { ...swarm.manners, thinkMs: 20, patienceMs: 80, wanders: 0.5 },
+    faults: faults.map((fault) => ({ fault, everyMs: 1_500 })),
+    commitMs: 4,
+    machine: (drawn) => ({ ...swarm.machine(drawn), isForwarding: true }),
+  }
 }
 
 /** Watches get all entries in small pieces, while the next decrees are chosen. */
