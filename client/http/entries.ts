@@ -41,7 +41,7 @@ const WRITES = {
   delete: writing('delete $key;'),
 } as const
 
-/** The program for a statement, with a precondition and without. */
+/** The program for a statement, with a precondition and without. Each node on its way copies the text, so the second one is faster. */
 function writing(statement: string): { readonly checked: string; readonly plain: string } {
   return { checked: `${CHECK} ${statement} return at > 0;`, plain: `at = revision $key; ${statement} return at > 0;` }
 }
