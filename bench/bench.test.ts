@@ -187,7 +187,9 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     // Nodes that have just started are still warming up their parser.
     expect(Number(rests[0]?.[1])).toBeGreaterThan(0)
     const sizes = programs.map(([name, tokens]) => `${name} ${Math.round(Number(tokens) / 100) * 100}`)
-    expect(sizes).toEqual(['import 100', 'import 1000', 'import 8000', 'rules 100', 'rules 1000', 'rules 8000'])
+    expect(sizes).toEqual(
+      ['import', 'table', 'rules'].flatMap((name) => [`${name} 100`, `${name} 1000`, `${name} 8000`]),
+    )
     // Only the first run has to parse the largest program.
     const [, , firstMs, , secondMs] = programs.at(-1) ?? []
     expect(Number(firstMs)).toBeGreaterThan(Number(secondMs))

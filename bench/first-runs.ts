@@ -10,7 +10,8 @@ const TOKENS = [100, 1_000, limits.programTokensMax]
 const TIMEOUT_MS = 60_000
 
 const NOTES = [
-  'import puts records, in statements that differ only in literals. rules prices an order, in statements that all differ.',
+  'import puts records, in statements that differ only in literals. table puts them as one map. rules prices an order, in ' +
+    'statements that all differ.',
   'Each first run has a new cluster, as soon as it has a leader and one put has opened the session. The second run ' +
     'follows at once, with the same text. Times are those of the caller, and medians of the rounds.',
 ]
@@ -25,21 +26,28 @@ const CONDITIONS = [
   'order.total - discount > 50',
 ]
 
+const recordOf = (n: number) => `"user/${n}" {name: "User ${n}", age: ${20 + (n % 50)}, tags: ["new"]}`
+
 /**
- * The statement with the number `n` of each kind of program. A node parses statements of one structure only once, so the
- * two kinds are its easiest and its hardest case.
+ * The program of each kind with `count` records or rules. A node parses parts of one structure only once, so the kinds are its easiest
+ * cases and its hardest one.
  */
-const STATEMENTS: Readonly<Record<string, (n: number) => string>> = {
-  import: (n) => `put "user/${n}" {name: "User ${n}", age: ${20 + (n % 50)}, tags: ["new"]};`,
-  rules: (n) => {
-    if (n === 0) return 'order = get "order"; discount = 0;'
-    // The digits of `n` choose the conditions, so that no two rules have the same ones.
-    const [a, b, c] = [0, 1, 2].map(
-      (digit) => CONDITIONS[Math.floor(n / CONDITIONS.length ** digit) % CONDITIONS.length],
-    )
-    return `if ${a} && ${b} || ${c} { discount += ${n}; put "discount" discount; }`
-  },
+const PROGRAMS: Readonly<Record<string, (count: number) => string>> = {
+  import: (count) => linesOf(count, (n) => `put ${recordOf(n)};`),
+  table: (count) => `put "users" {${linesOf(count, (n) => `${recordOf(n).replace(' ', ': ')},`)}};`,
+  rules: (count) => `order = get "order"; discount = 0;\n${linesOf(count, (n) => ruleOf(n + 1))}`,
 }
+
+function linesOf(count: number, line: (n: number) => string): string {
+  return Array.from({ length: count }, (_, n) => line(n)).join('\n')
+}
+
+/** The digits of `n` choose the conditions, so that no two rules have the same ones. */
+function ruleOf(n: number): string {
+  const [a, b, c] = [0, 1, 2].map((digit) => CONDITIONS[Math.floor(n / CONDITIONS.length ** digit) % CONDITIONS.length])
+  return `if ${a} && ${b} || ${c} { discount += ${n}; put "discount" discount; }`
+}
+
 const ORDER = { total: 120, country: 'DE', items: [{ count: 1 }] }
 
 /** The times of one program, for each round. */
@@ -52,8 +60,8 @@ interface Timed {
 
 /** Measures the first and the second run of programs of several sizes, each on nodes that have just started. */
 export async function firstRuns(stage: Stage, rounds: number, say: Say): Promise<Findings> {
-  const programs = Object.entries(STATEMENTS).flatMap(([name, statement]) =>
-    TOKENS.map((tokens): Timed => ({ name, text: programOf(statement, tokens), firstMs: [], secondMs: [] })),
+  const programs = Object.entries(PROGRAMS).flatMap(([name, textOf]) =>
+    TOKENS.map((tokens): Timed => ({ name, text: programOf(textOf, tokens), firstMs: [], secondMs: [] })),
   )
   for (let round = 1; round <= rounds; round += 1) {
     say(`round ${round}: first runs`)
@@ -66,15 +74,16 @@ export async function firstRuns(stage: Stage, rounds: number, say: Say): Promise
   return { tables: [tableOf(1, COLUMNS, programs)], notes: NOTES, failures: [] }
 }
 
-/** As many statements as fit. */
-function programOf(statement: (n: number) => string, tokensMax: number): string {
-  const lines: string[] = []
-  for (let tokens = 0; ; ) {
-    const line = statement(lines.length)
-    tokens += scan(line).tokens
-    if (tokens > tokensMax) return lines.join('\n')
-    lines.push(line)
-  }
+/** The largest one that fits. */
+function programOf(textOf: (count: number) => string, tokensMax: number): string {
+  // Each line alone, because a whole text beyond the limit is refused.
+  const tokensOf = (count: number) =>
+    textOf(count)
+      .split('\n')
+      .reduce((sum, line) => sum + scan(line).tokens, 0)
+  let count = 1
+  while (tokensOf(count + 1) <= tokensMax) count += 1
+  return textOf(count)
 }
 
 /** Adds the time of each run to those of the program. */

@@ -1,17 +1,43 @@
 import { expect, test } from 'vitest'
-import { type ParseJob, parseInTurns } from './parse.ts'
+import { type ParseJob, parseInTurns, parseParts } from './parse.ts'
 import { scan } from './scan.ts'
+import { parseDirectly } from './testing/parse.ts'
 
 const jobOf = (text: string): ParseJob => ({ type: 'parse', shape: scan(text).shape })
-const listOf = (items: number) => `x = [${Array(items).fill('1').join()}];`
+const times = (count: number, text: (n: number) => string) => Array.from({ length: count }, (_, n) => text(n)).join('')
+const sumOf = (terms: number) => `x = -1${' + 1'.repeat(terms)};`
 
 test('any number of different statements is parsed in turns, one in each', () => {
-  const statements = Array.from({ length: 50 }, (_, items) => listOf(items))
-  const turns = parseInTurns(jobOf(statements.join('')))
-  expect([...(turns ?? [])]).toHaveLength(statements.length - 1)
+  const turns = parseInTurns(jobOf(times(50, sumOf)))
+  expect([...(turns ?? [])]).toHaveLength(49)
 })
 
 test('a statement that is too large for a turn is left to another thread', () => {
-  expect(parseInTurns(jobOf(`get "a"; ${listOf(98)}`))).not.toBeNull()
-  expect(parseInTurns(jobOf(`get "a"; ${listOf(99)}`))).toBeNull()
+  expect(parseInTurns(jobOf(`get "a"; ${sumOf(97)}`))).not.toBeNull()
+  expect(parseInTurns(jobOf(`get "a"; ${sumOf(98)}`))).toBeNull()
+})
+
+test.each([
+  ['block', `if $a { ${times(100, (n) => `put k${n} [${n}, $p${n}];`)} } else { for k, v in m { break } } get "z";`],
+  ['list', `put k [${times(100, (n) => `"a" + n${n},`)} 1.5] ttl 5;`],
+  ['map', `put k {${times(20, (n) => `get${n}: [${times(20, (item) => `${item},`)}],`)}}; return m[1];`],
+])('a large %s costs the parser only as much as its different parts', (_, text) => {
+  expect(parseParts(scan(text).shape, 50)).toEqual(parseDirectly(text))
+})
+
+test.each([
+  ['a list as an index', `x = y[${times(40, () => '1,')}];`],
+  ['a map as a block', `if x {${times(40, () => 'a: 1,')}}`],
+  ['a block as a map', `x = {${times(40, () => 'break;')}};`],
+  ['two commas', `x = [${times(40, () => '1,')},];`],
+  [
+    'an item that only a block could have',
+    `if x { break; ${times(40, () => 'x = 1;')} } x = [${times(40, () => '1,')} x = 1];`,
+  ],
+  ['another closing bracket', `x = [${times(40, () => '1,')}};`],
+  ['no closing bracket', `x = [${times(40, () => '1,')}`],
+  ['no semicolon behind a map', `if x { ${times(40, () => 'break;')} x = {a: 1} get k; }`],
+])('what is wrong in large brackets is not overlooked: %s', (_, text) => {
+  expect(parseDirectly(text).type).toBe('fault')
+  expect(parseParts(scan(text).shape)).toBeNull()
 })

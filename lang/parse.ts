@@ -1,7 +1,8 @@
-import type { Block, ProgramNode, Statement } from './ast.ts'
+import type { ProgramNode } from './ast.ts'
 import { type LanguageErrorCode, TokenError } from './errors.ts'
 import { shapeGrammar } from './grammar.ts'
-import { blockOf, type Part, partsOf, tokensOf } from './parts.ts'
+import { joinParts, type PartTree } from './joined-parts.ts'
+import { type Part, partsOf, tokensOf } from './parts.ts'
 import { syntaxFault } from './syntax-fault.ts'
 import { Tokens } from './tokens.ts'
 import { TreeBuilder } from './tree-builder.ts'
@@ -23,12 +24,12 @@ export type ParseOutcome =
     }
 
 /**
- * Parses a shape, which takes about 30 µs per token and blocks the calling thread. Statements are parsed one by one, which saves
+ * Parses a shape, which takes about 30 µs per token and blocks the calling thread. Its parts are parsed one by one, which saves
  * a third, and those that the shape repeats only once. The shape must come from `scan`, which has checked its nesting.
  */
 export function parseShape({ shape }: ParseJob): ParseOutcome {
   const split = splitShape(shape)
-  const outcome = split.parts.length > 1 ? atOnce(parsing(split)) : null
+  const outcome = split.all.length > 1 ? atOnce(parsing(split)) : null
   if (outcome !== null) return outcome
   const tokens = Tokens.ofShape(shape)
   const match = shapeGrammar.match(shape)
@@ -45,10 +46,14 @@ export function treeOf(outcome: ParseOutcome): ProgramNode {
 
 /**
  * Parses a shape by its parts, at once. Null if the different ones have more than `tokensMax` tokens, and for an invalid shape,
- * because the error depends on the whole of it.
+ * because the error depends on the whole of it. `innerTokensMin`: see `partsOf`.
  */
-export function parseParts(shape: string, tokensMax = Number.POSITIVE_INFINITY): ParseOutcome | null {
-  const split = splitShape(shape)
+export function parseParts(
+  shape: string,
+  tokensMax = Number.POSITIVE_INFINITY,
+  innerTokensMin?: number,
+): ParseOutcome | null {
+  const split = splitShape(shape, innerTokensMin)
   return tokensIn(split.different) > tokensMax ? null : atOnce(parsing(split))
 }
 
@@ -58,7 +63,9 @@ export function parseParts(shape: string, tokensMax = Number.POSITIVE_INFINITY):
  */
 export function parseInTurns({ shape }: ParseJob): Turns | null {
   const split = splitShape(shape)
-  const isQuick = split.different.every((part) => part.tokens <= TURN_TOKENS_MAX && part.depth <= TURN_DEPTH_MAX)
+  const isQuick = split.different.every(
+    (part) => part.numbers.length <= TURN_TOKENS_MAX && part.depth <= TURN_DEPTH_MAX,
+  )
   return isQuick ? parsing(split) : null
 }
 
@@ -74,44 +81,48 @@ function atOnce(turns: Turns): ParseOutcome | null {
 interface SplitShape {
   readonly tokens: readonly string[]
   readonly parts: readonly Part[]
+  /** The parts, and those within them. */
+  readonly all: readonly Part[]
   /** One part of each structure. */
   readonly different: readonly Part[]
 }
 
-function splitShape(shape: string): SplitShape {
+function splitShape(shape: string, innerTokensMin?: number): SplitShape {
   const tokens = tokensOf(shape)
-  const parts = partsOf(tokens)
-  return { tokens, parts, different: [...new Map(parts.map((part) => [part.structure, part])).values()] }
+  const parts = partsOf(tokens, innerTokensMin)
+  const all = [...parts]
+  // The loop also visits what it adds.
+  for (const { inner } of all) for (const within of inner.values()) all.push(...within)
+  return { tokens, parts, all, different: [...new Map(all.map((part) => [keyOf(part), part])).values()] }
 }
 
-function* parsing({ tokens, parts }: SplitShape): Turns {
-  const known = new Map<string, { readonly body: Block; readonly literals: number }>()
-  const body: Statement[] = []
-  let literals = 0
-  for (const part of parts) {
-    const { structure, needsBlock } = part
-    let parsed = known.get(structure)
-    if (parsed === undefined) {
-      if (known.size > 0) yield
-      const match = shapeGrammar.match(structure)
-      if (!match.succeeded()) return null
-      const places = Tokens.ofShape(structure)
-      parsed = { body: shapeBuilder.build(match, places).body, literals: places.literals }
-      known.set(structure, parsed)
-    }
-    // Alone, a statement needs no semicolon.
-    if (needsBlock && !BLOCKS.has(parsed.body.at(-1)?.type ?? '')) return null
-    body.push(...blockOf(parsed.body, part, literals, tokens))
-    literals += parsed.literals
+/** The same tokens can be valid by one rule and invalid by another. */
+function keyOf({ rule, structure }: Part): string {
+  return rule + structure
+}
+
+function* parsing({ tokens, parts, all, different }: SplitShape): Turns {
+  const trees = new Map<string, PartTree>()
+  for (const part of different) {
+    if (trees.size > 0) yield
+    const match = shapeGrammar.match(part.structure, part.rule)
+    if (!match.succeeded()) return null
+    trees.set(keyOf(part), shapeBuilder.build(match, Tokens.ofShape(part.structure)).body)
   }
-  return { type: 'tree', tree: Object.freeze({ type: 'program', body: Object.freeze(body), at: 0 }) }
+  const treeOfPart = (part: Part) => trees.get(keyOf(part)) ?? []
+  // Alone, a statement needs no semicolon.
+  if (all.some((part) => part.needsBlock && !endsWithBlock(treeOfPart(part)))) return null
+  return { type: 'tree', tree: Object.freeze({ type: 'program', body: joinParts(parts, tokens, treeOfPart), at: 0 }) }
+}
+
+function endsWithBlock(tree: PartTree): boolean {
+  const last = tree.at(-1)
+  return last !== undefined && 'type' in last && (last.type === 'if' || last.type === 'for')
 }
 
 function tokensIn(parts: readonly Part[]): number {
-  return parts.reduce((sum, { tokens }) => sum + tokens, 0)
+  return parts.reduce((sum, { numbers }) => sum + numbers.length, 0)
 }
-
-const BLOCKS: ReadonlySet<string> = new Set(['if', 'for'])
 
 /** A turn takes up to 10 ms, as the parser needs up to 45 µs for a token, and more for nested brackets. */
 const TURN_TOKENS_MAX = 200

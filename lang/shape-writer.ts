@@ -6,6 +6,8 @@ export const SEPARATOR = '\u0001'
 /** The marks for literals by type; `lowest` stands for the int 2^63. */
 export const MARKS = { string: '\u0002', int: '\u0003', float: '\u0004', lowest: '\u0005' } as const
 
+export const LITERAL_MARKS: ReadonlySet<string> = new Set(Object.values(MARKS))
+
 /**
  * Builds a shape in a buffer that all writers share, so only one can be in use at a time. Strings that are concatenated
  * from pieces are slow to use as keys of a map. All characters of a shape are ASCII.

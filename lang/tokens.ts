@@ -1,5 +1,5 @@
 import { tokensOf } from './parts.ts'
-import { MARKS, SEPARATOR } from './shape-writer.ts'
+import { LITERAL_MARKS, SEPARATOR } from './shape-writer.ts'
 
 /** The positions of a text's tokens, by number, and which of them are literals. */
 export class Tokens {
@@ -16,10 +16,6 @@ export class Tokens {
       start += token.length + SEPARATOR.length
     }
     return tokens
-  }
-
-  get literals(): number {
-    return this.#slots.size
   }
 
   /** Adds the next token. */
@@ -56,5 +52,3 @@ function known(number: number | undefined, offset: number): number {
   if (number === undefined) throw new Error(`the parser found a token at ${offset} where the scanner found none`)
   return number
 }
-
-const LITERAL_MARKS: ReadonlySet<string> = new Set(Object.values(MARKS))

@@ -9,7 +9,7 @@ import { Parser } from './parser.ts'
 const BUILT = fileURLToPath(new URL('../../dist/', import.meta.url))
 
 /** A program with so long a statement that it is parsed in the thread. */
-const large = (last: string) => `x = [${Array(600).fill('1').join()}]; put "a" ${last};`
+const large = (last: string) => `x = ${Array(600).fill('1').join('+')}; put "a" ${last};`
 
 /** A program that is parsed here, a few statements at a time. */
 const long = (last: string) => `${differentStatements(80)} put "a" ${last};`

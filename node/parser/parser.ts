@@ -11,8 +11,8 @@ const HEAP_MIB_MAX = 1024
 type Done = (outcome: ParseOutcome | null) => void
 
 /**
- * Parses the shapes of large programs without blocking the event loop: on this thread, a statement in each turn. Invalid ones and
- * those with a very large statement are parsed in a thread of their own. That takes 0.2 s to start, which it does with the first job.
+ * Parses the shapes of large programs without blocking the event loop: on this thread, a part in each turn. Invalid ones and
+ * those with a very large part are parsed in a thread of their own. That takes 0.2 s to start, which it does with the first job.
  * It does not keep the process alive, and is restarted after it has died.
  */
 export class Parser {

@@ -30,6 +30,11 @@ function parse(text: string): ParseOutcome | 'refused' {
   return refusing(() => parseShape({ type: 'parse', shape: scan(text).shape }))
 }
 
+/** With parts for the contents of all blocks, lists and maps, as large ones have. */
+function parseFinely(text: string): ParseOutcome | null {
+  return parseParts(scan(text).shape, Number.POSITIVE_INFINITY, 1)
+}
+
 /** By the grammar of record, on the text itself. */
 function parseByRecord(text: string): ParseOutcome | 'refused' {
   return refusing(() => parseDirectly(text))
@@ -84,6 +89,7 @@ describe('a text in whatever style', () => {
       fc.property(randomCases(true, 30), ({ text, program }) => {
         expectSame(text, parseByRecord(text), { type: 'tree', tree: program })
         expectSame(text, parseParts(scan(text).shape), { type: 'tree', tree: program })
+        expectSame(text, parseFinely(text), { type: 'tree', tree: program })
         // Repeated statements are parsed once.
         const twice = `${text} ${text}`
         expectSame(twice, parse(twice), parseByRecord(twice))
@@ -106,8 +112,10 @@ describe('of two programs that differ a little, the shape cache confuses nothing
       fc.property(pairs, ({ given, text, other }) => {
         const outcome = parse(other)
         expectSame(other, outcome, parseByRecord(other))
-        if (outcome !== 'refused')
-          expectSame(other, parseParts(scan(other).shape), outcome.type === 'tree' ? outcome : null)
+        if (outcome !== 'refused') {
+          const tree = outcome.type === 'tree' ? outcome : null
+          expectSame(other, [parseParts(scan(other).shape), parseFinely(other)], [tree, tree])
+        }
         accepted[outcome === 'refused' ? 'refused' : outcome.type === 'tree' ? 'parsed' : 'failed'] += 1
         // Each may be the first of its shape, and each comes again when its shape is known.
         for (const each of [text, other, text, other]) {
