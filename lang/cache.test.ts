@@ -154,8 +154,12 @@ describe('a large new shape', () => {
     expect(written(program)).toEqual(entries.map(([key, value]) => [key, { value, version: 0 }]))
   })
 
+  test('that repeats a few statements is a job all the same if it has more than a thousand of them', () => {
+    expect(jobOf(new ProgramCache(2 ** 20).prepare('put "a" 1; '.repeat(1_001)))).toMatchObject({ type: 'parse' })
+  })
+
   test('that repeats a few statements is a job all the same if one of them is wrong', () => {
-    const wrong = `${'put "a" 1; '.repeat(1_000)} put "a";`
+    const wrong = `${'put "a" 1; '.repeat(900)} put "a";`
     expect(jobOf(new ProgramCache(2 ** 20).prepare(wrong))).toMatchObject({ type: 'parse' })
   })
 

@@ -72,7 +72,8 @@ export class ProgramCache {
       const isSlow = tokens > TOKENS_HERE_MAX || nesting > NESTING_HERE_MAX
       if (!isNew || !isSlow) return this.#fromScan(text, scanned)
       const job: ParseJob = { type: 'parse', shape }
-      const outcome = nesting <= NESTING_HERE_MAX ? parseParts(shape, TOKENS_HERE_MAX) : null
+      const mayBeQuick = tokens <= REPEATED_TOKENS_HERE_MAX && nesting <= NESTING_HERE_MAX
+      const outcome = mayBeQuick ? parseParts(shape, TOKENS_HERE_MAX) : null
       return outcome === null ? job : this.#fromScan(text, scanned, outcome)
     })
   }
@@ -144,6 +145,8 @@ interface KnownShape {
 type ShapeFault = Pick<TokenError, 'code' | 'message' | 'at'>
 
 const TOKENS_HERE_MAX = 100
+/** Parts that repeat cost little, but in a new process the largest program would still delay heartbeats. */
+const REPEATED_TOKENS_HERE_MAX = 4_000
 const NESTING_HERE_MAX = 12
 
 /** Shares of the cache's memory. The rest is for errors. */

@@ -9,7 +9,7 @@ const sumOf = (terms: number) => `x = -1${' + 1'.repeat(terms)};`
 
 test('any number of different statements is parsed in turns, one in each', () => {
   const turns = parseInTurns(jobOf(times(50, sumOf)))
-  expect([...(turns ?? [])]).toHaveLength(49)
+  expect([...(turns ?? [])]).toHaveLength(50)
 })
 
 test('a statement that is too large for a turn is left to another thread', () => {

@@ -104,10 +104,10 @@ function keyOf({ rule, structure }: Part): string {
 function* parsing({ tokens, parts, all, different }: SplitShape): Turns {
   const trees = new Map<string, PartTree>()
   for (const part of different) {
-    if (trees.size > 0) yield
     const match = shapeGrammar.match(part.structure, part.rule)
     if (!match.succeeded()) return null
     trees.set(keyOf(part), shapeBuilder.build(match, Tokens.ofShape(part.structure)).body)
+    yield
   }
   const treeOfPart = (part: Part) => trees.get(keyOf(part)) ?? []
   // Alone, a statement needs no semicolon.
