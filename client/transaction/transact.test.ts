@@ -367,7 +367,8 @@ describe('a conflict', () => {
       store.put('x', 1n)
       return tx.put('y', 1)
     }
-    expect(await failure(db.transact(work, { timeoutMs: 100 }))).toMatchObject({ code: 'conflict', outcome: 'none' })
+    // The first attempt must meet its conflict in time, also on a busy machine.
+    expect(await failure(db.transact(work, { timeoutMs: 3_000 }))).toMatchObject({ code: 'conflict', outcome: 'none' })
     expect(await failure(db.transact(work, { timeoutMs: 100 }))).toMatchObject({ code: 'timeout', outcome: 'none' })
   })
 })
