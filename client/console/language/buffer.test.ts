@@ -1,4 +1,9 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { readJson } from '../../../lang/json/read.ts'
+import { completionOf } from '../../../lang/tools/completion.ts'
+import { explain } from '../../../lang/tools/explain.ts'
+import { format } from '../../../lang/tools/format.ts'
+import { highlight } from '../../../lang/tools/highlight.ts'
 import { Buffer as Standin } from './buffer.ts'
 
 test.each(['', 'abc', 'é€😀', '\u07ff\u0800\uffff'])('%j has as many bytes as in Node', (text) => {
@@ -12,10 +17,29 @@ test('a part of the bytes can be read as text', () => {
 })
 
 test('the units of a text and the bytes of Base64 are those of Node', () => {
-  const units = new Uint16Array(2)
-  Standin.from(units.buffer).write('é€', 'utf16le')
-  expect([...units]).toEqual([0xe9, 0x20ac])
-  expect([...Standin.from('AQL/')]).toEqual([1, 2, 255])
-  expect(Standin.from('gP8=').toString('base64')).toBe('gP8=')
-  expect(Standin.from('a!').toString('base64')).toBe('')
+  expect([...Standin.from('é€😀', 'utf16le')]).toEqual([...Buffer.from('é€😀', 'utf16le')])
+  expect([...Standin.from('AQL/', 'base64')]).toEqual([1, 2, 255])
+  expect(Standin.from('gP8=', 'base64').toString('base64')).toBe('gP8=')
+  expect(Standin.from('a!', 'base64').toString('base64')).toBe('')
+})
+
+// The type checker compares the language with Node's `Buffer` only.
+test('what the console uses of the language gives the same results as with Node', () => {
+  const program = 'for key, value in scan "é€" { put (key + "😀") {a: [value, 1.5, $b]}; }'
+  const json = `["${'é€😀'.repeat(50)}", {"$bytes": "gP8="}, {"a": 1}]`
+  const results = () => [
+    readJson(json, { number: String, map: (map) => [...map].join(), fault: Error, allowsHalfPairs: false }),
+    explain(program),
+    format(program),
+    highlight(program),
+    completionOf('get "é', ['é€']),
+  ]
+  let inBrowsers: unknown
+  vi.stubGlobal('Buffer', Standin)
+  try {
+    inBrowsers = results()
+  } finally {
+    vi.unstubAllGlobals()
+  }
+  expect(inBrowsers).toEqual(results())
 })

@@ -12,10 +12,14 @@ export const Buffer = {
   },
 
   /** For the UTF-16 units of a text, or the bytes in one of Base64. */
-  from(source: ArrayBuffer | string): Latin1 {
-    if (typeof source !== 'string') return new Latin1(source)
+  from(text: string, encoding: 'utf16le' | 'base64'): Latin1 {
+    if (encoding === 'utf16le') {
+      const units = new Uint16Array(text.length)
+      for (let at = 0; at < text.length; at++) units[at] = text.charCodeAt(at)
+      return new Latin1(units.buffer)
+    }
     try {
-      return Latin1.from(atob(source), (character) => character.charCodeAt(0)) as Latin1
+      return Latin1.from(atob(text), (character) => character.charCodeAt(0)) as Latin1
     } catch (error) {
       // Node skips what is no Base64, and the language then finds fewer bytes than it should.
       if (error instanceof DOMException) return new Latin1(0)
@@ -29,11 +33,6 @@ export const Buffer = {
 }
 
 class Latin1 extends Uint8Array {
-  write(text: string, _encoding: 'utf16le'): void {
-    const units = new Uint16Array(this.buffer)
-    for (let at = 0; at < text.length; at++) units[at] = text.charCodeAt(at)
-  }
-
   override toString(encoding?: 'latin1' | 'base64', start = 0, end = this.length): string {
     if (encoding === 'base64') return btoa(Array.from(this, (byte) => String.fromCharCode(byte)).join(''))
     return decoder.decode(this.subarray(start, end))
