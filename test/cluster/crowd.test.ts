@@ -2,7 +2,7 @@ import { type ClientHttp2Session, connect } from 'node:http2'
 import { expect, it } from 'vitest'
 import { ClientFrame } from '../../proto/gen/decree/v1/store.ts'
 import { ProcessCluster } from '../support/cluster.ts'
-import { leaders } from '../support/status.ts'
+import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const CLIENTS = 1_000
@@ -21,7 +21,7 @@ it('a thousand clients that connect at once are all served, and cost the leader 
   const cluster = await ProcessCluster.start(3, ['--rotate', 'off', '--suspect', '1s'])
   const sessions: ClientHttp2Session[] = []
   try {
-    const [leader = ''] = await leaders(cluster.addresses)
+    const leader = await leaderOf(cluster.addresses)
     const first = greeting()
     let answered = 0
     for (let n = 0; n < CLIENTS; n += 1) {

@@ -7,7 +7,7 @@ import { between, CLIENTS } from '../harness/network/network.ts'
 import { ProxyNetwork } from '../harness/network/proxied.ts'
 import { type Launch, ProcessCluster, withCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
-import { leaders } from '../support/status.ts'
+import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** Patient enough that a busy disk is no finding. */
@@ -66,7 +66,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       const text = await run(CLIENT, ['--server-ip', addresses[0] ?? '', 'doctor'])
       expect(text.stdout).toMatch(/^Nothing is wrong: 3 of 3 nodes are up, \S+ leads\. Checked: .*\.\n$/)
 
-      const [leader = ''] = await leaders(addresses)
+      const leader = await leaderOf(addresses)
       const [first = '', second = ''] = addresses.filter((address) => address !== leader)
       const readyToStop = () => runClient(['--server-ip', leader, 'ready-to-stop', second])
       expect(await readyToStop()).toEqual({ status: 0, stdout: `the cluster goes on without ${second}\n`, stderr: '' })
@@ -88,7 +88,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
 
   it('tells a node that hangs from one that is behind', () =>
     withCluster(PATIENT, async (cluster, db) => {
-      const [leader = ''] = await leaders(cluster.addresses)
+      const leader = await leaderOf(cluster.addresses)
       const victim = cluster.addresses.find((address) => address !== leader) ?? ''
       cluster.signal(victim, 'SIGSTOP')
       const hung = await found([leader], 'node-down')
@@ -120,7 +120,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
         network.started(address, cluster.pid(address) ?? 0)
       }
       await found(addresses)
-      const [leader = ''] = await leaders(addresses)
+      const leader = await leaderOf(addresses)
       const [one = '', other = ''] = addresses.filter((address) => address !== leader)
       const mend = network.impose(between([one], [other]), { type: 'cut' })
       // One of them may notice it before the other.

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { DecreeError } from '../../client/index.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
 import { Load } from '../support/load.ts'
-import { commonState, leaders, statusOf } from '../support/status.ts'
+import { commonState, leaderOf, leaders, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 describe('three processes under load', () => {
@@ -52,7 +52,7 @@ describe('three processes under load', () => {
     () =>
       withCluster(['--rotate', 'off', '--suspect', '10s'], async (cluster, db) => {
         await db.put('k', 'before')
-        const leader = await waitFor('one leader', async () => (await leaders(cluster.addresses))[0])
+        const leader = await leaderOf(cluster.addresses)
         const [first = '', second = ''] = cluster.addresses.filter((address) => address !== leader)
         await Promise.all([cluster.kill(first), cluster.kill(second)])
         const began = performance.now()

@@ -6,7 +6,7 @@ import { type Response, StoreClient } from '../../proto/gen/decree/v1/store.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { CLIENT } from '../support/commands.ts'
-import { leaders, statusOf } from '../support/status.ts'
+import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const VALUE = 'x'.repeat(500_000)
@@ -93,7 +93,7 @@ describe('a node whose data takes as much as it may', () => {
     const cluster = new ProcessCluster(addresses, (address) => ({ prefix: [], options: options(address) }))
     try {
       for (const address of addresses) cluster.start(address)
-      await waitFor('a leader', async () => (await leaders(addresses)).length > 0)
+      await leaderOf(addresses)
       const db = await connect({ servers: addresses, timeoutMs: 20_000 })
       const { keys, error } = await fill(db)
       expect(error).toMatchObject({ code: 'limit_exceeded', outcome: 'none' })

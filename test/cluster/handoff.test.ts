@@ -1,18 +1,17 @@
 import { expect, it } from 'vitest'
-import { withCluster } from '../support/cluster.ts'
+import { STEADY, withCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
-import { leaders } from '../support/status.ts'
-import { waitFor } from '../support/wait.ts'
+import { leaderOf, leaders } from '../support/status.ts'
 
 it('client handoff transfers the leadership to the member that is named, or to any, and callers notice no error', () =>
-  withCluster(['--rotate', 'off'], async (cluster, db) => {
+  withCluster(STEADY, async (cluster, db) => {
     const handOff = (...args: readonly string[]) =>
       run(CLIENT, ['--server-ip', cluster.addresses.join(), 'handoff', ...args])
     let isOver = false
     const load = (async () => {
       while (!isOver) await db.run('put "n" get "n" + $by;', { by: 1 })
     })()
-    const first = await waitFor('one leader', async () => (await leaders(cluster.addresses))[0])
+    const first = await leaderOf(cluster.addresses)
     const [second = '', third = ''] = cluster.addresses.filter((address) => address !== first)
 
     expect(await handOff(second)).toMatchObject({ status: 0, stdout: expect.stringContaining(`${second} leads now, `) })

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
-import { leaders } from '../support/status.ts'
+import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const PAGE = 'https://ops.example.org'
@@ -91,7 +91,7 @@ describe('three nodes with --http', () => {
     for (let round = 1; round <= 3; round += 1) {
       const begun = values.length
       await waitFor('increments', () => values.length > begun + 30, 60_000)
-      const leader = await waitFor('a leader', async () => (await leaders(cluster.addresses))[0])
+      const leader = await leaderOf(cluster.addresses)
       await cluster.kill(leader)
       const reached = values.length
       await waitFor('increments without this node', () => values.length > reached + 10, 60_000)

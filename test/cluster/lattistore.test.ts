@@ -1,8 +1,8 @@
 import { credentials, loadPackageDefinition, type ServiceClientConstructor } from '@grpc/grpc-js'
 import { load } from '@grpc/proto-loader'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ProcessCluster } from '../support/cluster.ts'
-import { leaders, statusOf } from '../support/status.ts'
+import { ProcessCluster, STEADY } from '../support/cluster.ts'
+import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** LattiStore's contract as it stands in its own repository: no field of Decree's. */
@@ -21,7 +21,7 @@ describe('a client that knows only LattiStore’s contract', () => {
   let execute: (address: string, id: string, body: string) => Promise<Answer>
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(3, ['--rotate', 'off'])
+    cluster = await ProcessCluster.start(3, STEADY)
     const definition = await load(ORIGINAL, { keepCase: true, longs: String, oneofs: true, defaults: false })
     const { KV } = loadPackageDefinition(definition).client as unknown as { KV: ServiceClientConstructor }
     execute = (address, id, body) => {
@@ -34,7 +34,7 @@ describe('a client that knows only LattiStore’s contract', () => {
         })
       })
     }
-    leader = await waitFor('one leader', async () => (await leaders(cluster.addresses))[0])
+    leader = await leaderOf(cluster.addresses)
   })
 
   afterAll(() => cluster?.stop())

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { connect, type Database } from '../../client/index.ts'
 import { between, CLIENTS } from '../harness/network/network.ts'
+import { Nodes } from '../harness/network/nodes.ts'
 import { ProxyNetwork } from '../harness/network/proxied.ts'
-import { ProcessCluster } from '../support/cluster.ts'
 
 /** Each call takes a second or two; the proxies need the processor, too. */
 const TIMEOUT_MS = 20_000
@@ -11,27 +11,22 @@ const SLOW = { type: 'slow', bytesPerSecond: 500_000 } as const
 
 describe('a cluster with poor lines', { timeout: 120_000 }, () => {
   let network: ProxyNetwork
-  let cluster: ProcessCluster
+  let nodes: Nodes
   let db: Database
 
   beforeEach(async () => {
     network = await ProxyNetwork.open(3)
-    cluster = new ProcessCluster(network.addresses, (address) => {
-      const { prefix, options } = network.launch(address)
-      // The proxies share this process: while they are busy, heartbeats wait.
-      return { prefix, options: [...options, '--rotate', 'off', '--suspect', '1s'] }
-    })
-    for (const address of network.addresses) {
-      cluster.start(address)
-      network.started(address, cluster.pid(address) ?? 0)
-    }
+    // The proxies share this process: while they are busy, heartbeats wait.
+    nodes = new Nodes(network, ['--rotate', 'off', '--suspect', '1s'])
+    for (const address of nodes.addresses) nodes.start(address)
+    await nodes.settled()
     db = await connect({ servers: network.addresses, timeoutMs: 30_000 })
     await db.put('a', 'A')
   })
 
   afterEach(async () => {
     await db.close()
-    await cluster.stop()
+    await nodes.stop()
     await network.close()
   })
 

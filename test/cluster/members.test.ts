@@ -9,7 +9,7 @@ import { AdminClient, type ChangeMembersResponse, type MemberStatus } from '../.
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
 import { Load } from '../support/load.ts'
-import { leaders, statusOf } from '../support/status.ts'
+import { leaderOf, leaders, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** For tests with many steps, in ms. Most start a process, which takes seconds on a busy machine. */
@@ -28,10 +28,6 @@ async function startNew(cluster: ProcessCluster, address: string, options: reado
 
 async function membersOf(address: string): Promise<readonly string[]> {
   return (await statusOf(address, false)).members.map((each) => each.address).sort()
-}
-
-async function leaderOf(addresses: readonly string[]): Promise<string> {
-  return waitFor('a leader', async () => (await leaders(addresses)).at(-1))
 }
 
 /** Asks the leader to add a node, and does not wait for it. */

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
-import { ProcessCluster } from '../support/cluster.ts'
+import { ProcessCluster, STEADY } from '../support/cluster.ts'
 import { run, runCommand, SERVER } from '../support/commands.ts'
-import { leaders } from '../support/status.ts'
+import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** The machine may be busy. */
@@ -28,7 +28,7 @@ describe('a server with --metrics', { timeout: TEST_MS_MAX }, () => {
     const monitored = await freeAddresses(3)
     const cluster = new ProcessCluster(addresses, (address) => ({
       prefix: [],
-      options: ['--rotate', 'off', '--metrics', monitored[addresses.indexOf(address)]!],
+      options: [...STEADY, '--metrics', monitored[addresses.indexOf(address)]!],
     }))
     try {
       cluster.start(addresses[0]!)
@@ -42,7 +42,7 @@ describe('a server with --metrics', { timeout: TEST_MS_MAX }, () => {
       }
       const db = await connect({ servers: addresses, timeoutMs: 30_000 })
       for (let n = 0; n < 10; n += 1) await db.put(SECRET, `${SECRET}-${n}`)
-      const [leader = ''] = await leaders(addresses)
+      const leader = await leaderOf(addresses)
       const own = monitored[addresses.indexOf(leader)]!
       expect(await sample(own, 'role', 'role="leader"')).toBe(1)
       expect(await sample(own, 'leader_changes_total', 'planned="false"')).toBe(1)

@@ -3,7 +3,7 @@ import { connect } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { Names } from '../../proto/testing/names.ts'
 import { ProcessCluster } from '../support/cluster.ts'
-import { commonState, leaders, statusOf } from '../support/status.ts'
+import { commonState, leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** From the start of the last node until the cluster serves: a start takes a second or so where others use the processors. */
@@ -40,7 +40,7 @@ describe('nodes whose names are known only once each has started', () => {
       cluster.start(address)
       await waitFor(address, () => statusOf(address, false))
     }
-    await waitFor('a leader', async () => (await leaders(cluster.addresses)).length > 0, SERVING_MS_MAX)
+    await leaderOf(cluster.addresses, SERVING_MS_MAX)
   }
 
   it('form a cluster, serve again when all are restarted, and go on with one that has moved', async () => {

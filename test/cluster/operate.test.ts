@@ -10,8 +10,8 @@ import { nearestName } from '../../lang/suggestion.ts'
 import { parseSettings } from '../../node/settings/index.ts'
 import { SETTING_NAMES, variableOf } from '../../node/settings/table.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
-import { withCluster } from '../support/cluster.ts'
-import { leaders, statusOf } from '../support/status.ts'
+import { STEADY, withCluster } from '../support/cluster.ts'
+import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const SERVER = fileURLToPath(new URL('../../dist/node/main.js', import.meta.url))
@@ -78,7 +78,7 @@ describe('the settings of a server process', () => {
 
 describe('client status of a running cluster', () => {
   it('tells how the nodes are, and by its exit status whether programs can be run', () =>
-    withCluster(['--rotate', 'off'], async (cluster, db) => {
+    withCluster(STEADY, async (cluster, db) => {
       await db.put('k', 'v')
       const [first = '', second = '', third = ''] = cluster.addresses
       const ask = (...options: string[]) => {
@@ -90,7 +90,7 @@ describe('client status of a running cluster', () => {
         return asked.stdout.includes('hold the same state') && asked
       })
       expect(all.status).toBe(0)
-      const [leader] = await leaders(cluster.addresses)
+      const leader = await leaderOf(cluster.addresses)
       expect(all.stdout).toContain(`3 of 3 nodes are up, ${leader} leads`)
       for (const address of cluster.addresses) expect(all.stdout).toContain(address)
 
@@ -116,7 +116,7 @@ describe('client status of a running cluster', () => {
     }))
 
   it('tells what the nodes hold, and for whom tombstones are kept', () =>
-    withCluster(['--rotate', 'off'], async (cluster, db) => {
+    withCluster(STEADY, async (cluster, db) => {
       const [first = '', second = '', third = ''] = cluster.addresses
       const keys = Array.from({ length: 20 }, (_, n) => `k${n}`)
       for (const key of keys) await db.put(key, 'x'.repeat(50_000))
@@ -135,12 +135,12 @@ describe('client status of a running cluster', () => {
         (await held()).every((one) => one?.entries === keys.length - 1 && one.tombstones === 0),
       )
 
-      const [leader] = await leaders(cluster.addresses)
+      const leader = await leaderOf(cluster.addresses)
       const gone = cluster.addresses.find((address) => address !== leader) ?? ''
       await cluster.kill(gone)
       for (const key of keys.slice(1, 6)) await db.delete(key)
       const told = await waitFor('a sentence', () => {
-        const args = [CLIENT, '--server-ip', leader ?? '', 'status']
+        const args = [CLIENT, '--server-ip', leader, 'status']
         const { stdout } = spawnSync(process.execPath, args, { encoding: 'utf8' })
         return stdout.split('\n').find((line) => line.includes('tombstones are kept'))
       })

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { type Database, DecreeError, type Transaction } from '../../client/index.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
-import { leaders, statusOf } from '../support/status.ts'
+import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const CALLERS = 8
@@ -161,7 +161,7 @@ async function underKills(cluster: ProcessCluster, act: (caller: number) => Prom
   }
   for (let kill = 0; kill < KILLS; kill += 1) {
     await progress(50)
-    const leader = await waitFor('a leader', async () => (await leaders(cluster.addresses))[0])
+    const leader = await leaderOf(cluster.addresses)
     await cluster.kill(leader)
     await progress(50)
     cluster.start(leader)

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { connect, type Database, DecreeError } from '../../client/index.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
 import { SilentClient } from '../support/silent-client.ts'
-import { commonState, leaders, statusOf } from '../support/status.ts'
+import { commonState, leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const MIB = 1024 ** 2
@@ -95,7 +95,7 @@ describe.skipIf(process.platform !== 'linux')('the memory of a leader', () => {
 })
 
 async function leading(cluster: ProcessCluster): Promise<{ leader: string; ballot: number }> {
-  const leader = await waitFor('one leader', async () => (await leaders(cluster.addresses))[0])
+  const leader = await leaderOf(cluster.addresses)
   return { leader, ballot: (await statusOf(leader, false)).ballot }
 }
 

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { KVClient } from '../../proto/gen/client.ts'
 import { ClientFrame, ServerFrame, StoreClient, StoreService } from '../../proto/gen/decree/v1/store.ts'
-import { ProcessCluster } from '../support/cluster.ts'
+import { ProcessCluster, STEADY } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
 import { stream } from '../support/raw.ts'
 import { commonState, statusOf } from '../support/status.ts'
@@ -14,7 +14,7 @@ describe('in a running cluster', { timeout: 60_000 }, () => {
 
   // Each node passes on what it does not lead for: everything can be asked of each.
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(3, ['--rotate', 'off', '--forward'])
+    cluster = await ProcessCluster.start(3, [...STEADY, '--forward'])
     await write()
   })
 

@@ -5,7 +5,7 @@ import { Client, credentials } from '@grpc/grpc-js'
 import { describe, expect, it } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { withCluster } from '../support/cluster.ts'
-import { leaders, statusOf } from '../support/status.ts'
+import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const SERVER = fileURLToPath(new URL('../../dist/node/main.js', import.meta.url))
@@ -36,7 +36,7 @@ describe('a server that is asked to stop', () => {
         }
         for (let round = 0; round < ROUNDS; round += 1) {
           await progress(100)
-          const leader = await waitFor('one leader', async () => (await leaders(cluster.addresses))[0])
+          const leader = await leaderOf(cluster.addresses)
           const began = performance.now()
           expect(await cluster.kill(leader, 'SIGTERM')).toBe(0)
           const tookMs = performance.now() - began

@@ -8,7 +8,7 @@ import type { Database } from '../../client/index.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
-import { leaders } from '../support/status.ts'
+import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** So many that a kill meets an import at work, also on a fast machine. */
@@ -84,7 +84,7 @@ describe('client import', () => {
     await withCluster([], async (cluster, db) => {
       const importing = runClient(['--server-ip', cluster.addresses.join(), 'import', writeTable()])
       await waitFor('the first entries', async () => (await db.get('user/2000')) !== null)
-      await cluster.kill(await waitFor('a leader', async () => (await leaders(cluster.addresses)).at(-1)))
+      await cluster.kill(await leaderOf(cluster.addresses))
       expect(await importing).toMatchObject({ status: 0 })
       await expectAllOnce(db)
     })

@@ -1,13 +1,13 @@
 import { status } from '@grpc/grpc-js'
 import { expect, it } from 'vitest'
 import { withCluster } from '../support/cluster.ts'
-import { leaders } from '../support/status.ts'
+import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 import { Watcher } from '../support/watcher.ts'
 
 it('a watch goes on at another node when its own is killed', () =>
   withCluster([], async (cluster, db) => {
-    const [leader = ''] = await leaders(cluster.addresses)
+    const leader = await leaderOf(cluster.addresses)
     const [first = '', second = ''] = cluster.addresses.filter((address) => address !== leader)
     await db.put('before', 0)
     const told = new Map<string, number>()

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { connect, type Database, DecreeError, type Outcome } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
-import { commonState, leaders, statusOf } from '../support/status.ts'
+import { commonState, leaderOf, leaders, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const VALUE = 'x'.repeat(100_000)
@@ -62,7 +62,7 @@ describe('a full disk', () => {
     const cluster = new ProcessCluster(addresses, (address) => ({ prefix: prefix(address), options: [] }))
     try {
       for (const address of addresses) cluster.start(address)
-      await waitFor('a leader', async () => (await leaders(addresses)).length > 0)
+      await leaderOf(addresses)
       const db = await connect({ servers: addresses, timeoutMs: 20_000 })
       let keys = 0
       for (; cluster.strays.length === 0; keys += 1) await db.put(`k${keys}`, VALUE, { timeoutMs: 20_000 })

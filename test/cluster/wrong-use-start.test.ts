@@ -7,7 +7,7 @@ import { describe, expect, it } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { lastWords, run, SERVER } from '../support/commands.ts'
-import { leaders, statusOf } from '../support/status.ts'
+import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const [HERE, THERE, ELSEWHERE] = ['127.0.0.1:50051', '127.0.0.2:50051', '127.0.0.3:50051']
@@ -111,7 +111,7 @@ describe('nodes that are started with different lists', () => {
       }
       expect(await wrong.kill(second, 'SIGTERM')).toBe(0)
       right.start(second)
-      await waitFor('a leader', async () => (await leaders(addresses)).length > 0)
+      await leaderOf(addresses)
       expect((await statusOf(third, false)).members).toHaveLength(3)
       expect([...right.strays, ...wrong.strays]).toEqual([])
     } finally {

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type EtcdCluster, startEtcdCluster } from '../support/etcd-cluster.ts'
-import { leaders } from '../support/status.ts'
+import { leaderOf } from '../support/status.ts'
 import { PatroniCluster } from './patroni-cluster.ts'
 import { RowWriters } from './row-writers.ts'
 
@@ -36,7 +36,7 @@ async function primary(): Promise<string> {
 }
 
 test('there is one primary after the leader of the cluster was killed', { timeout: TEST_MS_MAX }, async () => {
-  const [leader = ''] = await leaders(decree.nodes.addresses)
+  const leader = await leaderOf(decree.nodes.addresses)
   await decree.nodes.kill(leader)
   await patroni.outlast(true)
   await primary()

@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest'
 import { withCluster } from '../support/cluster.ts'
 import { Load } from '../support/load.ts'
-import { commonState, leaders, statusOf } from '../support/status.ts'
+import { commonState, leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 it('three processes lose nothing and double nothing when the leader is killed', () =>
   withCluster([], async (cluster, db) => {
     const load = new Load(db)
     await load.progress(100)
-    const leader = await waitFor('one leader', async () => (await leaders(cluster.addresses))[0])
+    const leader = await leaderOf(cluster.addresses)
     await cluster.kill(leader)
     await load.progress(100)
     cluster.start(leader)

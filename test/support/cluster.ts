@@ -6,8 +6,13 @@ import { join } from 'node:path'
 import { connect, type Database } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { orStop, SERVER } from './commands.ts'
-import { leaders } from './status.ts'
-import { waitFor } from './wait.ts'
+import { leaderOf } from './status.ts'
+
+/**
+ * Options for tests that count on the leader staying the same. With the default of `--suspect`, the others replace a
+ * leader that a busy machine stops for a moment.
+ */
+export const STEADY: readonly string[] = ['--rotate', 'off', '--suspect', '3s']
 
 /** The options for the process of one node. */
 export interface Launch {
@@ -140,7 +145,7 @@ export class ProcessCluster extends Processes {
   ): Promise<ProcessCluster> {
     const cluster = new ProcessCluster(await freeAddresses(size), () => ({ prefix, options }))
     for (const address of cluster.addresses) cluster.start(address)
-    await orStop(cluster, () => waitFor('a leader', async () => (await leaders(cluster.addresses)).length > 0))
+    await orStop(cluster, () => leaderOf(cluster.addresses))
     return cluster
   }
 

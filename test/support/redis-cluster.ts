@@ -2,8 +2,7 @@ import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from './cluster.ts'
 import { orStop } from './commands.ts'
 import { DURABLE, RedisServer } from './redis-server.ts'
-import { leaders } from './status.ts'
-import { waitFor } from './wait.ts'
+import { leaderOf } from './status.ts'
 
 /** Three server processes, each with a Redis of its own. */
 export interface RedisCluster {
@@ -33,7 +32,7 @@ export async function startRedisCluster(
   await orStop({ stop }, async () => {
     await Promise.all(addresses.map(async (address) => databases.set(address, await RedisServer.start(settings))))
     for (const address of addresses) nodes.start(address)
-    await waitFor('a leader', async () => (await leaders(addresses)).length > 0)
+    await leaderOf(addresses)
   })
   return { nodes, databases, stop }
 }

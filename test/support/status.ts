@@ -1,5 +1,6 @@
 import { type ChannelCredentials, credentials, Metadata } from '@grpc/grpc-js'
 import { type StatusResponse, StoreClient } from '../../proto/gen/decree/v1/store.ts'
+import { waitFor } from './wait.ts'
 
 /** The status of a node, with the hash of its state unless `hash` is false. */
 export function statusOf(
@@ -21,6 +22,15 @@ export function statusOf(
 export async function leaders(addresses: readonly string[]): Promise<string[]> {
   const all = await Promise.allSettled(addresses.map((address) => statusOf(address, false)))
   return all.flatMap((one) => (one.status === 'fulfilled' && one.value.role === 'leader' ? [one.value.address] : []))
+}
+
+/** Waits until exactly one node considers itself the leader, and returns its address. */
+export function leaderOf(addresses: readonly string[], timeoutMs?: number): Promise<string> {
+  const look = async () => {
+    const found = await leaders(addresses)
+    return found.length === 1 && found[0]
+  }
+  return waitFor('one leader', look, timeoutMs)
 }
 
 /** The state of the nodes if all are complete up to the same slot and have the same hash; otherwise undefined. */

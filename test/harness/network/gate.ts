@@ -6,8 +6,8 @@ import type { Condition, Party, Path } from './network.ts'
 
 /** What a gate needs from its network. */
 export interface GateKeeper {
-  /** The party that has opened the connection from this address and port; null: it is gone. */
-  ownerOf(host: string, port: number): Party | null
+  /** The party that has opened an accepted connection; null: it is gone. */
+  ownerOf(socket: Socket): Party | null
   conditionOf(path: Path): Condition
 }
 
@@ -54,7 +54,7 @@ export class Gate {
   }
 
   #accept(socket: Socket): void {
-    const party = this.#keeper.ownerOf(socket.remoteAddress ?? '', socket.remotePort ?? 0)
+    const party = this.#keeper.ownerOf(socket)
     if (party === null) {
       socket.destroy()
       return

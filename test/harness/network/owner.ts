@@ -1,57 +1,73 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import type { Socket } from 'node:net'
 
 /**
- * The kernel reports its connections page by page, and may omit some while others are opened or closed. So a search is
- * repeated up to this many times.
+ * The kernel reports its connections page by page, and may omit some while others are opened or closed. So a search
+ * reads them up to this many times.
  */
-const LOOKS = 20
+const READS_MAX = 20
 
-/** Finds the process that has opened a TCP connection on this machine. Needs Linux, because it reads `/proc`. */
+/** The two ends of an accepted connection. */
+type Ends = Pick<Socket, 'localAddress' | 'localPort' | 'remoteAddress' | 'remotePort'>
+
+/**
+ * Finds the process that has opened a TCP connection over IPv4 on this machine. Needs Linux, because it reads `/proc`.
+ *
+ * Reading the kernel's table stops this process for 5 to 100 ms. If that happened often, nodes would give up connections
+ * that wait to be accepted, and open new ones faster than the proxies deal with the old.
+ */
 export class Owners {
   readonly #names = new Map<number, string>()
+  readonly #readTable: () => string
+  /** The table as it was last read. It also has the connections that were then waiting to be accepted. */
+  #table = ''
+
+  constructor(readTable = () => readFileSync('/proc/net/tcp', 'latin1')) {
+    this.#readTable = readTable
+  }
 
   /** Assigns `name` to a process. Several may have the same name. */
   name(pid: number, name: string): void {
     this.#names.set(pid, name)
   }
 
-  /** The name of the process that owns this end of a connection; undefined: no named process does. */
-  find(host: string, port: number): string | undefined {
-    for (let look = 0; look < LOOKS; look += 1) {
-      const inode = inodeOf(host, port)
-      if (inode !== undefined) return [...this.#names].find(([pid]) => holds(pid, `socket:[${inode}]`))?.[1]
+  /** The name of the process that holds the other end of an accepted connection; undefined: no named process does. */
+  find({ localAddress = '', localPort = 0, remoteAddress, remotePort = 0 }: Ends): string | undefined {
+    // A connection that was reset has no other end.
+    if (remoteAddress === undefined) return undefined
+    const ends = `${hexOf(remoteAddress, remotePort)} ${hexOf(localAddress, localPort)}`
+    const known = this.#holderOf(inodeOf(this.#table, ends))
+    if (known !== undefined) return known
+    for (let reads = 0; reads < READS_MAX; reads += 1) {
+      this.#table = this.#readTable()
+      const inode = inodeOf(this.#table, ends)
+      if (inode !== undefined) return this.#holderOf(inode)
     }
     return undefined
+  }
+
+  #holderOf(inode: string | undefined): string | undefined {
+    if (inode === undefined) return undefined
+    return [...this.#names].find(([pid]) => holds(pid, `socket:[${inode}]`))?.[1]
   }
 }
 
 /**
  * Lines have the form `1: 0100007F:A3C1 0200007F:C383 01 … uid timeout inode …`: number, local address, remote address,
- * state and further fields.
+ * state and further fields. The inode is 0 if the process has closed the socket.
  */
-function inodeOf(host: string, port: number): string | undefined {
-  const wanted = `${hexOf(host)}:${port.toString(16).toUpperCase().padStart(4, '0')}`
-  for (const file of ['/proc/net/tcp', '/proc/net/tcp6']) {
-    const lines = orElse(() => readFileSync(file, 'utf8'), '').split('\n')
-    // Filter first, because there are many lines and few match.
-    for (const line of lines.filter((one) => one.includes(wanted))) {
-      const fields = line.trim().split(/\s+/)
-      if (fields[1]?.endsWith(wanted) && fields[9] !== '0') return fields[9]
-    }
-  }
-  return undefined
+function inodeOf(table: string, ends: string): string | undefined {
+  const from = table.indexOf(ends)
+  return from < 0 ? undefined : table.slice(from, table.indexOf('\n', from)).split(/\s+/)[8]
 }
 
 /**
- * The kernel prints the four bytes as one number in the machine's byte order (little-endian), so the last one comes
- * first.
+ * The kernel prints the four bytes of the host as one number in the machine's byte order (little-endian), so the last
+ * one comes first.
  */
-function hexOf(host: string): string {
-  const bytes = host.replace(/^::ffff:/, '').split('.')
-  return bytes
-    .reverse()
-    .map((byte) => Number(byte).toString(16).toUpperCase().padStart(2, '0'))
-    .join('')
+function hexOf(host: string, port: number): string {
+  const bytes = Buffer.from(host.split('.').map(Number).reverse())
+  return `${bytes.toString('hex')}:${port.toString(16).padStart(4, '0')}`.toUpperCase()
 }
 
 function holds(pid: number, link: string): boolean {

@@ -19,7 +19,7 @@ export class ProxyNetwork extends Network {
     this.#owners.name(process.pid, CLIENTS)
     for (const [address, target] of listening) {
       const gate = new Gate(address, target, {
-        ownerOf: (host, port) => this.#owners.find(host, port) ?? null,
+        ownerOf: (socket) => this.#owners.find(socket) ?? null,
         conditionOf: (path) => this.conditionOf(path),
       })
       this.#gates.set(address, gate)
