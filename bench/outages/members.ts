@@ -17,7 +17,7 @@ import type { Table } from '../../test/harness/page.ts'
 import { clockMs } from '../../test/support/clock.ts'
 import { ProcessCluster } from '../../test/support/cluster.ts'
 import { Random } from '../../test/support/random.ts'
-import { commonState, leaders, statusOf } from '../../test/support/status.ts'
+import { commonState, leaderOf, statusOf } from '../../test/support/status.ts'
 import { unlessStopped } from '../../test/support/stop-signal.ts'
 import { waitFor } from '../../test/support/wait.ts'
 import { appendWorkload } from '../../test/workload/append.ts'
@@ -111,7 +111,7 @@ export async function runMembers(
   }
   const live = async (): Promise<void> => {
     cluster.start(first)
-    await waitFor('a leader', async () => (await leaders([first])).length > 0)
+    await leaderOf([first])
     await clients.connect()
     machine = await startControl()
     clients.begin(true)
@@ -206,7 +206,7 @@ class Tour {
   }
 
   #leader(): Promise<string> {
-    return waitFor('a leader', async () => (await leaders(this.members)).at(-1))
+    return leaderOf(this.members)
   }
 
   #name(address: string): string {

@@ -4,7 +4,7 @@ import { closedLoop } from '../../test/harness/callers/closed-loop.ts'
 import type { Table } from '../../test/harness/page.ts'
 import { ProcessCluster } from '../../test/support/cluster.ts'
 import { Random } from '../../test/support/random.ts'
-import { leaders, statusOf } from '../../test/support/status.ts'
+import { leaderOf, statusOf } from '../../test/support/status.ts'
 import { waitFor } from '../../test/support/wait.ts'
 import { type Counts, type Entry, Watcher } from './watcher.ts'
 
@@ -175,7 +175,7 @@ async function killInTurn(
   let kills = 0
   while (performance.now() < endMs) {
     await sleep(CALM_MS)
-    const leader = await waitFor('a leader', async () => (await leaders(cluster.addresses)).at(-1), START_MS_MAX)
+    const leader = await leaderOf(cluster.addresses, START_MS_MAX)
     const followers = cluster.addresses.filter((address) => address !== leader)
     const node = kills % 2 === 0 ? leader : random.pick(followers)
     await cluster.kill(node)

@@ -9,18 +9,7 @@ import { encodePatch, openLmdbStore, type Patch, type Store } from './index.ts'
 import type { LmdbStoreOptions } from './lmdb/store.ts'
 
 const DEADLINE_MS = 60_000
-
-// A loader that lets plain Node run the store's source by stripping the types of each file.
-const HOOKS = `
-import { readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
-import ts from ${JSON.stringify(import.meta.resolve('typescript'))}
-const compilerOptions = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2022, verbatimModuleSyntax: true }
-export async function load(url, context, next) {
-  if (!url.endsWith('.ts')) return next(url, context)
-  const source = ts.transpileModule(readFileSync(fileURLToPath(url), 'utf8'), { compilerOptions }).outputText
-  return { format: 'module', source, shortCircuit: true }
-}`
+const BUILT_STORE = new URL('../../dist/node/store/index.js', import.meta.url).href
 
 /** A write that merges these entries. */
 function merge(slot: number, entries: Patch['entries']): Parameters<Store['write']>[0] {
@@ -28,10 +17,6 @@ function merge(slot: number, entries: Patch['entries']): Parameters<Store['write
   const body = encodePatch({ revision: slot, timeMs: slot, entries, sessions: new Map() })
   return [{ type: 'merge', slot, decree: { header: { config, collectable: 0, count: 1 }, body } }]
 }
-
-const asUrl = (source: string): string => `data:text/javascript,${encodeURIComponent(source)}`
-
-const REGISTER = asUrl(`import { register } from 'node:module'; register(${JSON.stringify(asUrl(HOOKS))})`)
 
 /**
  * Opens the store in `directory`, prints a line, then runs `script`, which can use `store`, `merge(slot)` and
@@ -46,7 +31,7 @@ function child(
 ): ChildProcessByStdio<null, Readable, null> {
   const source = `
     import { writeSync } from 'node:fs'
-    import { encodePatch, openLmdbStore } from ${JSON.stringify(new URL('./index.ts', import.meta.url).href)}
+    import { encodePatch, openLmdbStore } from ${JSON.stringify(BUILT_STORE)}
     const config = { cluster: 'c0ffee', version: 1, members: [{ id: '0123456789abcdef', address: '127.0.0.1:50051' }] }
     const say = (text) => writeSync(1, text + '\\n')
     const merge = (slot) => {
@@ -66,7 +51,7 @@ function child(
     const store = await openLmdbStore(${JSON.stringify(directory)}, options)
     say('open')
     ${script}`
-  const flags = ['--input-type=module', '--no-warnings', '--import', REGISTER, '--eval', source]
+  const flags = ['--input-type=module', '--eval', source]
   const [command, ...before] = [...within, process.execPath]
   return spawn(command ?? '', [...before, ...flags], { stdio: ['ignore', 'pipe', 'ignore'] })
 }

@@ -84,14 +84,15 @@ describe.each(RELEASES)('programs of release $file keep their trees', (release) 
   const mixed = [...newer, ...newer.slice(1)]
 
   test('the cases, with newer words as all names', { timeout: 120_000 }, () => {
-    let count = 0
-    for (const { program, outcome } of [...readCases().values()].flat()) {
-      if (program.length > 1_000 || outcome.type === 'uncompiled') continue
-      for (const names of [...newer.map((name) => [name]), mixed]) {
-        if (keepsItsTree(release, renamed(release, program, names))) count += 1
-      }
-    }
-    expect(count).toBeGreaterThan(1_000)
+    const texts = [...readCases().values()]
+      .flat()
+      .filter(({ program, outcome }) => program.length <= 1_000 && outcome.type !== 'uncompiled')
+      .flatMap(({ program }) =>
+        [...newer.map((name) => [name]), mixed].map((names) => renamed(release, program, names)),
+      )
+    // A program without names is the same each time.
+    const kept = new Map([...new Set(texts)].map((text) => [text, keepsItsTree(release, text)]))
+    expect(texts.filter((text) => kept.get(text)).length).toBeGreaterThan(1_000)
   })
 
   test('random ones', { timeout: 120_000 }, () => {

@@ -1,6 +1,12 @@
+const PAUSE_MS_MIN = 20
+const PAUSE_MS_MAX = 200
+
 /**
- * Calls `check` every 20 ms until it returns something other than undefined or false, and returns that. Throws an Error
- * after `timeoutMs` (default 30 s), whose cause is the last error thrown by `check`.
+ * Calls `check` until it returns something other than undefined or false, and returns that. Throws an Error after
+ * `timeoutMs` (default 30 s), whose cause is the last error thrown by `check`.
+ *
+ * The pause between two calls is 20 ms, or longer after a slow one: checks that open connections or start processes
+ * would take the processor from what they wait for.
  */
 export async function waitFor<T>(
   what: string,
@@ -10,6 +16,7 @@ export async function waitFor<T>(
   const deadline = performance.now() + timeoutMs
   let cause: unknown
   for (;;) {
+    const beganMs = performance.now()
     try {
       const result = await check()
       if (result !== undefined && result !== false) return result
@@ -17,8 +24,9 @@ export async function waitFor<T>(
       cause = error
     }
     if (performance.now() > deadline) throw new Error(`waited ${timeoutMs} ms for ${what}`, { cause })
+    const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, 3 * (performance.now() - beganMs)))
     await new Promise((resolve) => {
-      setTimeout(resolve, 20)
+      setTimeout(resolve, pauseMs)
     })
   }
 }
