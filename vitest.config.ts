@@ -5,7 +5,7 @@ import { BaseSequencer, type Reporter, type TestModule, type TestSpecification }
 const ALL = ['{lang,node,client,proto,test,bench}/**/*.test.ts']
 
 /**
- * What `npm test` leaves out, so that it takes three minutes at most; test/quick has short forms of it. `--mode quick`
+ * What `npm test` leaves out, so that it takes only a few minutes; test/quick has short forms of it. `--mode quick`
  * runs the others. `--mode slow` runs these alone, without `LONG`, and repeats less at random (test/support/rounds.ts).
  */
 const SLOW = ['node/store/crash.test.ts', 'test/!(quick|conformance|check)/**/*.test.ts', 'bench/**/*.test.ts']

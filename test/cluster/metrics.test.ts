@@ -40,9 +40,9 @@ describe('a server with --metrics', { timeout: TEST_MS_MAX }, () => {
       for (const address of monitored) {
         await waitFor('a node that is ready', async () => (await page(address, '/readyz')).status === 200)
       }
+      const leader = await leaderOf(addresses)
       const db = await connect({ servers: addresses, timeoutMs: 30_000 })
       for (let n = 0; n < 10; n += 1) await db.put(SECRET, `${SECRET}-${n}`)
-      const leader = await leaderOf(addresses)
       const own = monitored[addresses.indexOf(leader)]!
       expect(await sample(own, 'role', 'role="leader"')).toBe(1)
       expect(await sample(own, 'leader_changes_total', 'planned="false"')).toBe(1)
