@@ -4,6 +4,7 @@ import { connect } from '../../client/index.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { between, CLIENTS } from '../harness/network/network.ts'
+import { Nodes } from '../harness/network/nodes.ts'
 import { ProxyNetwork } from '../harness/network/proxied.ts'
 import { type Launch, ProcessCluster, withCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
@@ -110,15 +111,9 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
   it('tells nodes that do not reach each other from one that only this machine does not reach', async () => {
     const network = await ProxyNetwork.open(3)
     const { addresses } = network
-    const cluster = new ProcessCluster(addresses, (address) => {
-      const { prefix, options } = network.launch(address)
-      return { prefix, options: [...options, ...PATIENT] }
-    })
+    const cluster = new Nodes(network, PATIENT)
     try {
-      for (const address of addresses) {
-        cluster.start(address)
-        network.started(address, cluster.pid(address) ?? 0)
-      }
+      for (const address of addresses) cluster.start(address)
       await found(addresses)
       const leader = await leaderOf(addresses)
       const [one = '', other = ''] = addresses.filter((address) => address !== leader)

@@ -2,9 +2,9 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { between } from '../harness/network/network.ts'
+import { Nodes } from '../harness/network/nodes.ts'
 import { ProxyNetwork } from '../harness/network/proxied.ts'
 import { clockMs } from '../support/clock.ts'
-import { ProcessCluster } from '../support/cluster.ts'
 import type { LockNews } from '../support/lock-holder.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -69,16 +69,13 @@ class Holders {
 
 describe('a lock of several processes', () => {
   let network: ProxyNetwork
-  let cluster: ProcessCluster
+  let cluster: Nodes
   let holders: Holders
 
   beforeEach(async () => {
     network = await ProxyNetwork.open(3)
-    cluster = new ProcessCluster(network.addresses, (address) => network.launch(address))
-    for (const address of cluster.addresses) {
-      cluster.start(address)
-      network.started(address, cluster.pid(address) ?? 0)
-    }
+    cluster = new Nodes(network, [])
+    for (const address of cluster.addresses) cluster.start(address)
     holders = new Holders(network)
     for (const holder of ['a', 'b', 'c', 'd']) holders.start(holder)
   })

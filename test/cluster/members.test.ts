@@ -9,7 +9,7 @@ import { AdminClient, type ChangeMembersResponse, type MemberStatus } from '../.
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
 import { Load } from '../support/load.ts'
-import { leaderOf, leaders, statusOf } from '../support/status.ts'
+import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** For tests with many steps, in ms. Most start a process, which takes seconds on a busy machine. */
@@ -237,7 +237,7 @@ describe('client member', () => {
       )
 
       cluster.start(stranger, { nodeIps: [stranger] })
-      await waitFor('another cluster', async () => (await leaders([stranger])).length > 0)
+      await leaderOf([stranger])
       await refused(
         `${stranger} belongs to another cluster, of ${stranger}. Stop it, delete its data directory, and start it again: ${start(stranger)}.`,
         'add',

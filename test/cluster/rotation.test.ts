@@ -5,8 +5,6 @@ import { leaders } from '../support/status.ts'
 
 const CALLERS = 16
 const SECONDS = 15
-/** On a busy machine, nodes seem to go and return, and each time rotation pauses for some seconds. */
-const SECONDS_MAX = 60
 
 describe('rotation', () => {
   it(
@@ -14,21 +12,19 @@ describe('rotation', () => {
     () =>
       withCluster(['--rotate', '1s'], async (cluster, db) => {
         await db.put('warm', 'up')
-        const beganMs = performance.now()
-        const seconds = () => (performance.now() - beganMs) / 1_000
+        const until = performance.now() + SECONDS * 1_000
         let calls = 0
         let longestMs = 0
         let lastMs = performance.now()
         const seen = new Set<string>()
-        const isOver = () => seconds() >= (seen.size === 3 ? SECONDS : SECONDS_MAX)
         const watch = async () => {
-          while (!isOver()) {
+          while (performance.now() < until) {
             for (const leader of await leaders(cluster.addresses)) seen.add(leader)
             await pause(100)
           }
         }
         const caller = async (n: number) => {
-          while (!isOver()) {
+          while (performance.now() < until) {
             await db.run('put $key get $key + $by;', { key: `counter ${n}`, by: 1 })
             const nowMs = performance.now()
             longestMs = Math.max(longestMs, nowMs - lastMs)
@@ -37,9 +33,7 @@ describe('rotation', () => {
           }
         }
         await Promise.all([watch(), ...Array.from({ length: CALLERS }, (_, n) => caller(n))])
-        console.log(
-          `${calls} calls in ${seconds().toFixed(0)} s; longest pause ${longestMs.toFixed(0)} ms; ${seen.size} nodes led`,
-        )
+        console.log(`${calls} calls in ${SECONDS} s; longest pause ${longestMs.toFixed(0)} ms; ${seen.size} nodes led`)
         expect(seen.size).toBe(3)
         const { reads } = await db.run(Array.from({ length: CALLERS }, (_, n) => `get "counter ${n}";`).join(' '))
         expect([...reads.values()].reduce((sum: number, value) => sum + Number(value), 0)).toBe(calls)

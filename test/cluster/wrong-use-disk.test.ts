@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { connect, type Database, DecreeError, type Outcome } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
-import { commonState, leaderOf, leaders, statusOf } from '../support/status.ts'
+import { commonState, leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const VALUE = 'x'.repeat(100_000)
@@ -88,10 +88,7 @@ describe.each(['json', 'pretty'])('a full disk under the logs, which are %s,', (
     try {
       for (const address of addresses) cluster.start(address)
       const db = await connect({ servers: addresses, timeoutMs: 20_000 })
-      const [leader = ''] = await waitFor('a leader', async () => {
-        const found = await leaders(addresses)
-        return found.length > 0 && found
-      })
+      const leader = await leaderOf(addresses)
       await cluster.kill(leader)
       await db.put('a', 'A', { timeoutMs: 20_000 })
       cluster.start(leader)

@@ -7,7 +7,7 @@ import { ClientFrame, type Request, Response, ServerFrame, StoreService } from '
 import { ProcessCluster } from '../support/cluster.ts'
 import { Random } from '../support/random.ts'
 import { stream, tcp, unary } from '../support/raw.ts'
-import { commonState, leaderOf } from '../support/status.ts'
+import { commonState, leaders } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const GARBAGE = Buffer.alloc(40, 0xff)
@@ -215,12 +215,12 @@ describe('three nodes that are sent what nobody should send', () => {
     }
   })
 
-  it('have lost nothing and doubled nothing in the end, and still have a leader', async () => {
+  it('have lost nothing and doubled nothing in the end, and still have their leader', async () => {
     isOver = true
     await load
     expect(await db.get('count')).toBe(count)
     await waitFor('equal states', () => commonState(cluster.addresses))
-    await leaderOf(cluster.addresses)
+    expect(await leaders(cluster.addresses)).toHaveLength(1)
     for (const address of cluster.addresses) expect(cluster.output(address)).not.toMatch(/FATAL|^ +at /m)
   })
 })

@@ -10,7 +10,7 @@ import { lastWords } from '../support/commands.ts'
 import { Load } from '../support/load.ts'
 import { Random } from '../support/random.ts'
 import { type RedisCluster, startRedisCluster } from '../support/redis-cluster.ts'
-import { commonState, leaders, statusOf } from '../support/status.ts'
+import { commonState, leaderOf, leaders, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 import { appendWorkload } from '../workload/append.ts'
 import { counterWorkload } from '../workload/counter.ts'
@@ -46,11 +46,8 @@ it(
         await clients.connect()
         clients.begin(false)
         for (let round = 0; round < ROUNDS; round += 1) {
-          const [leader] = await waitFor('a leader', async () => {
-            const found = await leaders(nodes.addresses)
-            return found.length > 0 && found
-          })
-          const victim = round === 0 && leader !== undefined ? leader : random.pick(nodes.addresses)
+          const leader = await leaderOf(nodes.addresses)
+          const victim = round === 0 ? leader : random.pick(nodes.addresses)
           const redis = databases.get(victim)
           if (redis === undefined) throw new Error(`${victim} has no Redis`)
           for (const database of databases.values()) await database.command('CLIENT', 'KILL', 'TYPE', 'normal')

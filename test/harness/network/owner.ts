@@ -7,9 +7,6 @@ import type { Socket } from 'node:net'
  */
 const READS_MAX = 20
 
-/** The two ends of an accepted connection. */
-type Ends = Pick<Socket, 'localAddress' | 'localPort' | 'remoteAddress' | 'remotePort'>
-
 /**
  * Finds the process that has opened a TCP connection over IPv4 on this machine. Needs Linux, because it reads `/proc`.
  *
@@ -32,7 +29,7 @@ export class Owners {
   }
 
   /** The name of the process that holds the other end of an accepted connection; undefined: no named process does. */
-  find({ localAddress = '', localPort = 0, remoteAddress, remotePort = 0 }: Ends): string | undefined {
+  find({ localAddress = '', localPort = 0, remoteAddress, remotePort = 0 }: Socket): string | undefined {
     // A connection that was reset has no other end.
     if (remoteAddress === undefined) return undefined
     const ends = `${hexOf(remoteAddress, remotePort)} ${hexOf(localAddress, localPort)}`
