@@ -58,8 +58,9 @@ if (needs('proto/gen/.stamp', build ? null : protos)) {
   say('generating code for proto/')
   rmSync('proto/gen', { recursive: true, force: true })
   mkdirSync('proto/gen', { recursive: true })
+  // Messages hold values as encoded bytes. The generated codec of value.proto is the reference for tests.
   generate(
-    'forceLong=number',
+    'forceLong=number,Mdecree/v1/value.proto=../../../wire-value.ts',
     ['store', 'record', 'peer'].map((name) => `decree/v1/${name}.proto`),
   )
   // What users fill with full 64-bit numbers pays for bigint. Second, because imported files are written too.

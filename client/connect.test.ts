@@ -5,6 +5,7 @@ import { connect } from './connect.ts'
 import type { ServerEvent } from './session/server-news.ts'
 import { closeAll, failure, join, serve } from './testing/connections.ts'
 import { committed, type Met, programs } from './testing/fake-server.ts'
+import { wireOf } from './testing/wire.ts'
 
 const WAIT = { timeout: 10_000, interval: 10 }
 
@@ -90,7 +91,7 @@ describe('a connection that closes', () => {
     await vi.waitUntil(() => met.length === 1, WAIT)
     const closing = db.close({ timeoutMs: 10_000 })
     expect(await failure(db.get('k'))).toMatchObject({ code: 'closed', outcome: 'none' })
-    met[0]?.reply(committed({}, { kind: { $case: 'int', value: 0n } }))
+    met[0]?.reply(committed({}, wireOf({ $case: 'int', value: 0n })))
     // It takes a second request, which is no new call.
     await vi.waitUntil(() => met.length === 2, WAIT)
     met[1]?.reply(committed({}))

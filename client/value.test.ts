@@ -1,16 +1,16 @@
 import { runInNewContext, runInThisContext } from 'node:vm'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { Value as WireValue } from '../proto/gen/decree/v1/value.ts'
 import { DecreeError } from './errors.ts'
+import { kindOf, wireOf } from './testing/wire.ts'
 import { decodeValue, encodeValue, float, type Input } from './value.ts'
 
 function roundTrip(value: Input) {
-  return decodeValue(WireValue.decode(WireValue.encode(encodeValue(value, '$x')).finish()))
+  return decodeValue(encodeValue(value, '$x'))
 }
 
-function kindOf(value: Input) {
-  return encodeValue(value, '$x').kind?.$case
+function typeOf(value: Input) {
+  return kindOf(encodeValue(value, '$x'))?.$case
 }
 
 describe('values', () => {
@@ -37,11 +37,11 @@ describe('values', () => {
   })
 
   test('a safe integer is an int, any other finite number a float, and float() forces one', () => {
-    expect(kindOf(4)).toBe('int')
-    expect(kindOf(2 ** 53 - 1)).toBe('int')
-    expect(kindOf(2 ** 53)).toBe('float')
-    expect(kindOf(0.5)).toBe('float')
-    expect(kindOf(float(4))).toBe('float')
+    expect(typeOf(4)).toBe('int')
+    expect(typeOf(2 ** 53 - 1)).toBe('int')
+    expect(typeOf(2 ** 53)).toBe('float')
+    expect(typeOf(0.5)).toBe('float')
+    expect(typeOf(float(4))).toBe('float')
     expect(roundTrip(float(-0))).toBe(0)
   })
 
@@ -58,7 +58,7 @@ describe('values', () => {
   })
 
   test('map keys travel in code point order, which UTF-16 order is not', () => {
-    const kind = encodeValue({ '\u{1f600}': 1, '\uffff': 2, a: 3 }, '$x').kind
+    const kind = kindOf(encodeValue({ '\u{1f600}': 1, '\uffff': 2, a: 3 }, '$x'))
     expect(kind?.$case === 'map' && kind.value.pairs.map(({ key }) => key)).toEqual(['a', '\uffff', '\u{1f600}'])
   })
 
@@ -123,7 +123,7 @@ describe('values', () => {
   })
 
   test('a value without a kind is a protocol error, never null', () => {
-    expect(() => decodeValue({ kind: undefined })).toThrow(DecreeError)
+    expect(() => decodeValue(wireOf(undefined))).toThrow(DecreeError)
     expect(() => decodeValue(undefined)).toThrow(expect.objectContaining({ code: 'protocol_error' }))
   })
 

@@ -2,8 +2,14 @@ import { isUint8Array } from 'node:util/types'
 import { limits } from '../lang/limits.ts'
 import { shown } from '../lang/shown.ts'
 import { compareKeys } from '../lang/values.ts'
-import type { Value as WireValue } from '../proto/gen/decree/v1/value.ts'
-import { DecreeError, missingKind } from './errors.ts'
+import { BOOL, BYTES, FLOAT, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from '../proto/value-tags.ts'
+import type { WireValue } from '../proto/wire-value.ts'
+import { DecreeError } from './errors.ts'
+import { type Floats, findFloats } from './wire/floats.ts'
+import { ValueReader } from './wire/reader.ts'
+import { sortInPlace } from './wire/sort.ts'
+import { decodeKey, decodeString } from './wire/text.ts'
+import { type ValueWriter, writeValue } from './wire/writer.ts'
 
 /**
  * A value from the store. An int is a `number` if it is a safe integer, otherwise a `bigint`. A float is a `number`.
@@ -63,90 +69,161 @@ export function float(value: number): Float {
  *
  * `path` names the value in errors. Throws `invalid_argument` for NaN, Infinity, a bigint beyond 64 bits, any other
  * undefined, a function, an object that is not plain, and a string with a lone surrogate. Throws `limit_exceeded` for more than
- * `limits.valueNestingMax` nested lists and maps. `depth`: of the lists and maps around the value.
+ * `limits.valueNestingMax` nested lists and maps.
  */
-export function encodeValue(value: unknown, path: string, depth = 0): WireValue {
-  if (depth > limits.valueNestingMax) {
-    throw new DecreeError(
-      'limit_exceeded',
-      `${shownPath(path)}: nested deeper than ${limits.valueNestingMax} lists and maps`,
-    )
-  }
-  switch (typeof value) {
-    case 'boolean':
-      return { kind: { $case: 'bool', value } }
-    case 'number':
-      if (Number.isSafeInteger(value)) return { kind: { $case: 'int', value: BigInt(value) } }
-      if (!Number.isFinite(value)) throw invalid(path, String(value))
-      return { kind: { $case: 'float', value } }
-    case 'bigint':
-      if (BigInt.asIntN(64, value) !== value)
-        throw invalid(path, `${shown(String(value))}, which does not fit in 64 bits`)
-      return { kind: { $case: 'int', value } }
-    case 'string':
-      return { kind: { $case: 'string', value: checkText(value, path) } }
-    case 'object':
-      return value === null ? { kind: { $case: 'null', value: true } } : encodeObject(value, path, depth)
-    case 'undefined':
-      throw invalid(path, 'undefined; null stands for absence')
-    default:
-      throw invalid(path, `a ${typeof value}`)
-  }
+export function encodeValue(value: unknown, path: string): WireValue {
+  return writeValue((writer) => new Encoder(writer, path).value(value, 0, undefined))
+}
+
+/**
+ * Encodes `value`, which replaces `before`. A number stays a float if it replaces one, also inside lists (same index)
+ * and maps (same key): JavaScript does not tell 4.0 from 4, but the store does. A bigint is always an int. Throws as
+ * `encodeValue` does.
+ */
+export function encodeInPlaceOf(before: WireValue | undefined, value: unknown, path: string): WireValue {
+  return writeValue((writer) => new Encoder(writer, path).value(value, 0, before && findFloats(before)))
 }
 
 /** Returns the text. Throws `invalid_argument`, naming `path`, if it is not well-formed Unicode. */
 export function checkText(text: string, path: string): string {
-  if (!text.isWellFormed()) throw invalid(path, 'a string with a lone surrogate')
+  if (!text.isWellFormed()) throw invalid(path, LONE_SURROGATE)
   return text
 }
 
-/** Decodes a value from the wire. Throws `protocol_error` if its type is missing or unknown. */
+/**
+ * Decodes a value from the wire. The result shares no memory with `wire`. Throws `protocol_error` if the value is
+ * malformed, or if its type is missing or unknown.
+ */
 export function decodeValue(wire: WireValue | undefined): Value {
-  const kind = wire?.kind
-  if (kind === undefined) throw missingKind()
-  switch (kind.$case) {
-    case 'null':
+  return decode(new ValueReader(wire), 0)
+}
+
+function decode(reader: ValueReader, depth: number): Value {
+  switch (reader.kind(depth)) {
+    case NULL:
       return null
-    case 'bool':
-    case 'float':
-    case 'string':
-      return kind.value
-    case 'int': {
-      const number = Number(kind.value)
-      return Number.isSafeInteger(number) ? number : kind.value
-    }
-    case 'bytes':
-      // A copy, because the decoded bytes are a view of the whole frame and would keep it in memory.
-      return Uint8Array.from(kind.value)
-    case 'list':
-      return kind.value.items.map(decodeValue)
-    case 'map':
-      return Object.fromEntries(kind.value.pairs.map(({ key, value }) => [key, decodeValue(value)]))
+    case BOOL:
+      return reader.bool()
+    case INT:
+      return reader.int()
+    case FLOAT:
+      return reader.float()
+    case STRING:
+      return decodeString(reader.bytes, reader.start, reader.end)
+    case BYTES:
+      return new Uint8Array(reader.view())
+    case LIST:
+      return decodeList(reader, depth)
+    case MAP:
+      return decodeMap(reader, depth)
   }
 }
 
-function encodeObject(value: object, path: string, depth: number): WireValue {
-  if (value instanceof Float) return { kind: { $case: 'float', value: value.value + 0 } }
-  // `instanceof` fails for objects from other realms, such as those of node:vm, Jest and Node-RED.
-  if (isUint8Array(value)) {
-    return { kind: { $case: 'bytes', value: Buffer.from(value.buffer, value.byteOffset, value.byteLength) } }
+function decodeList(reader: ValueReader, depth: number): Value {
+  const list: Value[] = []
+  reader.forEachItem(() => list.push(decode(reader, depth + 1)))
+  return list
+}
+
+function decodeMap(reader: ValueReader, depth: number): Value {
+  const map: Record<string, Value> = {}
+  reader.forEachItem(() => {
+    reader.pair()
+    const key = decodeKey(reader.bytes, reader.keyStart, reader.keyEnd)
+    const value = decode(reader, depth + 1)
+    // An assignment would call the setter of `__proto__`, and fail for a member of a frozen `Object.prototype`.
+    if (key in Object.prototype)
+      Object.defineProperty(map, key, { value, writable: true, enumerable: true, configurable: true })
+    else map[key] = value
+  })
+  return map
+}
+
+/** Writes one value. In all methods, `depth` is the number of lists and maps around the current part of the value. */
+class Encoder {
+  readonly #writer: ValueWriter
+  readonly #name: string
+  /** The index or key at each depth that leads to the current part. It only becomes text for an error. */
+  readonly #steps: (number | string)[] = []
+
+  constructor(writer: ValueWriter, name: string) {
+    this.#writer = writer
+    this.#name = name
   }
-  if (Array.isArray(value)) {
-    // Unlike `map`, Array.from visits holes, which are rejected as undefined.
-    const items = Array.from(value, (item: unknown, index) => encodeValue(item, `${path}[${index}]`, depth + 1))
-    return { kind: { $case: 'list', value: { items } } }
+
+  /** `floats`: where whole numbers are written as floats. */
+  value(value: unknown, depth: number, floats: Floats): void {
+    const writer = this.#writer
+    if (depth > limits.valueNestingMax) throw tooDeep(this.#path(depth))
+    if (typeof value === 'string') {
+      if (!writer.string(STRING, value)) throw invalid(this.#path(depth), LONE_SURROGATE)
+    } else if (typeof value === 'number') {
+      if (Number.isSafeInteger(value) && floats !== true) writer.int(value)
+      else if (Number.isFinite(value)) writer.float(value)
+      else throw invalid(this.#path(depth), String(value))
+    } else if (typeof value === 'boolean') writer.bool(value)
+    else if (value === null) writer.null()
+    else if (typeof value === 'object') this.#object(value, depth, floats === true ? undefined : floats)
+    else if (typeof value === 'bigint' && BigInt.asIntN(64, value) === value) writer.bigint(value)
+    else throw invalid(this.#path(depth), describeUnstorable(value))
   }
-  if (!isPlain(value)) {
-    throw invalid(path, `a ${value.constructor?.name ?? 'class instance'}; a map is a plain object`)
+
+  #object(value: object, depth: number, floats: Exclude<Floats, true>): void {
+    if (Array.isArray(value)) this.#list(value, depth, floats)
+    else if (isPlain(value)) this.#map(value, depth, floats)
+    else if (value instanceof Float) this.#writer.float(value.value + 0)
+    // `instanceof` fails for objects from other realms, such as those of node:vm, Jest and Node-RED.
+    else if (isUint8Array(value)) this.#writer.field(BYTES, value)
+    else throw invalid(this.#path(depth), `a ${value.constructor?.name ?? 'class instance'}; a map is a plain object`)
   }
-  const pairs = Object.entries(value)
-    .filter(([, item]) => item !== undefined)
-    .sort(([a], [b]) => compareKeys(a, b))
-    .map(([key, item]: [string, unknown]) => {
-      const at = /^[A-Za-z_]\w*$/.test(key) ? `${path}.${key}` : `${path}[${JSON.stringify(key)}]`
-      return { key: checkText(key, at), value: encodeValue(item, at, depth + 1) }
+
+  #list(list: readonly unknown[], depth: number, floats: Exclude<Floats, true>): void {
+    const writer = this.#writer
+    const start = writer.open(LIST)
+    for (let index = 0; index < list.length; index++) {
+      this.#steps[depth] = index
+      const item = writer.open(ITEM)
+      this.value(list[index], depth + 1, floats?.get(index))
+      writer.close(item)
+    }
+    writer.close(start)
+  }
+
+  #map(map: object, depth: number, floats: Exclude<Floats, true>): void {
+    const writer = this.#writer
+    const start = writer.open(MAP)
+    for (const key of sortInPlace(Object.keys(map), compareKeys)) {
+      const member = (map as Readonly<Record<string, unknown>>)[key]
+      if (member === undefined) continue
+      this.#steps[depth] = key
+      const pair = writer.open(ITEM)
+      if (key !== '' && !writer.string(KEY, key)) throw invalid(this.#path(depth + 1), LONE_SURROGATE)
+      const value = writer.open(VALUE)
+      this.value(member, depth + 1, floats?.get(key))
+      writer.close(value)
+      writer.close(pair)
+    }
+    writer.close(start)
+  }
+
+  #path(depth: number): string {
+    const steps = this.#steps.slice(0, depth).map((step) => {
+      return typeof step === 'string' && /^[A-Za-z_]\w*$/.test(step) ? `.${step}` : `[${JSON.stringify(step)}]`
     })
-  return { kind: { $case: 'map', value: { pairs } } }
+    return this.#name + steps.join('')
+  }
+}
+
+const LONE_SURROGATE = 'a string with a lone surrogate'
+
+function describeUnstorable(value: unknown): string {
+  if (typeof value === 'bigint') return `${shown(String(value))}, which does not fit in 64 bits`
+  return value === undefined ? 'undefined; null stands for absence' : `a ${typeof value}`
+}
+
+function tooDeep(path: string): DecreeError {
+  const message = `${shownPath(path)}: nested deeper than ${limits.valueNestingMax} lists and maps`
+  return new DecreeError('limit_exceeded', message)
 }
 
 /** Whether the object has no prototype or that of object literals. Each realm has its own `Object.prototype`. */
@@ -184,37 +261,3 @@ export type Storable<T> = T extends Input
 
 /** Like `Storable`, for the parameters of a program, none of which can be undefined. */
 export type StorableParameters<T> = T extends Input ? T : { readonly [Name in keyof T]: Storable<T[Name]> }
-
-/**
- * Encodes `value`, which replaces `before`. A number stays a float if it replaces one, also inside lists (same index)
- * and maps (same key): JavaScript does not tell 4.0 from 4, but the store does. A bigint is always an int. Throws as
- * `encodeValue` does.
- */
-export function encodeInPlaceOf(before: WireValue | undefined, value: unknown, path: string): WireValue {
-  const encoded = encodeValue(value, path)
-  return before === undefined ? encoded : keepFloats(before, value, encoded)
-}
-
-function keepFloats(before: WireValue, value: unknown, encoded: WireValue): WireValue {
-  const [was, is] = [before.kind, encoded.kind]
-  if (was?.$case === 'float' && is?.$case === 'int' && typeof value === 'number') {
-    return { kind: { $case: 'float', value } }
-  }
-  if (was?.$case === 'list' && is?.$case === 'list' && Array.isArray(value)) {
-    const items = is.value.items.map((item, index) => {
-      const stood = was.value.items[index]
-      return stood === undefined ? item : keepFloats(stood, value[index], item)
-    })
-    return { kind: { $case: 'list', value: { items } } }
-  }
-  if (was?.$case === 'map' && is?.$case === 'map') {
-    const stood = new Map(was.value.pairs.map((pair) => [pair.key, pair.value]))
-    const given = new Map(Object.entries(value as object))
-    const pairs = is.value.pairs.map(({ key, value: item }) => {
-      const under = stood.get(key)
-      return { key, value: under === undefined || item === undefined ? item : keepFloats(under, given.get(key), item) }
-    })
-    return { kind: { $case: 'map', value: { pairs } } }
-  }
-  return encoded
-}

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { DecreeError, isAboutTheProgram } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { type Ask, programOf, type Request, readKey } from '../program/requests.ts'
@@ -7,14 +7,13 @@ import { type ChangeOptions, keepingExpiry, keepingPuts, needingTtl, nextTtl, ty
 import { type ProgramResult, valueBytes } from '../session/call.ts'
 import { Deadline, LATE, within } from '../session/deadline.ts'
 import { decodeValue, encodeInPlaceOf, encodeValue, type Input, type Storable, type Value } from '../value.ts'
+import { isNull, NULL_VALUE } from '../wire/parts.ts'
 
 /** Aborts if the key has changed since it was read. Revisions are never reused, so an equal revision proves that. */
 const CHECK = 'if revision $key != $revision { abort null; } '
 const COMMIT = `${CHECK}put $key $value;`
 const COMMITS_KEEPING_EXPIRY = keepingPuts('$key', '$value').map((put) => CHECK + put)
 const COMMIT_WITH_TTL = `${CHECK}put $key $value ttl $ttl;`
-
-const NOTHING: WireValue = { kind: { $case: 'null', value: true } }
 
 /** Computes the new value of a key from the old one. Null means that the key does not exist, or is to be deleted. */
 export type Change = (old: Value) => Input | Promise<Input>
@@ -153,7 +152,7 @@ class ChangeQueue {
   async #round(wishes: readonly PendingChange[]): Promise<void> {
     let state: State
     try {
-      const { value = NOTHING, revision } = await readKey(this.#requestOf(wishes), this.#key)
+      const { value = NULL_VALUE, revision } = await readKey(this.#requestOf(wishes), this.#key)
       state = { value, revision }
     } catch (error) {
       for (const { reject } of wishes) reject(error)
@@ -170,7 +169,7 @@ class ChangeQueue {
     const last = made.at(-1)
     if (last === undefined) return state
     const { value } = last
-    const isAbsent = value.kind?.$case === 'null'
+    const isAbsent = isNull(value)
     // The key did not exist and is to be deleted, so there is nothing to write.
     if (isAbsent && state.revision === 0n) return this.#succeed(made, state)
     const ttl = lastTtl(made, state.revision > 0n)

@@ -9,6 +9,7 @@ import { freeAddress } from '../../proto/testing/addresses.ts'
 import { closeAll, serve } from '../testing/connections.ts'
 import { type Behaviour, committed, failed, programs, redirect, text } from '../testing/fake-server.ts'
 import { runClient as run } from '../testing/run-client.ts'
+import { kindOf, wireOf } from '../testing/wire.ts'
 import { clientCommand } from './command.ts'
 import { historyFile } from './repl/history.ts'
 import { UsageError } from './usage.ts'
@@ -62,7 +63,7 @@ describe('client', () => {
   })
 
   test('--json prints one line for each way a program can end', async () => {
-    const reads = { b: { kind: { $case: 'float', value: 4 } }, a: text('x') } as const
+    const reads = { b: wireOf({ $case: 'float', value: 4 }), a: text('x') } as const
     const done = await runOn(
       programs(({ reply }) => reply(committed(reads, undefined, 7))),
       ['--json', '-e', ''],
@@ -120,7 +121,7 @@ describe('client', () => {
     const { server } = await runOn(undefined, [...args, '-e', ''])
     const kind = server.programs[0]?.kind
     const parameters = kind?.$case === 'program' ? kind.value.parameters : []
-    expect(parameters.map(({ name, value }) => [name, value?.kind])).toEqual([
+    expect(parameters.map(({ name, value }) => [name, kindOf(value)])).toEqual([
       ['a', { $case: 'int', value: 1n }],
       ['b', { $case: 'float', value: 1 }],
       ['c', { $case: 'string', value: '1' }],

@@ -1,11 +1,12 @@
 import { excerptAt, offsetAt } from '../../lang/source.ts'
 import { quoted } from '../../lang/tools/visible.ts'
 import type { Entry } from '../../proto/gen/decree/v1/store.ts'
-import type { Value } from '../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { DecreeError, type Note, type Position } from '../errors.ts'
 import { errorJson } from '../json/answer.ts'
 import { formatEntries, formatValue } from '../json/value.ts'
 import type { ProgramResult } from '../session/call.ts'
+import { asList, asPairs, isNull } from '../wire/parts.ts'
 import type { Streams } from './given.ts'
 
 /**
@@ -18,7 +19,7 @@ export function describeAnswer(answer: ProgramResult, columns = Number.POSITIVE_
   const result = `result: ${entryLines(answer.value.reads, columns, 'result: '.length)}`
   if (answer.$case === 'aborted') return [result, after('aborted: ')]
   if (!answer.value.complete) return ['committed; its result came too late to be still held']
-  return value?.kind?.$case === 'null' ? [result] : [result, after('value: ')]
+  return isNull(value) ? [result] : [result, after('value: ')]
 }
 
 /** Formats an error for people, and the notes about the program. */
@@ -61,19 +62,19 @@ const INDENT = '  '
  * Formats a value as JSON for a terminal with this number of columns. A list or map that does not fit into a line gets a
  * line for each element. `used`: how many columns of the first line are taken.
  */
-function valueLines(value: Value | undefined, columns: number, used: number): string {
+function valueLines(value: WireValue | undefined, columns: number, used: number): string {
   const flat = formatValue(value, 'spaced')
   if (flat.length <= columns - used) return flat
-  const kind = value?.kind
-  if (kind?.$case === 'list') {
+  const items = asList(value)
+  if (items !== undefined) {
     return group(
       '[]',
-      kind.value.items.map((item) => valueLines(item, columns - INDENT.length, 1)),
+      items.map((item) => valueLines(item, columns - INDENT.length, 1)),
     )
   }
   // Bytes, and a map that looks like them, are one long string.
-  const isMap = kind?.$case === 'map' && kind.value.pairs[0]?.key !== '$bytes'
-  return isMap ? pairLines(kind.value.pairs, columns) : flat
+  const pairs = asPairs(value)
+  return pairs === undefined || pairs[0]?.key === '$bytes' ? flat : pairLines(pairs, columns)
 }
 
 /** Formats keys and values in the same way. */

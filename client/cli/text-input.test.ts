@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { FakeServer } from '../testing/fake-server.ts'
 import { runClient } from '../testing/run-client.ts'
+import { kindOf } from '../testing/wire.ts'
 
 const open: (() => void)[] = []
 
@@ -51,7 +52,7 @@ test('a parameter can be what is in a file, or text that is not looked at', asyn
   const { server } = await runHere([...given.flat(), '-e', ''])
   const kind = server.programs[0]?.kind
   const parameters = kind?.$case === 'program' ? kind.value.parameters : []
-  expect(parameters.map(({ name, value }) => [name, value?.kind?.value])).toEqual([
+  expect(parameters.map(({ name, value }) => [name, kindOf(value)?.value])).toEqual([
     ['a', { items: [{ kind: { $case: 'int', value: 1n } }, { kind: { $case: 'float', value: 2.5 } }] }],
     ['b', 'Zürich\n'],
     ['c', 'ü'],

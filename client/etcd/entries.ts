@@ -1,6 +1,7 @@
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
 import type { KeyValue } from '../../proto/gen/etcd.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { unexpected } from '../program/requests.ts'
+import { asInt, asPairs, asString, isNull } from '../wire/parts.ts'
 import { bytesOf, leaseId, valueBytes } from './keys.ts'
 
 /** An entry as `entry(key)` gives it, or as a watch does. */
@@ -28,29 +29,28 @@ export function keyValue(key: string, { value, version, revision, created, owner
 
 /** What `entry(key)` has given; undefined: there is no such key. */
 export function foundEntry(key: string, entry: WireValue | undefined): KeyValue | undefined {
-  if (entry?.kind?.$case === 'null') return undefined
-  if (entry?.kind?.$case !== 'map') throw unexpected('entry()')
-  const properties = new Map(entry.kind.value.pairs.map((pair) => [pair.key, pair.value]))
-  const count = (name: string): number => {
-    const kind = properties.get(name)?.kind
-    return kind?.$case === 'int' ? Number(kind.value) : 0
-  }
-  const owner = properties.get('owner')?.kind
+  if (isNull(entry)) return undefined
+  const pairs = asPairs(entry)
+  if (pairs === undefined) throw unexpected('entry()')
+  const properties = new Map(pairs.map((pair) => [pair.key, pair.value]))
+  const count = (name: string): number => Number(asInt(properties.get(name)) ?? 0)
   return keyValue(key, {
     value: properties.get('value'),
     version: count('version'),
     revision: count('revision'),
     created: count('created'),
-    owner: owner?.$case === 'string' ? owner.value : '',
+    owner: asString(properties.get('owner')) ?? '',
   })
 }
 
 export function intOf(value: WireValue | undefined): bigint {
-  if (value?.kind?.$case !== 'int') throw unexpected('a number')
-  return value.kind.value
+  const int = asInt(value)
+  if (int === undefined) throw unexpected('a number')
+  return int
 }
 
 export function textIn(value: WireValue | undefined): string {
-  if (value?.kind?.$case !== 'string') throw unexpected('a text')
-  return value.kind.value
+  const text = asString(value)
+  if (text === undefined) throw unexpected('a text')
+  return text
 }

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer'
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { formatValue } from '../json/value.ts'
+import { asBytes, asString } from '../wire/parts.ts'
 import { emptyKey } from './errors.ts'
 
 // Keys and values of etcd are bytes. Those that are text are the same text in Decree, so that programs can use them.
@@ -50,10 +51,7 @@ export function storedValue(bytes: Buffer): string | Buffer {
 
 /** A stored value as bytes. What is neither text nor bytes was written by others, and is read as JSON. */
 export function valueBytes(value: WireValue | undefined): Buffer {
-  const kind = value?.kind
-  if (kind?.$case === 'string') return Buffer.from(kind.value)
-  if (kind?.$case === 'bytes') return Buffer.from(kind.value)
-  return Buffer.from(formatValue(value, 'compact'))
+  return Buffer.from(asBytes(value) ?? asString(value) ?? formatValue(value, 'compact'))
 }
 
 // A lease is a key that expires and owns the keys that were put with it. Its value is its time to live in seconds.

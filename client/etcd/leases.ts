@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { TTL_MS_MAX } from '../../lang/ttl.ts'
 import type { LeaseDefinition } from '../../proto/gen/etcd.ts'
 import { listOf } from '../program/requests.ts'
+import { isNull } from '../wire/parts.ts'
 import { headerAt, headerOf, run, type Serving } from './call.ts'
 import { intOf, textIn } from './entries.ts'
 import { leaseExists, leaseNotFound, leaseTooLong } from './errors.ts'
@@ -44,7 +45,7 @@ export const leases = {
     const answer = await run(call, LOOK, { lease: leaseKey(ID) })
     const header = headerOf(answer)
     const { value } = answer.value
-    if (value?.kind?.$case === 'null') return { header, ID, TTL: -1n, grantedTTL: 0n, keys: [] }
+    if (isNull(value)) return { header, ID, TTL: -1n, grantedTTL: 0n, keys: [] }
     const [leftMs, granted, owned] = listOf(value)
     return {
       header,

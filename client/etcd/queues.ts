@@ -2,6 +2,7 @@ import { status } from '@grpc/grpc-js'
 import type { ElectionDefinition, LeaderKey } from '../../proto/gen/etcd-election.ts'
 import type { LockDefinition } from '../../proto/gen/etcd-lock.ts'
 import { listOf } from '../program/requests.ts'
+import { isNull } from '../wire/parts.ts'
 import { type Call, headerOf, run, type Serving, withSession } from './call.ts'
 import { foundEntry, intOf, textIn } from './entries.ts'
 import { leaseNotFound, noLeader, noLeaderKey, notLeader } from './errors.ts'
@@ -101,7 +102,7 @@ async function firstIn(call: Call, queue: string) {
   const answer = await run(call, FIRST, { queue })
   const { value } = answer.value
   const header = headerOf(answer)
-  if (value?.kind?.$case === 'null') return { header, first: undefined }
+  if (isNull(value)) return { header, first: undefined }
   const [key, entry] = listOf(value)
   return { header, first: foundEntry(textIn(key), entry) }
 }

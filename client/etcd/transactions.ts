@@ -1,4 +1,3 @@
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
 import {
   type Compare,
   type KeyValue,
@@ -11,8 +10,10 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from '../../proto/gen/etcd.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { listOf } from '../program/requests.ts'
 import type { Input } from '../value.ts'
+import { asBool } from '../wire/parts.ts'
 import { type Call, headerAt, run } from './call.ts'
 import { foundEntry, intOf, textIn } from './entries.ts'
 import { duplicateKey, keyNotFound, leaseNotFound, leaseProvided, tooLarge, unserved, valueProvided } from './errors.ts'
@@ -106,7 +107,7 @@ export async function transact(call: Call, request: TxnRequest): Promise<TxnResp
   if (answer.$case === 'aborted') throw textIn(answer.value.value) === 'lease' ? leaseNotFound() : keyNotFound()
   const header = headerAt(answer.value.revision)
   const [holds, results] = listOf(answer.value.value)
-  const succeeded = holds?.kind?.$case === 'bool' && holds.kind.value
+  const succeeded = asBool(holds) === true
   const operations = succeeded ? success : failure
   const responses = listOf(results).map((result, index) => responseOf(header, operations[index], result))
   return { header, succeeded, responses }

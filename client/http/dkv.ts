@@ -1,9 +1,10 @@
 import { isUtf8 } from 'node:buffer'
 import { status } from '@grpc/grpc-js'
 import type { FastifyReply } from 'fastify'
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { formatValue } from '../json/value.ts'
 import type { SessionPool } from '../serving/session-pool.ts'
+import { asBytes, asString } from '../wire/parts.ts'
 import { type Asked, runCall } from './calls.ts'
 import { fieldsOf, parseBody } from './json-body.ts'
 import { HttpError, invalid, type Problem } from './problem.ts'
@@ -86,8 +87,7 @@ function bytesIn(field: string, base64: unknown): Buffer {
 
 /** A value that was written otherwise is read as text: a string as it is, anything else as JSON. */
 function bytesOf(value: WireValue): Buffer {
-  if (value.kind?.$case === 'bytes') return value.kind.value
-  return Buffer.from(value.kind?.$case === 'string' ? value.kind.value : formatValue(value, 'compact'))
+  return asBytes(value) ?? Buffer.from(asString(value) ?? formatValue(value, 'compact'))
 }
 
 /** Begins the keys that stand for bytes which are no key of Decree. */

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { FastifyRequest } from 'fastify'
 import { TTL_MS_MAX } from '../../lang/ttl.ts'
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { formatValue } from '../json/value.ts'
 import type { Parameters } from '../program/program.ts'
 import { listOf, unexpected } from '../program/requests.ts'
@@ -9,6 +9,7 @@ import { needingTtl, ttlFor } from '../program/ttl.ts'
 import type { SessionPool } from '../serving/session-pool.ts'
 import type { ProgramResult } from '../session/call.ts'
 import type { Input } from '../value.ts'
+import { asBool, asBytes, asInt, asString } from '../wire/parts.ts'
 import { type Asked, runCall } from './calls.ts'
 import { bodyType, decodeText, mayBeJson, parseBody } from './json-body.ts'
 import { CHECK, etagOf, isCurrent, preconditionOf } from './preconditions.ts'
@@ -97,9 +98,7 @@ export async function readEntry(
 ): Promise<Reply> {
   const answer = await runCall(sessions, request, reply, { name: 'read', text: READ, parameters: { key } })
   const quoted = JSON.stringify(key)
-  const [version, revision] = listOf(answer.value.value).map(({ kind }) =>
-    kind?.$case === 'int' ? kind.value : undefined,
-  )
+  const [version, revision] = listOf(answer.value.value).map(asInt)
   const value = answer.value.reads[0]?.value
   if (value === undefined || version === undefined || revision === undefined) {
     throw new HttpError('not_found', 404, `There is no key ${quoted}.`)
@@ -119,10 +118,12 @@ export async function readEntry(
 const RAW_WANTED = /^\s*(?:text\/plain|application\/octet-stream)\s*(?:[,;]|$)/i
 
 /** A string is sent as text, bytes as they are, and everything else as JSON. */
-function sendRaw(reply: Reply, { kind }: WireValue): Reply {
-  if (kind?.$case === 'string') return reply.type('text/plain; charset=utf-8').send(kind.value)
-  if (kind?.$case === 'bytes') return reply.type('application/octet-stream').send(Buffer.from(kind.value))
-  return reply.type('application/json').send(formatValue({ kind }, 'compact'))
+function sendRaw(reply: Reply, value: WireValue): Reply {
+  const text = asString(value)
+  if (text !== undefined) return reply.type('text/plain; charset=utf-8').send(text)
+  const bytes = asBytes(value)
+  if (bytes !== undefined) return reply.type('application/octet-stream').send(Buffer.from(bytes))
+  return reply.type('application/json').send(formatValue(value, 'compact'))
 }
 
 /** Reads the value that a body stands for: with `raw` the text or the bytes that it has, otherwise what its type says. */
@@ -276,12 +277,11 @@ function addRoutes(app: Api, sessions: SessionPool): void {
 }
 
 function writtenBy(answer: ProgramResult): { readonly revision: number; readonly existed: boolean } {
-  const kind = answer.value.value?.kind
-  if (answer.$case === 'committed')
-    return { revision: answer.value.revision, existed: kind?.$case === 'bool' && kind.value }
-  if (kind?.$case !== 'int') throw unexpected('a write')
-  const revision = Number(kind.value)
-  throw clash(revision, 'nothing was changed')
+  const { value } = answer.value
+  if (answer.$case === 'committed') return { revision: answer.value.revision, existed: asBool(value) === true }
+  const revision = asInt(value)
+  if (revision === undefined) throw unexpected('a write')
+  throw clash(Number(revision), 'nothing was changed')
 }
 
 function clash(revision: number, effect: string): HttpError {

@@ -1,10 +1,11 @@
 import type { FastifyRequest } from 'fastify'
 import { limits } from '../../lang/limits.ts'
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { DecreeError } from '../errors.ts'
 import { formatValue } from '../json/value.ts'
-import { listOf, unexpected } from '../program/requests.ts'
+import { listOf } from '../program/requests.ts'
 import type { SessionPool } from '../serving/session-pool.ts'
+import { asString } from '../wire/parts.ts'
 import { runCall } from './calls.ts'
 import { KEY_PARAMETER, RAW, readEntry } from './entries.ts'
 import { LIMITS } from './limits.ts'
@@ -163,15 +164,16 @@ function pageJson({ shown, hasMore }: Items): string {
   const entries: string[] = []
   const prefixes: string[] = []
   let last = 'null'
-  for (const { kind } of shown) {
-    if (kind?.$case === 'string') {
-      last = JSON.stringify(kind.value)
+  for (const item of shown) {
+    const prefix = asString(item)
+    if (prefix !== undefined) {
+      last = JSON.stringify(prefix)
       prefixes.push(last)
-    } else if (kind?.$case === 'list') {
-      const [key, value, version, revision] = kind.value.items.map((part) => formatValue(part, 'compact'))
+    } else {
+      const [key, value, version, revision] = listOf(item).map((part) => formatValue(part, 'compact'))
       last = String(key)
       entries.push(`{"key":${key},"value":${value},"version":${version},"revision":${revision}}`)
-    } else throw unexpected('a list')
+    }
   }
   return `{"entries":[${entries.join()}],"prefixes":[${prefixes.join()}],"next":${hasMore ? last : 'null'}}`
 }

@@ -1,11 +1,12 @@
 import type { FastifyReply } from 'fastify'
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { formatValue } from '../json/value.ts'
 import type { Parameters } from '../program/program.ts'
 import { unexpected } from '../program/requests.ts'
 import type { SessionPool } from '../serving/session-pool.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { encodeValue, type Input } from '../value.ts'
+import { asInt, isNull, NULL_VALUE } from '../wire/parts.ts'
 import { type Asked, runCall } from './calls.ts'
 import { fieldsOf } from './json-body.ts'
 import { HttpError, invalid } from './problem.ts'
@@ -96,14 +97,14 @@ function entryJson(version: bigint | null, value: WireValue): string {
 
 /** What the program has returned, or aborted with. Null: there is no such key. */
 function versionIn({ value: { value } }: ProgramResult): bigint | null {
-  if (value?.kind?.$case === 'null') return null
-  if (value?.kind?.$case === 'int') return value.kind.value
-  throw unexpected('the version of a key')
+  const version = isNull(value) ? null : asInt(value)
+  if (version === undefined) throw unexpected('the version of a key')
+  return version
 }
 
 /** The value that the program has read. An absent key is not among the reads. */
 function valueIn({ value: { reads } }: ProgramResult): WireValue {
-  return reads[0]?.value ?? { kind: { $case: 'null', value: true } }
+  return reads[0]?.value ?? NULL_VALUE
 }
 
 function storable(value: Input | undefined): Input {

@@ -16,6 +16,7 @@ import { checkStart, type ProgramResult, programBytes } from '../session/call.ts
 import { explain } from '../session/grpc.ts'
 import { unary } from '../session/unary.ts'
 import { encodeValue } from '../value.ts'
+import { asString } from '../wire/parts.ts'
 import { HttpError } from './problem.ts'
 
 /** How long one node may take to respond before another one is asked, in ms. */
@@ -57,9 +58,9 @@ export async function executeOnce(
   // Callers with different tokens never share a result, even if they use the same key.
   const id = digest(JSON.stringify([pooled.token, key]))
   const claim = await execute(programOf(CLAIM, { request: encodeValue(request, 'request') }), id)
-  const owner = claim.value.value?.kind
-  if (owner?.$case !== 'string') throw unexpected('a claim')
-  if (owner.value !== request) {
+  const owner = asString(claim.value.value)
+  if (owner === undefined) throw unexpected('a claim')
+  if (owner !== request) {
     const detail =
       'Another request has used this Idempotency-Key within the last ten minutes. Each request needs a new one.'
     throw new HttpError('key_reused', 422, detail)

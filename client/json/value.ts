@@ -1,51 +1,28 @@
 import { readJson } from '../../lang/json/read.ts'
-import { type JsonStyle, writeJson } from '../../lang/json/write.ts'
 import { shown } from '../../lang/shown.ts'
-import { quoted } from '../../lang/tools/visible.ts'
-import type { Value as PlainValue } from '../../lang/value.ts'
 import type { Entry } from '../../proto/gen/decree/v1/store.ts'
-import type { Value } from '../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { invalid } from '../arguments.ts'
-import { missingKind } from '../errors.ts'
 import { Float, type Input } from '../value.ts'
+import { mapValue } from '../wire/parts.ts'
+import { JsonWriter } from './writer.ts'
 
 /** The format of JSON text: `compact` for machines, `spaced` for people. */
 export type Setting = 'compact' | 'spaced'
 
-const STYLES: Readonly<Record<Setting, JsonStyle>> = {
-  compact: { comma: ',', colon: ':', quoted },
-  spaced: { comma: ', ', colon: ': ', quoted },
-}
+const WRITER = new JsonWriter()
 
-/** Formats a value as JSON, see `writeJson`. Throws `protocol_error` if the type is missing or unknown. */
-export function formatValue(value: Value | undefined, setting: Setting): string {
-  return writeJson(plain(value), STYLES[setting])
+/**
+ * Formats a value as one line of JSON, in the form that `writeJson` describes. Invisible characters become escapes. Throws
+ * `protocol_error` if the value is malformed, or if its type is missing or unknown.
+ */
+export function formatValue(value: WireValue | undefined, setting: Setting): string {
+  return WRITER.format(value, setting === 'spaced')
 }
 
 /** Formats keys and values as a JSON object, in the given order. */
 export function formatEntries(entries: readonly Entry[], setting: Setting): string {
-  return writeJson(mapOf(entries), STYLES[setting])
-}
-
-function plain(value: Value | undefined): PlainValue {
-  const kind = value?.kind
-  if (kind === undefined) throw missingKind()
-  switch (kind.$case) {
-    case 'null':
-      return null
-    case 'list':
-      return kind.value.items.map(plain)
-    case 'map':
-      return mapOf(kind.value.pairs)
-    default:
-      return kind.value
-  }
-}
-
-function mapOf(entries: readonly Entry[]): ReadonlyMap<string, PlainValue> {
-  const map = new Map<string, PlainValue>()
-  for (const { key, value } of entries) map.set(key, plain(value))
-  return map
+  return formatValue(mapValue(entries), setting)
 }
 
 /** Gives the value of a number as it is written in JSON. `field` is the name of the closest field around it. */

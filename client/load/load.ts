@@ -3,11 +3,12 @@ import { TTL_MS_MAX } from '../../lang/ttl.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import { type Ask, listValue, type Request } from '../program/requests.ts'
+import type { Ask, Request } from '../program/requests.ts'
 import { checkTtl } from '../program/ttl.ts'
-import { valueBytes } from '../session/call.ts'
 import { onAbort } from '../session/cancellation.ts'
 import { encodeValue } from '../value.ts'
+import { listValue } from '../wire/parts.ts'
+import { countedBytes } from '../wire/size.ts'
 import type { ExpiryOptions, LoadEntries, LoadEntry, LoadOptions, LoadProgress } from './options.ts'
 import type { Item } from './part.ts'
 import { openProgress } from './progress-entry.ts'
@@ -44,7 +45,7 @@ export async function load(
         throw invalid('the entry expires in more than 10 years; without a time, it never does')
       }
       const pair = listValue([encodeValue(key, 'the key'), encoded])
-      return { index, entry, pair, bytes: valueBytes(encoded), expiresMs: end }
+      return { index, entry, pair, bytes: countedBytes(encoded), expiresMs: end }
     } catch (error) {
       writer.reject(DecreeError.from(error), entry, index)
       return null

@@ -1,6 +1,6 @@
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
-import { listValue } from '../program/requests.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { encodeValue } from '../value.ts'
+import { listValue } from '../wire/parts.ts'
 import type { LoadEntry } from './options.ts'
 
 /** An entry that is ready to be sent. */

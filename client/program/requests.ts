@@ -1,8 +1,9 @@
 import type { Program as WireProgram } from '../../proto/gen/decree/v1/store.ts'
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { DecreeError } from '../errors.ts'
 import type { CallOptions, ProgramResult } from '../session/call.ts'
 import type { Session } from '../session/session.ts'
+import { asInt, asList } from '../wire/parts.ts'
 import { mayWrite } from './program.ts'
 
 /** Sends one of the requests of a call that takes several. */
@@ -31,15 +32,11 @@ export function programOf(text: string, parameters: Readonly<Record<string, Wire
   return { text, parameters: Object.entries(parameters).map(([name, value]) => ({ name, value })) }
 }
 
-/** Makes a list of encoded values. */
-export function listValue(items: WireValue[]): WireValue {
-  return { kind: { $case: 'list', value: { items } } }
-}
-
 /** A list that a program of this library has returned. */
 export function listOf(value: WireValue | undefined): readonly WireValue[] {
-  if (value?.kind?.$case !== 'list') throw unexpected('a list')
-  return value.kind.value.items
+  const items = asList(value)
+  if (items === undefined) throw unexpected('a list')
+  return items
 }
 
 /** A key's value as encoded on the wire, where ints and floats differ. */
@@ -57,9 +54,9 @@ const READ = 'get $key; return revision $key;'
 /** Reads a key with its revision. */
 export async function readKey(request: Request, key: WireValue): Promise<StoredValue> {
   const answer = await request(programOf(READ, { key }))
-  const revision = answer.value.value?.kind
-  if (answer.$case !== 'committed' || revision?.$case !== 'int') throw unexpected('a read')
-  return { value: answer.value.reads[0]?.value, revision: revision.value, at: BigInt(answer.value.revision) }
+  const revision = asInt(answer.value.value)
+  if (answer.$case !== 'committed' || revision === undefined) throw unexpected('a read')
+  return { value: answer.value.reads[0]?.value, revision, at: BigInt(answer.value.revision) }
 }
 
 /**

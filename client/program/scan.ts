@@ -1,9 +1,11 @@
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { invalid, shownArgument } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import { type CallOptions, type ProgramResult, valueBytes } from '../session/call.ts'
+import type { CallOptions, ProgramResult } from '../session/call.ts'
 import { checkText, decodeValue, encodeValue, type Value } from '../value.ts'
+import { asInt, asString } from '../wire/parts.ts'
+import { countedBytes } from '../wire/size.ts'
 import { listOf, needing, programOf, type Request, unexpected } from './requests.ts'
 import { withJson } from './result.ts'
 
@@ -165,7 +167,7 @@ export async function* scanPages(
 
 /** How many entries of about this size fit into `pageBytes`. */
 function fittingOf(entries: readonly FoundEntry[]): number {
-  const bytes = entries.reduce((sum, { key, value }) => sum + key.length + valueBytes(value), 1)
+  const bytes = entries.reduce((sum, { key, value }) => sum + key.length + countedBytes(value), 1)
   return Math.max(1, Math.floor((LIMITS.pageBytes * entries.length) / bytes))
 }
 
@@ -174,11 +176,11 @@ function entriesOf(answer: ProgramResult): readonly FoundEntry[] {
   const numbers = listOf(revisions)
   const times = ends === undefined ? [] : listOf(ends)
   return listOf(found).map((pair, index) => {
-    const [key, value] = listOf(pair)
-    const revision = numbers[index]?.kind
-    if (key?.kind?.$case !== 'string' || value === undefined || revision?.$case !== 'int') throw unexpected('a scan')
-    const end = times[index]?.kind
-    const expiresMs = end?.$case === 'int' ? Number(end.value) : undefined
-    return { key: key.kind.value, value, revision: revision.value, expiresMs }
+    const [name, value] = listOf(pair)
+    const key = asString(name)
+    const revision = asInt(numbers[index])
+    if (key === undefined || value === undefined || revision === undefined) throw unexpected('a scan')
+    const end = asInt(times[index])
+    return { key, value, revision, expiresMs: end === undefined ? undefined : Number(end) }
   })
 }

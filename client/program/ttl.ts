@@ -1,7 +1,8 @@
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { invalid, shownArgument } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import type { CallOptions } from '../session/call.ts'
+import { isNull } from '../wire/parts.ts'
 import { needing } from './requests.ts'
 
 /** Options of `Database.put`. */
@@ -55,7 +56,7 @@ export function needingTtl<T>(call: Promise<T>): Promise<T> {
 /** The `ttlMs` of a key after several writes: `last` after those before, `ttlMs` that of the next one. */
 export function nextTtl(last: Ttl, value: WireValue, ttlMs: Ttl): Ttl {
   // A key that is deleted and created again does not expire.
-  if (value.kind?.$case === 'null') return null
+  if (isNull(value)) return null
   return ttlMs === undefined ? last : ttlMs
 }
 

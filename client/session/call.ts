@@ -1,5 +1,5 @@
 import type { Aborted, Committed, Failed, Program, Request } from '../../proto/gen/decree/v1/store.ts'
-import type { Value } from '../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { DecreeError, type ErrorCode, isAboutTheProgram, type Outcome } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { notesIn } from '../program/notes.ts'
@@ -162,21 +162,9 @@ export function programBytes(program: Program): number {
   return bytes
 }
 
-/** Estimates the encoded size of a value, rather too high than too low. */
-export function valueBytes(value: Value | undefined): number {
-  const kind = value?.kind
-  switch (kind?.$case) {
-    case 'string':
-      return 10 + Buffer.byteLength(kind.value)
-    case 'bytes':
-      return 10 + kind.value.length
-    case 'list':
-      return kind.value.items.reduce((sum, item) => sum + 5 + valueBytes(item), 10)
-    case 'map':
-      return kind.value.pairs.reduce((sum, pair) => sum + 15 + 3 * pair.key.length + valueBytes(pair.value), 10)
-    default:
-      return 12
-  }
+/** The size of a value in a message, including the largest tag and length that can precede it. */
+export function valueBytes(value: WireValue | undefined): number {
+  return 6 + (value?.length ?? 0)
 }
 
 /** Whether the request certainly was not executed, and not because of its content, so that a retry makes sense. */

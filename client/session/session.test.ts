@@ -5,12 +5,13 @@ import { connect } from '../connect.ts'
 import { program } from '../program/program.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
 import { type Behaviour, committed, failed, obey, programs, redirect, SESSION, text } from '../testing/fake-server.ts'
+import { wireOf } from '../testing/wire.ts'
 
 afterEach(closeAll)
 
 describe('results', () => {
   test('a committed transaction gives revision, reads in order, value', async () => {
-    const reads = { a: text('AAA'), b: { kind: { $case: 'int', value: 2n } } } as const
+    const reads = { a: text('AAA'), b: wireOf({ $case: 'int', value: 2n }) } as const
     const db = await join(await serve(programs(({ reply }) => reply(committed(reads, text('v'), 9)))))
     const result = await db.run('get "a"; get "b"; return "v";')
     expect(result).toEqual({
@@ -68,7 +69,7 @@ describe('results', () => {
         text: 'put $key $value;',
         parameters: [
           { name: 'key', value: text('k') },
-          { name: 'value', value: { kind: { $case: 'int', value: 1n } } },
+          { name: 'value', value: wireOf({ $case: 'int', value: 1n }) },
         ],
       },
       {
@@ -82,7 +83,7 @@ describe('results', () => {
     const strange = programs(({ reply }) => reply(undefined as never))
     const db = await join(await serve(strange))
     expect(await failure(db.run('put "a" 1;'))).toMatchObject({ code: 'protocol_error', outcome: 'unknown' })
-    const valueless = await join(await serve(programs(({ reply }) => reply(committed({}, { kind: undefined })))))
+    const valueless = await join(await serve(programs(({ reply }) => reply(committed({}, wireOf(undefined))))))
     expect(await failure(valueless.run('put "a" 1;'))).toMatchObject({ code: 'protocol_error', outcome: 'unknown' })
   })
 })

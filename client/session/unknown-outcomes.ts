@@ -1,7 +1,17 @@
+import { unshared } from '../../proto/encode.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError, type ErrorCode } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import { Call, type CallOptions, type CallStart, type Conclusion, requestIdOf, valueBytes } from './call.ts'
+import { NULL_VALUE } from '../wire/parts.ts'
+import {
+  Call,
+  type CallOptions,
+  type CallStart,
+  type Conclusion,
+  type ProgramResult,
+  requestIdOf,
+  valueBytes,
+} from './call.ts'
 import { Deadline } from './deadline.ts'
 
 /** Identifies a request: its session and its number in that session. */
@@ -76,8 +86,15 @@ function withoutMuch(answer: Conclusion): Conclusion {
   if (answer.$case !== 'committed' && answer.$case !== 'aborted') return answer
   const { reads, value } = answer.value
   const bytes = reads.reduce((sum, read) => sum + read.key.length + valueBytes(read.value), valueBytes(value))
-  if (bytes <= LIMITS.doubtBytesMax) return answer
-  const nothing = { reads: [], value: { kind: { $case: 'null', value: true } } } as const
+  if (bytes <= LIMITS.doubtBytesMax) return copied(answer)
+  const nothing = { reads: [], value: NULL_VALUE } as const
   if (answer.$case === 'aborted') return { $case: 'aborted', value: { ...nothing, reads: [] } }
   return { $case: 'committed', value: { ...answer.value, ...nothing, reads: [], complete: false } }
+}
+
+/** The values of a response are views, which would keep its whole frame in memory. */
+function copied<Result extends ProgramResult>(result: Result): Result {
+  const { reads, value } = result.value
+  const copies = reads.map((read) => ({ key: read.key, value: read.value && unshared(read.value) }))
+  return { ...result, value: { ...result.value, reads: copies, value: value && unshared(value) } }
 }

@@ -10,10 +10,12 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from '../../proto/gen/decree/v1/store.ts'
-import type { Value } from '../../proto/gen/decree/v1/value.ts'
 import { encodeMembers, HEADERS } from '../../proto/headers.ts'
 import { listen } from '../../proto/testing/addresses.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { GREETING_TEXT } from '../session/call.ts'
+import { encodeValue } from '../value.ts'
+import { NULL_VALUE } from '../wire/parts.ts'
 
 /** A request that a fake server has received. */
 export interface Met {
@@ -190,14 +192,14 @@ export function failed(
 }
 
 export function committed(
-  reads: { readonly [key: string]: Value },
-  value: Value = { kind: { $case: 'null', value: true } },
+  reads: { readonly [key: string]: WireValue },
+  value: WireValue = NULL_VALUE,
   revision = 1,
 ): NonNullable<Response['kind']> {
   const entries = Object.entries(reads).map(([key, held]) => ({ key, value: held }))
   return { $case: 'committed', value: { revision, reads: entries, value, complete: true } }
 }
 
-export function text(value: string): Value {
-  return { kind: { $case: 'string', value } }
+export function text(value: string): WireValue {
+  return encodeValue(value, 'the text')
 }

@@ -1,5 +1,6 @@
 import { compareKeys } from '../../lang/values.ts'
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
+import { unshared } from '../../proto/encode.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { checkWaiting, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { type Request, readKey } from '../program/requests.ts'
@@ -15,6 +16,7 @@ import {
 } from '../program/scan.ts'
 import { checkTtlOption, nextTtl, type TtlOption } from '../program/ttl.ts'
 import { decodeValue, encodeInPlaceOf, encodeValue, type Input, type Storable, type Value } from '../value.ts'
+import { isNull, NULL_VALUE } from '../wire/parts.ts'
 import { commit, type Write } from './commit.ts'
 import { ReadSet } from './read-set.ts'
 
@@ -103,8 +105,11 @@ export class Attempt implements Transaction {
   async #read(key: string): Promise<WireValue | undefined> {
     const { value, revision, at } = await readKey(this.#request, encodeValue(key, '$key'))
     await this.#admit(this.reads.addKey(key, { revision, at }))
-    if (value !== undefined) this.#held.set(key, value)
-    return value
+    if (value === undefined) return undefined
+    // A view would keep the responses to other calls in memory for as long as the transaction runs.
+    const copy = unshared(value)
+    this.#held.set(key, copy)
+    return copy
   }
 
   /** The entries in the store, page by page. Each page is first checked against the earlier reads. */
@@ -151,18 +156,16 @@ async function* merged(
   let next = 0
   for await (const entry of found) {
     for (; next < own.length; next++) {
-      const [key, value] = own[next] ?? ['', NOTHING]
+      const [key, value] = own[next] ?? ['', NULL_VALUE]
       if (compare(key, entry.key) >= 0) break
-      if (value.kind?.$case !== 'null') yield decodeEntry({ key, value, revision: 0n })
+      if (!isNull(value)) yield decodeEntry({ key, value, revision: 0n })
     }
     if (own[next]?.[0] !== entry.key) yield entry
   }
   for (const [key, value] of own.slice(next)) {
-    if (value.kind?.$case !== 'null') yield decodeEntry({ key, value, revision: 0n })
+    if (!isNull(value)) yield decodeEntry({ key, value, revision: 0n })
   }
 }
-
-const NOTHING: WireValue = { kind: { $case: 'null', value: true } }
 
 /**
  * The store as one attempt of `Database.transact` sees it, including the attempt's own writes. After the function has

@@ -1,10 +1,11 @@
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import { listValue, programOf, type Request, unexpected } from '../program/requests.ts'
+import { programOf, type Request, unexpected } from '../program/requests.ts'
 import { keepingExpiry, keepingPuts, needingTtl, type TtlOption } from '../program/ttl.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { decodeValue, encodeValue } from '../value.ts'
+import { isNull, listValue } from '../wire/parts.ts'
 import type { ReadSet } from './read-set.ts'
 
 /** A buffered write of a transaction. */
@@ -50,7 +51,7 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
   const keeps = [...writes.values()].some(({ ttlMs }) => ttlMs === undefined)
   for (const [name, { value, ttlMs }] of writes) {
     // A delete may end other keys, so its place among the writes that keep an owner counts.
-    const isDelete = keeps && value.kind?.$case === 'null'
+    const isDelete = keeps && isNull(value)
     const key = encodeValue(name, 'key')
     if (typeof ttlMs === 'number') timed.push(listValue([key, value, encodeValue(ttlMs, 'ttlMs')]))
     else if ((ttlMs === undefined || isDelete) && isKept(name)) kept.push(listValue([key, value]))

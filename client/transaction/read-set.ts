@@ -1,6 +1,7 @@
 import { programOf, type Request, type StoredValue } from '../program/requests.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { encodeValue } from '../value.ts'
+import { asString } from '../wire/parts.ts'
 
 /** A page of a scan that was read. */
 interface RangeRead {
@@ -109,8 +110,7 @@ export class ReadSet {
   /** Whether a program that begins with `check` found all reads unchanged. */
   isUnchanged(answer: ProgramResult): answer is Committed {
     if (answer.$case === 'committed') return true
-    const place = answer.value.value?.kind
-    if (place?.$case === 'string') this.changedAt = place.value
+    this.changedAt = asString(answer.value.value) ?? this.changedAt
     return false
   }
 

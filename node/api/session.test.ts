@@ -61,7 +61,7 @@ function nestedList(levels: number): Uint8Array {
 describe('a session', () => {
   test('hands every request of a frame to the node, as its session and deadline say', async () => {
     const { call } = open()
-    const value = { kind: { $case: 'int' as const, value: 2n } }
+    const value = encodeValue(2n)
     call.write(
       frame(
         [
@@ -175,22 +175,21 @@ describe('a session', () => {
       ),
     )
     await until(() => expect(stream.frames.flat()).toHaveLength(6))
-    const text = (value: string) => ({ kind: { $case: 'string', value } })
     expect(stream.frames.flat().map(({ kind }) => kind)).toEqual([
       {
         $case: 'committed',
         value: {
           revision: 7,
-          reads: [{ key: 'a', value: text('A') }],
-          value: { kind: { $case: 'int', value: 5n } },
+          reads: [{ key: 'a', value: encodeValue('A') }],
+          value: encodeValue(5n),
           complete: true,
         },
       },
       {
         $case: 'aborted',
         value: {
-          value: { kind: { $case: 'null', value: true } },
-          reads: [{ key: 'k', value: { kind: { $case: 'null', value: true } } }],
+          value: encodeValue(null),
+          reads: [{ key: 'k', value: encodeValue(null) }],
         },
       },
       {
@@ -234,7 +233,7 @@ describe('a session', () => {
           $case: 'program',
           value: {
             text: '',
-            parameters: [1n, 2n].map((value) => ({ name: 'p', value: { kind: { $case: 'int', value } } })),
+            parameters: [1n, 2n].map((value) => ({ name: 'p', value: encodeValue(value) })),
           },
         },
       },
@@ -246,7 +245,7 @@ describe('a session', () => {
       {
         number: 1,
         timeoutMs: 0,
-        kind: { $case: 'program', value: { text: '', parameters: [{ name: 'p', value: { kind: undefined } }] } },
+        kind: { $case: 'program', value: { text: '', parameters: [{ name: 'p', value: Buffer.alloc(0) }] } },
       },
       { session: 1 },
       /"p" cannot be read: a value without a kind/,

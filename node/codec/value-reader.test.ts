@@ -11,7 +11,7 @@ import { decodeValue } from './values.ts'
 const anyValueOrLargeBytes = anyValue(fc.uint8Array({ minLength: 1_000, maxLength: 1_100 }))
 
 function encoded(value: Value): Uint8Array {
-  return WireValue.encode(encodeValue(value)).finish()
+  return WireValue.encode(WireValue.decode(encodeValue(value))).finish()
 }
 
 function read(bytes: Uint8Array): Value {
@@ -20,7 +20,7 @@ function read(bytes: Uint8Array): Value {
 
 /** Decodes with the generated decoder and `decodeValue`. */
 function generated(bytes: Uint8Array): Value {
-  return decodeValue(WireValue.decode(bytes))
+  return decodeValue(bytes)
 }
 
 function ofHex(hex: string): Uint8Array {
@@ -81,7 +81,7 @@ describe('a value reader', () => {
 
   it('gives maps in key order, wherever their pairs stand', () => {
     const map = new Map<string, Value>(['\u{1F600}', '\uFFFD', 'b', 'a', 'c'].map((key) => [key, 1n]))
-    const wire = encodeValue(map)
+    const wire = WireValue.decode(encodeValue(map))
     if (wire.kind?.$case === 'map') wire.kind.value.pairs.reverse()
     const back = read(WireValue.encode(wire).finish()) as ReadonlyMap<string, Value>
     expect([...back.keys()]).toEqual(['a', 'b', 'c', '\uFFFD', '\u{1F600}'])
@@ -89,7 +89,7 @@ describe('a value reader', () => {
 
   it('refuses a key that is there twice, in whatever order', () => {
     for (const keys of ['aa', 'aba', 'baa', 'bacc', 'abcb']) {
-      const pairs = [...keys].map((key) => ({ key, value: encodeValue(null) }))
+      const pairs = [...keys].map((key) => ({ key, value: WireValue.decode(encodeValue(null)) }))
       const bytes = WireValue.encode({ kind: { $case: 'map', value: { pairs } } }).finish()
       expect(() => read(bytes)).toThrow(/^a map with the key "[abc]" twice$/)
     }

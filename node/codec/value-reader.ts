@@ -2,7 +2,7 @@ import type { Value } from '../../lang/index.ts'
 import { type Limit, limits } from '../../lang/limits.ts'
 import { compareKeys } from '../../lang/values.ts'
 import type { WireReader } from '../../proto/reader.ts'
-import { BOOL, BYTES, FLOAT, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from './value-tags.ts'
+import { BOOL, BYTES, FLOAT, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from '../../proto/value-tags.ts'
 import { finite } from './values.ts'
 
 type ParameterLimit = Extract<Limit, 'parametersBytesMax' | 'valueNestingMax' | 'elementsMax'>

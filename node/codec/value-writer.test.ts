@@ -90,7 +90,7 @@ function readByGenerated(bytes: Uint8Array): Patch {
   }
 }
 
-function wire(value: Value): WireValue | undefined {
+function wire(value: Value): Uint8Array | undefined {
   return value === null ? undefined : encodeValue(value)
 }
 
@@ -98,7 +98,9 @@ describe('what is written by hand has the bytes that generated code gives', () =
   it('to a value', () => {
     fc.assert(
       fc.property(value, (value) => {
-        expect(encodedBy((writer) => writeValue(writer, value))).toEqual(WireValue.encode(encodeValue(value)).finish())
+        expect(encodedBy((writer) => writeValue(writer, value))).toEqual(
+          WireValue.encode(WireValue.decode(encodeValue(value))).finish(),
+        )
       }),
     )
   })

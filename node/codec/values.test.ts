@@ -9,7 +9,11 @@ import { decodeValue } from './values.ts'
 
 /** Encodes the value to bytes and decodes them. */
 function travel(value: Value): Value {
-  return decodeValue(WireValue.decode(WireValue.encode(encodeValue(value)).finish()))
+  return decodeValue(encodeValue(value))
+}
+
+function decodeTree(tree: WireValue): Value {
+  return decodeValue(WireValue.encode(tree).finish())
 }
 
 /** The value as it is stored, without negative zero. (The order of maps does not matter for equality.) */
@@ -36,28 +40,28 @@ describe('a value', () => {
       ['a', 3n],
     ])
     expect([...(travel(unordered) as Map<string, Value>).keys()]).toEqual(['a', '\uFFFD', '\u{1F600}'])
-    const wire = encodeValue(unordered)
+    const wire = WireValue.decode(encodeValue(unordered))
     if (wire.kind?.$case === 'map') wire.kind.value.pairs.reverse()
-    expect([...(decodeValue(wire) as Map<string, Value>).keys()]).toEqual(['a', '\uFFFD', '\u{1F600}'])
+    expect([...(decodeTree(wire) as Map<string, Value>).keys()]).toEqual(['a', '\uFFFD', '\u{1F600}'])
   })
 
   it('without a kind is refused, inside others too', () => {
-    expect(() => decodeValue({ kind: undefined })).toThrow('a value without a kind')
-    expect(() => decodeValue({ kind: { $case: 'list', value: { items: [{ kind: undefined }] } } })).toThrow('a kind')
+    expect(() => decodeTree({ kind: undefined })).toThrow('a value without a kind')
+    expect(() => decodeTree({ kind: { $case: 'list', value: { items: [{ kind: undefined }] } } })).toThrow('a kind')
     const pairs = [{ key: 'k', value: undefined }]
-    expect(() => decodeValue({ kind: { $case: 'map', value: { pairs } } })).toThrow('the key "k"')
+    expect(() => decodeTree({ kind: { $case: 'map', value: { pairs } } })).toThrow('the key "k"')
   })
 
   it('with a key twice is refused', () => {
-    const value = encodeValue(true)
+    const value = WireValue.decode(encodeValue(true))
     const pairs = ['b', 'a', 'b'].map((key) => ({ key, value }))
-    expect(() => decodeValue({ kind: { $case: 'map', value: { pairs } } })).toThrow('the key "b" twice')
+    expect(() => decodeTree({ kind: { $case: 'map', value: { pairs } } })).toThrow('the key "b" twice')
   })
 
   it('that is none of the language is refused', () => {
     for (const float of [Number.NaN, Number.POSITIVE_INFINITY]) {
       expect(() => encodeValue(float)).toThrow('not finite')
-      expect(() => decodeValue({ kind: { $case: 'float', value: float } })).toThrow('not finite')
+      expect(() => decodeTree({ kind: { $case: 'float', value: float } })).toThrow('not finite')
     }
     expect(() => encodeValue(2n ** 63n)).toThrow('beyond 64 bits')
     expect(Object.is(travel(-0), 0)).toBe(true)

@@ -1,15 +1,19 @@
 import type { Value } from '../../lang/index.ts'
 import { limits } from '../../lang/limits.ts'
 import { compareKeys } from '../../lang/values.ts'
-import type { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
+import { Value as ValueTree } from '../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
 
 /**
- * Converts a decoded wire value. Bytes are views of the wire value's bytes; maps are in code point order.
+ * Decodes a wire value. Bytes are copied; maps are in code point order.
  *
  * Throws an Error for a value without a kind, a float that is not finite, and a duplicate key in a map.
  */
 export function decodeValue(wire: WireValue): Value {
-  const { kind } = wire
+  return fromTree(ValueTree.decode(wire))
+}
+
+function fromTree({ kind }: ValueTree): Value {
   if (kind === undefined) throw new Error('a value without a kind')
   switch (kind.$case) {
     case 'null':
@@ -24,11 +28,11 @@ export function decodeValue(wire: WireValue): Value {
     case 'bytes':
       return new Uint8Array(kind.value.buffer, kind.value.byteOffset, kind.value.byteLength)
     case 'list':
-      return kind.value.items.map(decodeValue)
+      return kind.value.items.map(fromTree)
     case 'map': {
       const pairs: [string, Value][] = kind.value.pairs.map(({ key, value }) => {
         if (value === undefined) throw new Error(`a map without a value for the key ${JSON.stringify(key)}`)
-        return [key, decodeValue(value)]
+        return [key, fromTree(value)]
       })
       return new Map(inKeyOrder(pairs))
     }

@@ -1,7 +1,6 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Value } from '../../lang/index.ts'
 import { encodedBy } from '../../proto/encode.ts'
-import { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
 import { writeValue } from '../codec/value-writer.ts'
 import { decodeValue } from '../codec/values.ts'
 import type { Entry } from '../store/index.ts'
@@ -28,7 +27,7 @@ export function entryOf({ value, version, revision, expires }: Row): Entry {
     slot: 1,
     revision: Number(revision),
     version: Number(version),
-    value: Buffer.isBuffer(value) ? decodeValue(WireValue.decode(value)) : null,
+    value: Buffer.isBuffer(value) ? decodeValue(value) : null,
   }
   return expires === null || value === null ? entry : { ...entry, expiresMs: Number(expires) }
 }

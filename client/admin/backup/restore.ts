@@ -3,7 +3,7 @@ import { Patch, type PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { RestoreRequest, RestoreResponse } from '../../../proto/gen/decree/v1/store.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
-import { valueBytes } from '../../session/call.ts'
+import { countedBytes } from '../../wire/size.ts'
 import { type Failure, type LeaderClient, persist } from '../leader-client.ts'
 import type { BackupHead } from './format.ts'
 import type { BackupFile } from './reader.ts'
@@ -74,7 +74,7 @@ export async function restoreBackup(
       hasTokens ||= entry.key.startsWith('\0')
       if (read <= restored) continue
       next.push(shiftedEntry(entry, aheadMs))
-      bytes += entry.key.length + valueBytes(entry.value)
+      bytes += entry.key.length + countedBytes(entry.value)
       while (next.length >= ENTRIES_MAX || bytes >= BYTES_MAX) await sendNext()
     }
   }

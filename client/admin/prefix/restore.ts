@@ -2,11 +2,12 @@ import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import { invalid } from '../../arguments.ts'
 import { formatValue } from '../../json/value.ts'
 import { expiryPages } from '../../program/expiry-pages.ts'
-import { listValue, programOf, type Request, unexpected } from '../../program/requests.ts'
+import { programOf, type Request, unexpected } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
 import { needingTtl } from '../../program/ttl.ts'
-import { valueBytes } from '../../session/call.ts'
 import { decodeValue, encodeValue } from '../../value.ts'
+import { asInt, listValue, NULL_VALUE } from '../../wire/parts.ts'
+import { countedBytes } from '../../wire/size.ts'
 import { entriesOf, pairs, single } from '../backup/entries.ts'
 import { type BackupFile, openBackup } from '../backup/reader.ts'
 import { shiftedEntry } from '../backup/source.ts'
@@ -103,12 +104,12 @@ export async function restorePrefix(
     if (check || !(exact || difference === 'missing')) continue
     const write = {
       key: saved?.key ?? present?.key ?? '',
-      value: saved?.value ?? encodeValue(null, 'value'),
+      value: saved?.value ?? NULL_VALUE,
       expiresMs: saved?.expiresMs ?? 0,
       revision: now?.revision ?? 0n,
     }
     writes.push(write)
-    bytes += write.key.length + valueBytes(write.value)
+    bytes += write.key.length + countedBytes(write.value)
     if (writes.length < ENTRIES_MAX && bytes < BYTES_MAX) continue
     written += await carryOut(request, writes)
     writes = []
@@ -122,9 +123,9 @@ export async function restorePrefix(
 async function timeOf(request: Request): Promise<() => number> {
   const { value } = await request({ text: 'return now();', parameters: [] })
   const beganMs = performance.now()
-  if (value.value?.kind?.$case !== 'int') throw unexpected('the time')
-  const nowMs = Number(value.value.kind.value)
-  return () => nowMs + performance.now() - beganMs
+  const nowMs = asInt(value.value)
+  if (nowMs === undefined) throw unexpected('the time')
+  return () => Number(nowMs) + performance.now() - beganMs
 }
 
 /** Entries between two calls of `onProgress`. */

@@ -3,6 +3,8 @@ import { text as readAll } from 'node:stream/consumers'
 import { afterEach, describe, expect, test } from 'vitest'
 import { connectSession } from '../../connect.ts'
 import { type Behaviour, committed, FakeServer, failed, programs, text } from '../../testing/fake-server.ts'
+import { kindOf, wireOf } from '../../testing/wire.ts'
+import { listValue } from '../../wire/parts.ts'
 import { repl } from './repl.ts'
 
 const open: (() => void)[] = []
@@ -42,7 +44,7 @@ describe('the REPL', () => {
 
   test('prints an empty result, and a value that is not null', async () => {
     expect(await transcript(['put "a" 1;', ''])).toBe('> . sending request...\nresult: {}\n')
-    const returning = programs(({ reply }) => reply(committed({}, { kind: { $case: 'float', value: 4 } })))
+    const returning = programs(({ reply }) => reply(committed({}, wireOf({ $case: 'float', value: 4 }))))
     expect(await transcript(['return 4.0;', ''], returning)).toBe('> . sending request...\nresult: {}\nvalue: 4.0\n')
   })
 
@@ -126,7 +128,7 @@ describe('the REPL', () => {
     const sent: unknown[] = []
     const behave = programs(({ request, reply }) => {
       if (request.kind?.$case !== 'program') return
-      sent.push(request.kind.value.parameters.map(({ name, value }) => [name, value?.kind?.value]))
+      sent.push(request.kind.value.parameters.map(({ name, value }) => [name, kindOf(value)?.value]))
       reply(sent.length < 3 ? committed({}) : failed('missing_parameter', 'the parameter $c is not given'))
     })
     const lines = ['.param', '.param a "x y"', 'param $b = [1]', '.param a', '.param', '.param c', '.param 1 2']
@@ -196,8 +198,8 @@ describe('the REPL', () => {
     const keys = Array.from({ length: 101 }, (_, index) => text(`k${index}`))
     const behave = programs(({ request, reply }) => {
       if (request.kind?.$case !== 'program') return
-      asked.push(request.kind.value.parameters.map(({ value }) => value?.kind?.value))
-      reply(committed({}, { kind: { $case: 'list', value: { items: asked.length > 1 ? [] : keys } } }))
+      asked.push(request.kind.value.parameters.map(({ value }) => kindOf(value)?.value))
+      reply(committed({}, listValue(asked.length > 1 ? [] : keys)))
     })
     const shown = await transcript(['.keys k', '.keys "x y"'], behave)
     expect(asked).toEqual([['k'], ['x y']])

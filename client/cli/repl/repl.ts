@@ -14,6 +14,7 @@ import { explain } from '../../program/tools.ts'
 import type { ProgramResult } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
 import { encodeValue, type Input } from '../../value.ts'
+import { asList, asString } from '../../wire/parts.ts'
 import { statusTable } from '../admin/status-table.ts'
 import { describeExplanation } from '../explain-text.ts'
 import type { OutputStream } from '../given.ts'
@@ -149,8 +150,7 @@ class Repl {
 
   async #showKeys(prefix: string): Promise<void> {
     await this.#execute(KEYS_PROGRAM, { prefix: unquoted(prefix) }, ({ value: { value } }) => {
-      const items = value?.kind?.$case === 'list' ? value.kind.value.items : []
-      const keys = items.flatMap(({ kind }) => (kind?.$case === 'string' ? [kind.value] : []))
+      const keys = (asList(value) ?? []).flatMap((item) => asString(item) ?? [])
       this.#know(keys)
       if (keys.length === 0) return ['no key starts so']
       const shown = keys.slice(0, KEYS_SHOWN).map((key) => quoted(key))

@@ -3,10 +3,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
-import type { Value } from '../../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../../proto/wire-value.ts'
 import { connectSession } from '../../connect.ts'
 import { type Behaviour, committed, FakeServer, programs, text } from '../../testing/fake-server.ts'
 import { Screen } from '../../testing/screen.ts'
+import { listValue, mapValue } from '../../wire/parts.ts'
 import { History } from './history.ts'
 import { repl } from './repl.ts'
 
@@ -129,9 +130,9 @@ describe('the REPL on a terminal', () => {
   })
 
   test('a result that is wider than the terminal has a line for each element', async () => {
-    const list = (...items: Value[]): Value => ({ kind: { $case: 'list', value: { items } } })
-    const map = (...pairs: [string, Value][]): Value => {
-      return { kind: { $case: 'map', value: { pairs: pairs.map(([key, value]) => ({ key, value })) } } }
+    const list = (...items: WireValue[]): WireValue => listValue(items)
+    const map = (...pairs: [string, WireValue][]): WireValue => {
+      return mapValue(pairs.map(([key, value]) => ({ key, value })))
     }
     const entry = (key: string) => list(text(key), map(['city', text('Oslo')], ['name', text('Ann')]))
     const value = list(entry('user/ann'), entry('a long key that does not fit'), list())

@@ -1,8 +1,9 @@
 import { quoted, visible } from '../../../lang/tools/visible.ts'
-import type { Value as WireValue } from '../../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../../proto/wire-value.ts'
 import { DecreeError } from '../../errors.ts'
 import { formatValue, parseValue } from '../../json/value.ts'
 import type { Input } from '../../value.ts'
+import { asString } from '../../wire/parts.ts'
 import { hasNullMark } from './null-marks.ts'
 import { readNumber } from './number.ts'
 
@@ -39,9 +40,8 @@ export function parseText(text: string): string {
 
 /** The text of a cell that `parseCell` reads as this value. `isUnsafe` tells which strings need quotation marks as well. */
 export function formatCell(value: WireValue | undefined, isUnsafe: (text: string) => boolean): string {
-  const kind = value?.kind
-  if (kind?.$case !== 'string') return formatValue(value, 'compact')
-  const text = kind.value
+  const text = asString(value)
+  if (text === undefined) return formatValue(value, 'compact')
   return text === '' || isChanged(text) || isUnsafe(text) || parseCell(text) !== text ? quoted(text) : text
 }
 

@@ -1,11 +1,12 @@
 import { once } from 'node:events'
 import { shown } from '../../../lang/shown.ts'
 import { quoted, visible } from '../../../lang/tools/visible.ts'
-import type { Value as WireValue } from '../../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../../proto/wire-value.ts'
 import { entriesText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import type { DecreeError } from '../../errors.ts'
 import { formatValue } from '../../json/value.ts'
+import { asPairs } from '../../wire/parts.ts'
 import { progressOn } from '../done.ts'
 import type { Streams } from '../given.ts'
 import { tellFailure } from '../output.ts'
@@ -100,9 +101,9 @@ function tableForm({ format, columns, plain }: ExportGiven, hasExpiry: boolean, 
     return cells.map((cell) => (mustQuote(cell) ? `"${cell.replaceAll('"', '""')}"` : cell)).join(delimiter)
   }
   const fieldsOf = (key: string, value: WireValue | undefined, names: readonly string[]) => {
-    if (value?.kind?.$case !== 'map')
-      throw unfit(key, 'is no map, so it does not fit into columns; leave out --columns')
-    const fields = new Map(value.kind.value.pairs.map((pair) => [pair.key, pair.value]))
+    const pairs = asPairs(value)
+    if (pairs === undefined) throw unfit(key, 'is no map, so it does not fit into columns; leave out --columns')
+    const fields = new Map(pairs.map((pair) => [pair.key, pair.value]))
     const other = [...fields.keys()].find((name) => !names.includes(name))
     if (other !== undefined) {
       throw unfit(key, `has the field ${JSON.stringify(shown(other))}, which has no column; add it to --columns`)

@@ -2,20 +2,22 @@ import { PassThrough } from 'node:stream'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { PLAIN_CREDENTIALS } from '../../../proto/channel.ts'
 import type { KeyChange, WatchBatch, WatchRequest, WatchResponse } from '../../../proto/gen/decree/v1/store.ts'
-import type { Value } from '../../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../../proto/wire-value.ts'
 import { connectSession } from '../../connect.ts'
 import { closeAll, serve } from '../../testing/connections.ts'
 import type { FakeServer } from '../../testing/fake-server.ts'
 import { runClient as run } from '../../testing/run-client.ts'
+import { wireOf } from '../../testing/wire.ts'
+import { listValue } from '../../wire/parts.ts'
 import { UsageError } from '../usage.ts'
 import { type WatchCommand, watchChanges } from './watch.ts'
 
 afterEach(closeAll)
 
-const LARGE: Value = { kind: { $case: 'int', value: 2n ** 60n } }
-const FLOAT: Value = { kind: { $case: 'float', value: 4 } }
+const LARGE: WireValue = wireOf({ $case: 'int', value: 2n ** 60n })
+const FLOAT: WireValue = wireOf({ $case: 'float', value: 4 })
 
-function changed(key: string, value: Value | undefined, revision: number): KeyChange {
+function changed(key: string, value: WireValue | undefined, revision: number): KeyChange {
   return { key, value, revision, version: 2, expiresMs: 0, created: 0, owner: '' }
 }
 
@@ -37,7 +39,7 @@ function batch(revision: number, changes: KeyChange[], marks: Partial<WatchBatch
 const BATCHES = [
   batch(6, [], { reset: true }),
   batch(7, [changed('a"b', LARGE, 7), changed('b', undefined, 7)]),
-  batch(9, [changed('a', { kind: { $case: 'list', value: { items: [FLOAT, LARGE] } } }, 8)], { merged: true }),
+  batch(9, [changed('a', listValue([FLOAT, LARGE]), 8)], { merged: true }),
   batch(12, [changed('a', FLOAT, 8), changed('c', FLOAT, 11)], { reset: true }),
 ]
 
@@ -101,7 +103,7 @@ describe('client watch', () => {
   })
 
   test.each([true, false])('prints no control characters of keys and values, with json: %s', async (json) => {
-    const text: Value = { kind: { $case: 'string', value: 'b\u202e' } }
+    const text: WireValue = wireOf({ $case: 'string', value: 'b\u202e' })
     const { server } = await serving([batch(7, [changed('a\u009b', text, 7), changed('b\u009b', undefined, 7)])])
     const { output, stop } = start(server, { json })
     await vi.waitFor(() => expect(output.stdout).toMatch(/"a\\u009b".*"b\\u202e"[\s\S]*"b\\u009b"/))

@@ -1,9 +1,9 @@
 import type { Value } from '../../../lang/index.ts'
 import { encodedBy } from '../../../proto/encode.ts'
-import { Value as WireValue } from '../../../proto/gen/decree/v1/value.ts'
+import type { WireValue } from '../../../proto/wire-value.ts'
 import { writeValue } from '../value-writer.ts'
 
-/** The value as generated code has it. */
+/** The value as it is in a message that was decoded from a `Buffer`. */
 export function encodeValue(value: Value): WireValue {
-  return WireValue.decode(encodedBy((writer) => writeValue(writer, value)))
+  return Buffer.from(encodedBy((writer) => writeValue(writer, value)))
 }

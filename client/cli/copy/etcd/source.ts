@@ -10,8 +10,8 @@ import {
 } from '../../../../proto/gen/etcd.ts'
 import { invalid } from '../../../arguments.ts'
 import { isPlain, keyOf, LEASES, leaseKey, storedValue } from '../../../etcd/keys.ts'
-import { valueBytes } from '../../../session/call.ts'
 import { encodeValue } from '../../../value.ts'
+import { countedBytes } from '../../../wire/size.ts'
 import type { DataSource } from '../place.ts'
 import { EtcdClient } from './client.ts'
 import { inKeyOrder, type Placed } from './key-order.ts'
@@ -134,7 +134,7 @@ function problemOf({ key, value }: BackupEntry): string | undefined {
   if (key.startsWith(LEASES)) return `keys with ${LEASES} are those of leases in Decree`
   const ofKey = keyProblem(key)
   if (ofKey !== undefined) return `the key ${ofKey}`
-  const bytes = valueBytes(value)
+  const bytes = countedBytes(value)
   return bytes > limits.valueBytesMax
     ? `the value must not exceed ${limits.valueBytesMax} bytes; it has ${bytes}`
     : undefined

@@ -1,4 +1,4 @@
-// The tags (field number and wire type) of `decree.v1.Value`, for `value-reader.ts` and `value-writer.ts`.
+// The tags (field number and wire type) of `decree.v1.Value`, for the hand-written codecs of nodes and clients.
 
 export const NULL = 8
 export const BOOL = 16

@@ -1,0 +1,205 @@
+import { BOOL, BYTES, FLOAT, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from '../../proto/value-tags.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
+import { DecreeError, missingKind } from '../errors.ts'
+
+/** The tag of the field that holds the contents of a value. */
+export type Kind =
+  | typeof NULL
+  | typeof BOOL
+  | typeof INT
+  | typeof FLOAT
+  | typeof STRING
+  | typeof BYTES
+  | typeof LIST
+  | typeof MAP
+
+/**
+ * Navigates an encoded value without allocating anything. `field`, `kind` and `pair` each select a range of the bytes,
+ * from `start` to `end`; the other methods decode the selected range.
+ *
+ * As Protocol Buffers require, unknown fields are skipped, and the last of several equal fields counts. Methods throw
+ * `protocol_error` for malformed data.
+ */
+export class ValueReader {
+  readonly bytes: Buffer
+  start = 0
+  end: number
+  /** The range of the key that `pair` has found. */
+  keyStart = 0
+  keyEnd = 0
+
+  /** Selects the whole value. An absent value is treated as one without a kind. */
+  constructor(wire: WireValue | undefined = EMPTY) {
+    this.bytes = wire instanceof Buffer ? wire : Buffer.from(wire.buffer, wire.byteOffset, wire.length)
+    this.end = wire.length
+  }
+
+  /** Selects the contents of the field at `at`, in a message that ends at `limit`. Returns the field's tag. */
+  field(at: number, limit: number): number {
+    const tag = this.bytes[at] ?? 0
+    const length = this.bytes[at + 1] ?? 0
+    // Most fields have a tag and a length of one byte each.
+    if ((tag & 0x87) !== LENGTH_DELIMITED || length >= 0x80) return this.#anyField(at, limit)
+    this.#select(at + 2, at + 2 + length, limit)
+    return tag
+  }
+
+  /** Narrows the selection from a value to its contents, and returns its kind. `depth`: the lists and maps around it. */
+  kind(depth = 0): Kind {
+    if (depth > DEPTH_MAX) throw malformed()
+    const limit = this.end
+    let kind: Kind | undefined
+    let start = 0
+    let end = 0
+    for (let at = this.start; at < limit; at = this.end) {
+      const tag = this.field(at, limit)
+      if (!isKind(tag)) continue
+      kind = tag
+      start = this.start
+      end = this.end
+    }
+    if (kind === undefined) throw missingKind()
+    this.start = start
+    this.end = end
+    return kind
+  }
+
+  /** Narrows the selection from a pair of a map to its value, and sets the range of the key. */
+  pair(): void {
+    const limit = this.end
+    let start = 0
+    let end = 0
+    this.keyStart = 0
+    this.keyEnd = 0
+    for (let at = this.start; at < limit; at = this.end) {
+      const tag = this.field(at, limit)
+      if (tag === KEY) {
+        this.keyStart = this.start
+        this.keyEnd = this.end
+      } else if (tag === VALUE) {
+        start = this.start
+        end = this.end
+      }
+    }
+    this.start = start
+    this.end = end
+  }
+
+  /** Selects each item of the selected list, or each pair of the selected map, and calls `visit`. */
+  forEachItem(visit: (index: number) => void): void {
+    const limit = this.end
+    for (let at = this.start, index = 0; at < limit; ) {
+      const tag = this.field(at, limit)
+      at = this.end
+      if (tag === ITEM) visit(index++)
+    }
+  }
+
+  bool(): boolean {
+    return this.#varint(this.start) !== 0
+  }
+
+  /** Returns a number if the int is a safe integer. */
+  int(): number | bigint {
+    if (this.end - this.start > SAFE_VARINT_BYTES) return this.#longInt()
+    const zigzag = this.#varint(this.start)
+    if (zigzag < 2 ** 31) return (zigzag >> 1) ^ -(zigzag & 1)
+    return zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2
+  }
+
+  float(): number {
+    return this.bytes.readDoubleLE(this.start)
+  }
+
+  /** The selection, which shares its memory with the value. */
+  view(): Buffer {
+    return this.bytes.subarray(this.start, this.end)
+  }
+
+  #anyField(at: number, limit: number): number {
+    const tag = this.#varint(at)
+    const start = this.#varintEnd(at)
+    switch (tag & 7) {
+      case VARINT:
+        this.#select(start, this.#varintEnd(start), limit)
+        break
+      case FIXED_64:
+        this.#select(start, start + 8, limit)
+        break
+      case LENGTH_DELIMITED: {
+        const contents = this.#varintEnd(start)
+        this.#select(contents, contents + this.#varint(start), limit)
+        break
+      }
+      case FIXED_32:
+        this.#select(start, start + 4, limit)
+        break
+      default:
+        throw malformed()
+    }
+    return tag
+  }
+
+  #select(start: number, end: number, limit: number): void {
+    if (end > limit) throw malformed()
+    this.start = start
+    this.end = end
+  }
+
+  /** Exact up to `SAFE_VARINT_BYTES`. */
+  #varint(from: number): number {
+    let byte = this.bytes[from] ?? 0
+    let sum = byte & 0x7f
+    for (let at = from + 1, weight = 0x80; byte >= 0x80; at++, weight *= 0x80) {
+      if (at - from === VARINT_BYTES_MAX) throw malformed()
+      byte = this.bytes[at] ?? 0
+      sum += (byte & 0x7f) * weight
+    }
+    return sum
+  }
+
+  #varintEnd(from: number): number {
+    let at = from
+    while ((this.bytes[at] ?? 0) >= 0x80) at++
+    if (at - from >= VARINT_BYTES_MAX) throw malformed()
+    return at + 1
+  }
+
+  #longInt(): number | bigint {
+    let zigzag = 0n
+    for (let at = this.end - 1; at >= this.start; at--) zigzag = (zigzag << 7n) | BigInt((this.bytes[at] ?? 0) & 0x7f)
+    const int = (BigInt.asUintN(64, zigzag) >> 1n) ^ -(zigzag & 1n)
+    return Number.isSafeInteger(Number(int)) ? Number(int) : int
+  }
+}
+
+function isKind(tag: number): tag is Kind {
+  return (
+    tag === STRING ||
+    tag === INT ||
+    tag === MAP ||
+    tag === BOOL ||
+    tag === FLOAT ||
+    tag === LIST ||
+    tag === NULL ||
+    tag === BYTES
+  )
+}
+
+function malformed(): DecreeError {
+  return new DecreeError('protocol_error', 'the server sent a malformed value', { outcome: 'unknown' })
+}
+
+const EMPTY = Buffer.alloc(0)
+
+// Wire types.
+const VARINT = 0
+const FIXED_64 = 1
+const LENGTH_DELIMITED = 2
+const FIXED_32 = 5
+
+const VARINT_BYTES_MAX = 10
+/** A varint of this length has 49 bits, so it is always a safe integer. */
+const SAFE_VARINT_BYTES = 7
+/** Protects the call stack. Servers send much shallower values. */
+const DEPTH_MAX = 100

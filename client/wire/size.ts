@@ -1,0 +1,29 @@
+import { BYTES, LIST, MAP, STRING } from '../../proto/value-tags.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
+import { ValueReader } from './reader.ts'
+
+/**
+ * Estimates what a value counts toward the size limits of the server, rather too high than too low. The server counts a
+ * fixed size for each element, so this can be several times the encoded length. Visits every element.
+ */
+export function countedBytes(wire: WireValue | undefined): number {
+  return wire === undefined ? SCALAR_BYTES : count(new ValueReader(wire), 0)
+}
+
+function count(reader: ValueReader, depth: number): number {
+  const kind = reader.kind(depth)
+  if (kind === STRING || kind === BYTES) return HEADER_BYTES + reader.end - reader.start
+  if (kind !== LIST && kind !== MAP) return SCALAR_BYTES
+  let bytes = HEADER_BYTES
+  reader.forEachItem(() => {
+    if (kind === MAP) reader.pair()
+    bytes += kind === MAP ? PAIR_BYTES + reader.keyEnd - reader.keyStart : ITEM_BYTES
+    bytes += count(reader, depth + 1)
+  })
+  return bytes
+}
+
+const SCALAR_BYTES = 12
+const HEADER_BYTES = 10
+const ITEM_BYTES = 6
+const PAIR_BYTES = 18

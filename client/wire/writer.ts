@@ -1,0 +1,130 @@
+import { BOOL, FLOAT, INT, NULL } from '../../proto/value-tags.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
+import { copyBytes, Output } from './output.ts'
+
+/** Returns the value that `write` writes. A small value shares its memory with other buffers, as with `Buffer.from`. */
+export function writeValue(write: (writer: ValueWriter) => void): WireValue {
+  // A getter of the application may encode another value while this one is being written.
+  const writer = idle ?? new ValueWriter()
+  idle = undefined
+  try {
+    write(writer)
+    const value = Buffer.allocUnsafe(writer.length)
+    copyBytes(writer.bytes, 0, writer.length, value, 0)
+    return value
+  } finally {
+    writer.clear()
+    idle = writer
+  }
+}
+
+let idle: ValueWriter | undefined
+
+/** Writes the fields of `decree.v1.Value`, with the same bytes as generated code. */
+export class ValueWriter extends Output {
+  /** Begins a length-delimited field. Returns the position of its contents, which `close` needs. */
+  open(tag: number): number {
+    this.reserve(2)[this.length] = tag
+    this.length += 2
+    return this.length
+  }
+
+  /** Ends a field by filling in its length. `open` has left one byte for that, so long contents are moved. */
+  close(start: number): void {
+    const length = this.length - start
+    if (length < 0x80) this.bytes[start - 1] = length
+    else this.#closeLong(start, length)
+  }
+
+  null(): void {
+    this.#tagged(NULL, 1)
+  }
+
+  bool(value: boolean): void {
+    this.#tagged(BOOL, value ? 1 : 0)
+  }
+
+  /** `value` must be a safe integer. */
+  int(value: number): void {
+    if (Math.abs(value) < 2 ** 52) this.#tagged(INT, value < 0 ? -2 * value - 1 : 2 * value)
+    else this.bigint(BigInt(value))
+  }
+
+  /** `value` must fit in 64 bits. */
+  bigint(value: bigint): void {
+    this.byte(INT)
+    let rest = (value << 1n) ^ (value >> 63n)
+    for (; rest >= 0x80n; rest >>= 7n) this.byte(Number(rest & 0x7fn) | 0x80)
+    this.byte(Number(rest))
+  }
+
+  float(value: number): void {
+    this.byte(FLOAT)
+    this.length = this.reserve(8).writeDoubleLE(value, this.length)
+  }
+
+  /** Writes a length-delimited field with these contents. */
+  field(tag: number, contents: Uint8Array): void {
+    this.#tagged(tag, contents.length)
+    this.append(contents, 0, contents.length)
+  }
+
+  /** Writes a range of `text` as a field in UTF-8. Returns false, and writes nothing, if it has a lone surrogate. */
+  string(tag: number, text: string, start = 0, end = text.length): boolean {
+    if (end - start > LOOP_UNITS_MAX) return this.#longString(tag, text.slice(start, end))
+    const bytes = this.reserve(2 + 3 * LOOP_UNITS_MAX)
+    let at = this.length + 2
+    for (let index = start; index < end; index++) {
+      const unit = text.charCodeAt(index)
+      if (unit < 0x80) bytes[at++] = unit
+      else if (unit < 0x800) {
+        bytes[at++] = 0xc0 | (unit >> 6)
+        bytes[at++] = 0x80 | (unit & 0x3f)
+      } else if (unit < 0xd800 || unit > 0xdfff) {
+        bytes[at++] = 0xe0 | (unit >> 12)
+        bytes[at++] = 0x80 | ((unit >> 6) & 0x3f)
+        bytes[at++] = 0x80 | (unit & 0x3f)
+      } else return this.#longString(tag, text.slice(start, end))
+    }
+    bytes[this.length] = tag
+    bytes[this.length + 1] = at - this.length - 2
+    this.length = at
+    return true
+  }
+
+  #longString(tag: number, text: string): boolean {
+    if (!text.isWellFormed()) return false
+    const length = Buffer.byteLength(text)
+    this.#tagged(tag, length)
+    this.reserve(length).write(text, this.length)
+    this.length += length
+    return true
+  }
+
+  #closeLong(start: number, length: number): void {
+    const extra = Math.floor((31 - Math.clz32(length)) / 7)
+    this.reserve(extra).copyWithin(start + extra, start, this.length)
+    this.length = putVarint(this.bytes, start - 1, length) + length
+  }
+
+  /** Writes a tag and a varint. */
+  #tagged(tag: number, value: number): void {
+    const bytes = this.reserve(TAGGED_BYTES_MAX)
+    bytes[this.length] = tag
+    this.length = putVarint(bytes, this.length + 1, value)
+  }
+}
+
+/** Writes a safe integer that is not negative at `from`, and returns the position after it. */
+function putVarint(bytes: Buffer, from: number, value: number): number {
+  let at = from
+  let rest = value
+  for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes[at++] = (rest & 0x7f) | 0x80
+  bytes[at] = rest
+  return at + 1
+}
+
+/** A tag, and a varint of 53 bits. */
+const TAGGED_BYTES_MAX = 9
+/** Up to this length, a loop encodes text faster than Node does, and the length in bytes fits in one byte. */
+const LOOP_UNITS_MAX = 42
