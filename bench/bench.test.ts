@@ -110,6 +110,20 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect({ status, measured }).toEqual({ status: 0, measured: ['decree', ...(HAS_ETCD ? names : [])] })
   })
 
+  test('measures documents beside strings and etcd, and compares the CPU time of the servers', async () => {
+    const args = ['documents', ...SHORT, '--rows', '500', '--callers', '4', '--compare', 'strings,reads,etcd']
+    const { status, out } = await start([...args, '--data-dir', data, '--json']).ended
+    expect(status).toBe(0)
+    const { workload, ratios, notes }: Report = JSON.parse(out)
+    expect(workload).toMatch(/150 documents of 500 rows, 25\d{3} bytes as JSON/)
+    expect(notes.join()).not.toContain('Calls that failed')
+    const comparedWith = (name: string) => ratios.filter((row) => row.with === name).map((row) => row.workload)
+    expect(comparedWith('decree + strings')).toEqual(['read', 'put', 'update'])
+    expect(comparedWith('decree + reads')).toEqual(['update'])
+    expect(comparedWith('etcd (light)')).toEqual(HAS_ETCD ? ['read', 'put', 'update'] : [])
+    for (const { serversUs } of ratios) expect(serversUs?.median).toBeGreaterThan(0)
+  })
+
   test('measures young processes once, before all rounds, and compares them with each other', async () => {
     const args = [...SHORT, '--rounds', '2', '--callers', '2', '--young', '0.5', '--compare', 'tokens']
     const { status, out, err } = await start([...args, '--data-dir', data, '--json']).ended
@@ -225,6 +239,10 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     [['--watchers', '5'], /^--watchers is of use with watch only\.$/],
     [['watch', '--compare', 'redis'], /^watch can be compared with etcd only\.$/],
     [['idle', '--compare', 'etcd-clients'], /^idle can be compared with etcd only\.$/],
+    [['rmw', '--rows', '50'], /^There is no workload "rmw"; choose of read, put, update, or all\.$/],
+    [['--compare', 'strings'], /^--compare strings requires --rows\.$/],
+    [['documents', '--value-bytes', '200'], /^--value-bytes does not apply to documents\.$/],
+    [['http', '--rows', '50'], /^--rows and http exclude each other\.$/],
     [['watch', '--backup'], /^watch and --backup exclude each other\.$/],
     [['--overload', '--soak', '9s'], /^--soak and --overload exclude each other\.$/],
     [['--overload', 'rmw', 'put'], /^--overload takes one workload\.$/],

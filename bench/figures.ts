@@ -2,7 +2,7 @@ import { statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import type { Workload } from '../test/harness/callers/workloads.ts'
 import type { Table } from '../test/harness/page.ts'
-import { type Spread, spreadOf } from '../test/harness/statistics.ts'
+import { ratio, type Spread, spreadOf } from '../test/harness/statistics.ts'
 import type { Run, Times } from './measure.ts'
 import { type Column, type Findings, type Say, tableOf } from './report.ts'
 import type { Contestant } from './stage.ts'
@@ -34,6 +34,8 @@ export interface Ratio {
   readonly throughput: Spread
   /** Decree's p50, divided by the other's. */
   readonly p50: Spread
+  /** The CPU time of Decree's servers per transaction, divided by the other's. Null: not available. */
+  readonly serversUs: Spread | null
 }
 
 /** Runs all combinations in each round. The contestants take turns, in reverse order in every second round. */
@@ -103,12 +105,12 @@ export function ratiosOf(all: readonly Series[]): readonly Ratio[] {
     const ours = all.find(
       (one) => one.contestant === first?.contestant && one.workload === workload && one.callers === callers,
     )
-    const over = (pick: (run: Run) => number) =>
-      spreadOf(runs.map((run, round) => pick(ours?.runs[round] ?? run) / pick(run)))
+    const over = (pick: (run: Run) => number | null) =>
+      spreadOf(runs.map((run, round) => ratio(pick(ours?.runs[round] ?? run), pick(run))))
     const throughput = over((run) => run.transactionsPerSecond)
     const p50 = over((run) => run.p50Ms)
     if (ours === undefined || throughput === null || p50 === null) return []
-    return [{ workload, callers, with: contestant, throughput, p50 }]
+    return [{ workload, callers, with: contestant, throughput, p50, serversUs: over((run) => run.serversUs) }]
   })
 }
 
@@ -187,6 +189,7 @@ export function ratiosTable(ratios: readonly Ratio[]): Table {
     ['least to most', ({ throughput }) => range(throughput, 2)],
     ['p50, times', ({ p50 }) => shown(p50, 2)],
     ['p50 least to most', ({ p50 }) => range(p50, 2)],
+    ['servers µs, times', ({ serversUs }) => shown(serversUs, 2)],
   ]
   return tableOf(2, columns, ratios)
 }

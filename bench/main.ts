@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { constants } from 'node:os'
 import { exitWithUsage } from '../client/cli/usage.ts'
 import { KEYS_AT_ONCE } from '../test/harness/callers/driver.ts'
+import { Keys } from '../test/harness/callers/keys.ts'
 import { EXPLAINED } from '../test/harness/callers/workloads.ts'
 import { asMarkdown, asText, machineLine } from '../test/harness/page.ts'
 import { figuresFindings, ratiosOf, ratiosTable, runRounds, runYoung } from './figures.ts'
@@ -30,6 +31,7 @@ const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Sa
   loadMinutes: large,
   watch,
   http: rounds,
+  documents: rounds,
   idle,
 }
 
@@ -109,9 +111,13 @@ async function rounds(stage: Stage, options: Options, say: Say): Promise<Finding
 }
 
 function workloadLine(options: Options): string {
-  const { mode, workloads, callers, keys, valueBytes, loadProcesses, warmUp, seconds, watchers } = options
+  const { mode, workloads, callers, keys, rows, loadProcesses, warmUp, seconds, watchers } = options
   const times = `${seconds} s measured after ${warmUp} s of warm-up`
-  const values = `${keys} keys of ${valueBytes} bytes`
+  const { valueBytes } = new Keys({ ...options, hasAccounts: false, prefix: '' })
+  const values =
+    rows === undefined
+      ? `${keys} keys of ${valueBytes} bytes`
+      : `${keys} documents of ${rows} rows, ${valueBytes} bytes as JSON`
   switch (mode) {
     case 'queue':
       return 'The queue of docs/recipes.md: each job is pushed and popped, and 1,000 wait all the time.'

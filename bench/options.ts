@@ -1,7 +1,8 @@
 import { Command } from 'commander'
 import { parseArguments, UsageError } from '../client/cli/usage.ts'
+import { ROWS_MAX } from '../test/harness/callers/documents.ts'
 import { VALUE_BYTES_MIN } from '../test/harness/callers/keys.ts'
-import { WORKLOADS, type Workload } from '../test/harness/callers/workloads.ts'
+import { DOCUMENT_WORKLOADS, WORKLOADS, type Workload } from '../test/harness/callers/workloads.ts'
 import {
   listOf,
   number,
@@ -16,7 +17,8 @@ import { type Cost, readCosts } from './guard.ts'
 /**
  * Systems that Decree can be compared with; `etcd-clients`: two clients of etcd, each on etcd and on Decree; `tls` and
  * `tokens`: Decree itself, with these; `slow-disk`: on disks that take longer to sync; `decree-redis`: with its data in
- * Redis; `decree-postgres` and `decree-postgres-2`: one and two of its servers on PostgreSQL.
+ * Redis; `decree-postgres` and `decree-postgres-2`: one and two of its servers on PostgreSQL. `strings`: Decree
+ * with documents stored as JSON text; `reads`: Decree with updates that return the old document.
  */
 const PEERS = [
   'etcd',
@@ -29,6 +31,8 @@ const PEERS = [
   'decree-redis',
   'decree-postgres',
   'decree-postgres-2',
+  'strings',
+  'reads',
 ] as const
 export type Peer = (typeof PEERS)[number]
 
@@ -37,15 +41,17 @@ const MODES = ['soak', 'overload', 'queue', 'oneShots', 'replace', 'backup', 'lo
 export type Mode = 'rounds' | (typeof NAMED)[number] | (typeof MODES)[number]
 
 /** What is measured in place of workloads, by name. */
-const NAMED = ['watch', 'http', 'idle'] as const
+const NAMED = ['watch', 'http', 'idle', 'documents'] as const
 
 /** The options that were given. */
 interface Given {
   readonly callers?: readonly number[]
   readonly rounds?: number
   readonly loadProcesses?: number
-  readonly keys: number
-  readonly valueBytes: number
+  readonly keys?: number
+  readonly valueBytes?: number
+  /** If set, values are documents with this many rows. */
+  readonly rows?: number
   /** In seconds: the warm-up, and the measurement. */
   readonly warmUp?: number
   readonly seconds?: number
@@ -76,6 +82,8 @@ const DEFAULTS = {
   callers: [1, 16, 64, 256],
   rounds: 3,
   loadProcesses: 1,
+  keys: 10_000,
+  valueBytes: 100,
   warmUp: 10,
   seconds: 10,
   compare: [] as readonly Peer[],
@@ -90,8 +98,10 @@ const WATCH = { callers: [256], compare: ['etcd'] as const }
 const HTTP = { callers: [1, 64] }
 /** Long enough for each node to lead twice, and for processor time that Linux counts in steps of 10 ms. */
 const IDLE = { seconds: 30, compare: ['etcd'] as const }
+const DOCUMENTS = { callers: [64], keys: 500, rows: 50, compare: ['strings', 'etcd'] as const }
 /** Where a mode has other defaults. */
-const DEFAULTS_OF: Partial<Record<Mode, Partial<typeof DEFAULTS>>> = {
+const DEFAULTS_OF: Partial<Record<Mode, Given>> = {
+  documents: DOCUMENTS,
   overload: OVERLOAD,
   watch: WATCH,
   http: HTTP,
@@ -115,16 +125,25 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
       'Measures a fresh cluster of three server processes on this machine: callers that each run one program after the\n' +
         'other, through the client library, durable on every answer. Each answer is checked, and in the end every key.\n' +
         '`npm run bench -- lang` measures the language alone; `npm run bench -- watch` how changes reach watchers, beside etcd;\n' +
+        '`npm run bench -- documents` reads, writes and updates 500 JSON documents with 64 callers, beside strings and etcd;\n' +
         '`npm run bench -- http` reads and writes by HTTP, beside the library and an HTTP server that does nothing;\n' +
         '`npm run bench -- idle` what nodes without work use in 30 s, beside etcd, and the first runs of programs on new nodes.',
     )
-    .argument('[workloads...]', `of ${WORKLOADS.join(', ')}; or all (default: rmw)`)
+    .argument(
+      '[workloads...]',
+      `of ${WORKLOADS.join(', ')}; or all (default: rmw). With --rows: of ${DOCUMENT_WORKLOADS.join(', ')} (default: all)`,
+    )
     .option('--quick', 'short runs: 3 s each after 1 s of warm-up, in one round')
     .option('--callers <list>', 'how many callers at once (default: 1,16,64,256)', listOf(wholeNumber(1, 4_096)))
     .option('--rounds <number>', 'all of it so often, in alternation (default: 3)', wholeNumber(1, 100))
     .option('--load-processes <number>', 'processes that the callers are spread over (default: 1)', wholeNumber(1, 64))
-    .option('--keys <number>', 'how many keys the programs choose from', wholeNumber(2, KEYS_MAX), 10_000)
-    .option('--value-bytes <number>', 'size of each value', wholeNumber(VALUE_BYTES_MIN, 100_000), 100)
+    .option('--keys <number>', 'how many keys the programs choose from (default: 10000)', wholeNumber(2, KEYS_MAX))
+    .option('--value-bytes <number>', 'size of each value (default: 100)', wholeNumber(VALUE_BYTES_MIN, 100_000))
+    .option(
+      '--rows <number>',
+      'values are JSON documents with this many rows: 50 rows are 2.4 KB, 500 are 25 KB',
+      wholeNumber(1, ROWS_MAX),
+    )
     .option('--warm-up <seconds>', 'unmeasured start of each run (default: 10)', number(0, 3_600))
     .option('--seconds <seconds>', 'measured part of each run (default: 10)', number(0.1, 3_600))
     .option(
@@ -134,7 +153,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     )
     .option(
       '--compare <list>',
-      `the same on others that are installed, or on Decree with TLS, access tokens, slow disks or Redis, of ${PEERS.join(',')}; in alternation. etcd is asked by one light client; etcd-clients adds the package etcd3, and both clients on Decree`,
+      `the same on others that are installed, or on Decree with TLS, access tokens, slow disks or Redis, of ${PEERS.join(',')}; in alternation. etcd is asked by one light client; etcd-clients adds the package etcd3, and both clients on Decree. With documents, strings stores them as JSON text, and reads returns the old document from each update`,
       listOf(oneOf(PEERS)),
     )
     .option(
@@ -187,7 +206,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     ...DEFAULTS_OF[mode],
     ...(quick && QUICK),
     ...given,
-    workloads: workloadsOf(mode, names),
+    workloads: workloadsOf(mode, names, given.rows !== undefined),
     mode,
   }
   const wrong = contradiction(options, given)
@@ -202,34 +221,41 @@ function shown(mode: Mode): string {
     : `--${mode.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`
 }
 
-function workloadsOf(mode: Mode, names: readonly string[]): readonly Workload[] {
+function workloadsOf(mode: Mode, names: readonly string[], hasDocuments: boolean): readonly Workload[] {
   if (mode === 'watch') return ['put']
   if (mode === 'idle') return []
   if (mode === 'http') return ['read', 'put']
-  return names.length === 0 ? ['rmw'] : workloadsNamed(names)
+  if (mode === 'documents') return DOCUMENT_WORKLOADS
+  if (hasDocuments) return names.length === 0 ? DOCUMENT_WORKLOADS : workloadsNamed(names, DOCUMENT_WORKLOADS)
+  return names.length === 0 ? ['rmw'] : workloadsNamed(names, WORKLOADS)
 }
 
-function workloadsNamed(given: readonly string[]): readonly Workload[] {
+function workloadsNamed(given: readonly string[], known: readonly Workload[]): readonly Workload[] {
   const names = given.flatMap((text) => text.split(','))
-  if (names.includes('all')) return WORKLOADS
+  if (names.includes('all')) return known
   return names.map((name) => {
-    const found = WORKLOADS.find((one) => one === name)
+    const found = known.find((one) => one === name)
     if (found !== undefined) return found
-    throw new UsageError(`There is no workload ${JSON.stringify(name)}; choose of ${WORKLOADS.join(', ')}, or all.`)
+    throw new UsageError(`There is no workload ${JSON.stringify(name)}; choose of ${known.join(', ')}, or all.`)
   })
 }
 
 /** A sentence about options that exclude each other; null: there are none. */
-function contradiction(options: Options, { watchers }: Given): string | null {
-  const { mode, compare, workloads, callers, keys, against, young } = options
+function contradiction(options: Options, { watchers, valueBytes }: Given): string | null {
+  const { mode, compare, workloads, callers, keys, against, young, rows } = options
+  const hasRounds = mode === 'rounds' || mode === 'documents'
   const isBesideEtcd = mode === 'watch' || mode === 'idle'
   if (isBesideEtcd && compare.some((peer) => peer !== 'etcd')) return `${mode} can be compared with etcd only.`
   if (mode !== 'watch' && watchers !== undefined) return '--watchers is of use with watch only.'
-  if (mode !== 'rounds' && !isBesideEtcd && compare.length > 0) {
+  if (rows !== undefined && !hasRounds && mode !== 'watch') return `--rows and ${shown(mode)} exclude each other.`
+  if (rows !== undefined && valueBytes !== undefined) return '--value-bytes does not apply to documents.'
+  const documentPeer = compare.find((peer) => peer === 'strings' || peer === 'reads')
+  if (rows === undefined && documentPeer !== undefined) return `--compare ${documentPeer} requires --rows.`
+  if (!hasRounds && !isBesideEtcd && compare.length > 0) {
     return `--compare and ${shown(mode)} exclude each other.`
   }
-  if (mode !== 'rounds' && against !== undefined) return `--against and ${shown(mode)} exclude each other.`
-  if (mode !== 'rounds' && young !== undefined) return `--young and ${shown(mode)} exclude each other.`
+  if (!hasRounds && against !== undefined) return `--against and ${shown(mode)} exclude each other.`
+  if (!hasRounds && young !== undefined) return `--young and ${shown(mode)} exclude each other.`
   if (young !== undefined && workloads.length * callers.length > 1) {
     return '--young takes one workload and one number of --callers, because processes are young only once.'
   }
@@ -239,7 +265,7 @@ function contradiction(options: Options, { watchers }: Given): string | null {
   const least = 2 * Math.max(...callers)
   if (mode !== 'idle' && compare.length > 0 && keys < least)
     return `With --compare, --keys must be at least twice the callers: ${least}.`
-  const rows = against?.filter((row) => workloads.includes(row.workload) && callers.includes(row.callers))
-  if (rows?.length === 0) return 'The file of --against has no row of these workloads and callers.'
+  const costs = against?.filter((row) => workloads.includes(row.workload) && callers.includes(row.callers))
+  if (costs?.length === 0) return 'The file of --against has no row of these workloads and callers.'
   return null
 }

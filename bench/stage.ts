@@ -15,6 +15,16 @@ import type { Options, Peer } from './options.ts'
 const OWN_KEYS = 'Each caller has keys of its own: no two of them ever meet.'
 const HOW = `Writes are a comparison of revisions and a put in one round trip. ${OWN_KEYS} So no comparison fails.`
 const NO_PROGRAMS: readonly Workload[] = ['rmw', 'put', 'read', 'transfer', 'mixed']
+const ETCD_WORKLOADS: readonly Workload[] = [...NO_PROGRAMS, 'update']
+const ALL: readonly Workload[] = [...WORKLOADS, 'update']
+const UPDATES = {
+  decree: 'An update on Decree is `d = get $key; d.n += 1; put $key d;` with `reads: false`.',
+  etcd: 'Callers of etcd serialize and parse the JSON. An update takes two round trips: a get, and then a compare-and-put.',
+  strings:
+    'decree + strings: callers serialize and parse the JSON, and store it as a string. An update only reads and writes the ' +
+    'string: `d = get $key; put $key d;`.',
+  reads: "decree + reads: an update returns the old document, which is the library's default.",
+}
 
 /** How Decree is used in another way, for `--compare`. */
 const WAYS = {
@@ -61,8 +71,8 @@ export class Stage {
 
   /** Starts callers for a system of Decree. Default: a new one. */
   async decree(system?: DecreeSystem, keys?: Partial<KeyOptions>): Promise<Contestant<DecreeSystem>> {
-    const remarks = ['Decree by its public library.']
-    const entry = { name: 'decree', driver: 'decree', workloads: WORKLOADS, remarks } as const
+    const remarks = ['Decree by its public library.', ...this.#updateRemarks('decree')]
+    const entry = { name: 'decree', driver: 'decree', workloads: ALL, remarks } as const
     return this.#enter({ ...entry, system: system ?? (await this.system()) }, keys)
   }
 
@@ -84,7 +94,7 @@ export class Stage {
     const connections = [system.nodes.addresses]
     return [
       await this.#enter({ name: 'http', system, driver, workloads: ['read', 'put'], remarks }, { prefix: 'http ' }),
-      await this.#enter({ name: 'library', system, driver: 'decree', connections, workloads: WORKLOADS, remarks: [] }),
+      await this.#enter({ name: 'library', system, driver: 'decree', connections, workloads: ALL, remarks: [] }),
       await this.#enter({ name: 'empty handler', system: empty, driver, workloads: ['read'], remarks: [] }),
     ]
   }
@@ -109,8 +119,8 @@ export class Stage {
       name: 'etcd (light)',
       system,
       driver: 'etcd',
-      workloads: NO_PROGRAMS,
-      remarks: [`${light} ${HOW}`],
+      workloads: ETCD_WORKLOADS,
+      remarks: [`${light} ${HOW}`, ...this.#updateRemarks('etcd')],
     })
   }
 
@@ -138,11 +148,17 @@ export class Stage {
         return this.#gateways(1)
       case 'decree-postgres-2':
         return this.#gateways(2)
+      case 'strings':
+      case 'reads': {
+        const workloads: readonly Workload[] = name === 'reads' ? ['update'] : ALL
+        const entry = { name: `decree + ${name}`, workloads, remarks: [UPDATES[name]] }
+        return [await this.#enter({ ...entry, system: await this.system(), driver: `decree-${name}` })]
+      }
       default: {
         const way = name === 'decree-redis' ? 'redis' : name
         const remarks = [`decree + ${way}: ${WAYS[way]}`]
         const system = await this.system(way)
-        return [await this.#enter({ name: `decree + ${way}`, system, driver: 'decree', workloads: WORKLOADS, remarks })]
+        return [await this.#enter({ name: `decree + ${way}`, system, driver: 'decree', workloads: ALL, remarks })]
       }
     }
   }
@@ -150,7 +166,7 @@ export class Stage {
   async #etcdClients(): Promise<readonly Contestant[]> {
     const light = await this.etcd()
     if (light === null) return []
-    const entry = { workloads: NO_PROGRAMS, remarks: [] }
+    const entry = { workloads: ETCD_WORKLOADS, remarks: [] }
     const remarks = [
       `etcd3 is etcd by the package etcd3, asking the leader. ${HOW}`,
       "Those of Decree ask one of its nodes, by etcd's protocol.",
@@ -205,7 +221,7 @@ export class Stage {
     const name = count === 1 ? 'decree + postgres' : `decree + postgres, ${count} servers`
     const remarks = [`${name}: by Decree's public library; callers use the gateways in turn, on the same keys.`]
     // The gateways' callers see no order in which the transactions of both have run.
-    const workloads = count === 1 ? WORKLOADS : NO_PROGRAMS
+    const workloads = count === 1 ? ALL : NO_PROGRAMS
     const connections = addresses.map((address) => [address])
     return [await this.#enter({ name, system, driver: 'decree', connections, workloads, remarks })]
   }
@@ -244,9 +260,13 @@ export class Stage {
     }
   }
 
+  #updateRemarks(system: keyof typeof UPDATES): readonly string[] {
+    return this.#options.workloads.includes('update') ? [UPDATES[system]] : []
+  }
+
   #keys(more: Partial<KeyOptions>): KeyOptions {
-    const { keys, valueBytes, workloads } = this.#options
-    return { keys, valueBytes, hasAccounts: workloads.includes('transfer'), prefix: '', ...more }
+    const { keys, valueBytes, rows, workloads } = this.#options
+    return { keys, valueBytes, rows, hasAccounts: workloads.includes('transfer'), prefix: '', ...more }
   }
 
   async #keep<T>(starting: Promise<T>, end: (started: T) => Promise<void>): Promise<T> {

@@ -1,13 +1,14 @@
 import type { AccessOptions } from '../../../client/access.ts'
+import type { Document } from './documents.ts'
 import type { Keys } from './keys.ts'
 import type { Counting } from './workloads.ts'
 
 /** One operation of a caller. Keys are identified by number (see `Keys`). */
 export type Operation =
-  | { readonly type: 'rmw' | 'put' | 'literal'; readonly key: number; readonly value: string }
+  | { readonly type: 'rmw' | 'put' | 'literal'; readonly key: number; readonly value: string | Document }
   | { readonly type: 'read'; readonly key: number }
   | { readonly type: 'append'; readonly key: number; readonly piece: string }
-  | { readonly type: Counting; readonly key: number }
+  | { readonly type: Counting | 'update'; readonly key: number }
   | { readonly type: 'transfer'; readonly from: number; readonly to: number; readonly amount: number }
 
 /** The result of an operation. */
@@ -17,6 +18,8 @@ export interface Answer {
   /** Numbers of the values read, for one or two keys; undefined: nothing was read. */
   readonly read?: number
   readonly second?: number
+  /** True if an `update` wrote the value back as it was, because the program cannot change a field of a string. */
+  readonly isUnchanged?: boolean
 }
 
 /** Executes the operations of all callers in a process on one system. */

@@ -1,3 +1,5 @@
+import { createRows, type Document, isDocumentWith, textOf } from './documents.ts'
+
 /** Initial balance of every account. The amounts of transfers are small compared with it. */
 const BALANCE = 1_000
 
@@ -5,20 +7,25 @@ const DIGITS = 12
 
 /**
  * The keys of a benchmark, identified by number: first the ordinary ones, then the hot key, then the accounts (as many
- * as ordinary keys), if there are any. Every value has a number: its last digits or, for an account, the balance.
+ * as ordinary keys), if there are any. Every value has a number: the last digits of a string, the field `n` of a
+ * document, or the balance of an account.
  */
 export class Keys {
   readonly ordinary: number
   readonly hot: number
+  /** The size of a value; for a document, the size of its JSON text. */
   readonly valueBytes: number
   readonly hasAccounts: boolean
   readonly prefix: string
+  /** The rows that all documents share; null if the values are strings. */
+  readonly #rows: Document['rows'] | null
 
-  constructor({ keys, valueBytes, hasAccounts, prefix }: KeyOptions) {
+  constructor({ keys, valueBytes, rows, hasAccounts, prefix }: KeyOptions) {
     this.prefix = prefix
     this.ordinary = keys
     this.hot = keys
-    this.valueBytes = valueBytes
+    this.#rows = rows === undefined ? null : createRows(rows)
+    this.valueBytes = rows === undefined ? valueBytes : textOf(this.value(0)).length
     this.hasAccounts = hasAccounts
   }
 
@@ -58,20 +65,23 @@ export class Keys {
     return this.isAccount(key) ? BALANCE : 0
   }
 
-  firstValue(key: number): string | number {
+  firstValue(key: number): string | number | Document {
     return this.isAccount(key) ? BALANCE : this.value(0)
   }
 
   /** The value with this number. */
-  value(number: number): string {
-    return piece(number).padStart(this.valueBytes, '.')
+  value(number: number): string | Document {
+    return this.#rows === null ? piece(number).padStart(this.valueBytes, '.') : { n: number, rows: this.#rows }
   }
 
-  /** Throws an Error if the benchmark cannot have written this value. */
+  /** Parses a document that is passed as JSON text. Throws an Error if the benchmark cannot have written this value. */
   numberOf(key: number, value: unknown): number {
     if (this.isAccount(key)) {
       const balance = typeof value === 'string' ? Number(value) : value
       if (Number.isSafeInteger(balance)) return Number(balance)
+    } else if (this.#rows !== null) {
+      const document: unknown = typeof value === 'string' ? JSON.parse(value) : value
+      if (isDocumentWith(this.#rows, document)) return document.n
     } else if (typeof value === 'string' && value.length === this.valueBytes) {
       const number = Number(value.slice(-DIGITS))
       if (Number.isSafeInteger(number)) return number
@@ -84,6 +94,8 @@ export interface KeyOptions {
   /** Number of keys from which most workloads choose. */
   readonly keys: number
   readonly valueBytes: number
+  /** If set, values are documents with this many rows, and `valueBytes` is ignored. */
+  readonly rows?: number | undefined
   readonly hasAccounts: boolean
   /** Prefix of every name, for contestants that share a store. */
   readonly prefix: string

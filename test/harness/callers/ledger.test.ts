@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { ANY, Ledger, NOTHING, UNREAD } from './ledger.ts'
+import { ANY, INCREMENTED, Ledger, NOTHING, UNCHANGED, UNREAD } from './ledger.ts'
 
 let transaction = 0
 
@@ -76,6 +76,16 @@ describe('the ledger', () => {
     wrote(ledger, 3, 0, UNREAD, 1)
     ledger.check()
     expect(() => ledger.checkHeld(0, 1)).toThrow('Key 0 held value 1 in the end, but 2 was the last one')
+  })
+
+  test('finds a lost increment, even if no update returned what it read', () => {
+    const ledger = new Ledger(1)
+    wrote(ledger, 3, 0, UNREAD, 10)
+    wrote(ledger, 4, 0, UNREAD, INCREMENTED)
+    wrote(ledger, 5, 0, UNREAD, UNCHANGED)
+    wrote(ledger, 6, 0, UNREAD, INCREMENTED)
+    ledger.check()
+    expect(() => ledger.checkHeld(0, 11)).toThrow('Key 0 held value 11 in the end, but 12 was the last one')
   })
 
   test('takes a write of unknown outcome to have happened once or never', () => {

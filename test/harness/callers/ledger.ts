@@ -10,6 +10,10 @@ export const NOTHING = -1
 export const UNREAD = -2
 /** Instead of the number of a written value: the write may have happened, and its value is unknown. */
 export const ANY = -3
+/** Instead of the number of a written value: the previous number plus one. */
+export const INCREMENTED = -4
+/** Instead of the number of a written value: the previous value was written again. */
+export const UNCHANGED = -5
 
 /**
  * Checks the responses that callers received. Every value has a number. In the order of revisions, each transaction
@@ -62,7 +66,8 @@ export class Ledger {
       }
       lastRevision = revision
       lastTransaction = transaction
-      this.#held[key] = written
+      if (written === INCREMENTED) this.#held[key] = (this.#held[key] ?? Number.NaN) + 1
+      else if (written !== UNCHANGED) this.#held[key] = written
     }
   }
 

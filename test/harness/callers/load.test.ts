@@ -10,7 +10,7 @@ const KEYS = new Keys({ keys: 250, valueBytes: 40, hasAccounts: true, prefix: ''
 /** An in-memory store that behaves correctly except for errors introduced by `misdeed`. */
 class Memory implements Driver {
   readonly ownKeys: boolean = false
-  readonly values = new Map<number, string | number>()
+  readonly values = new Map<number, ReturnType<Keys['firstValue']>>()
   calls = 0
   #revision = 0
   readonly #misdeed: (memory: Memory, operation: Operation) => void
@@ -49,10 +49,11 @@ class Memory implements Driver {
       }
       case 'append': {
         const read = this.#numberOf(operation.key)
-        const appended = this.values.get(operation.key) + operation.piece
+        const appended = `${this.values.get(operation.key)}${operation.piece}`
         this.values.set(operation.key, appended.slice(-KEYS.valueBytes))
         return { revision: ++this.#revision, read }
       }
+      case 'update':
       case 'increment':
       case 'get-and-put': {
         const read = this.#numberOf(operation.key)

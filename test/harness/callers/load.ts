@@ -3,7 +3,7 @@ import { ownProcessorTimeUs } from '../processor.ts'
 import { closedLoop } from './closed-loop.ts'
 import { type Answer, type Driver, FailedCall, groups, KEYS_AT_ONCE, type Operation, type Received } from './driver.ts'
 import type { Keys } from './keys.ts'
-import { ANY, NOTHING, UNREAD } from './ledger.ts'
+import { ANY, INCREMENTED, NOTHING, UNCHANGED, UNREAD } from './ledger.ts'
 import { NumbersLog } from './numbers-log.ts'
 import { Pacer } from './pacer.ts'
 import { type Counting, choose, type Stride, type Workload } from './workloads.ts'
@@ -212,7 +212,8 @@ export class Load {
     return count * this.#place.of + this.#place.index
   }
 
-  #told(operation: Operation, number: number, { revision, read = UNREAD, second = UNREAD }: Answer): void {
+  #told(operation: Operation, number: number, answer: Answer): void {
+    const { revision, read = UNREAD, second = UNREAD } = answer
     const transaction = this.#next(++this.#lastTransaction)
     // Without revisions, each caller has its own keys, so its order of calls is the order of transactions.
     const at = revision ?? transaction
@@ -222,6 +223,8 @@ export class Load {
       case 'increment':
       case 'get-and-put':
         return this.#note(at, transaction, operation.key, read, read + 1)
+      case 'update':
+        return this.#note(at, transaction, operation.key, read, answer.isUnchanged ? UNCHANGED : INCREMENTED)
       case 'transfer': {
         const { from, to, amount } = operation
         const isDone = read >= amount

@@ -7,6 +7,8 @@ import { Load, type ProcessIndex } from './load.ts'
 /** Each driver is loaded only where it is used. */
 const DRIVERS = {
   decree: async (options) => (await import('../systems/decree-driver.ts')).openDecree(options),
+  'decree-strings': async (options) => (await import('../systems/decree-driver.ts')).openDecree(options, 'strings'),
+  'decree-reads': async (options) => (await import('../systems/decree-driver.ts')).openDecree(options, 'reads'),
   'http-keys': async (options) => (await import('../systems/http-keys-driver.ts')).openHttpKeys(options),
   etcd: async (options) => (await import('../systems/etcd-driver.ts')).openEtcd(options),
   etcd3: async (options) => (await import('../systems/etcd3-driver.ts')).openEtcd3(options),

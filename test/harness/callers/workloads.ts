@@ -2,10 +2,13 @@ import type { Operation } from './driver.ts'
 import { type Keys, piece } from './keys.ts'
 
 /** The operation that callers repeat. */
-export type Workload = 'rmw' | 'put' | 'read' | 'transfer' | 'append-hot' | 'literal' | 'mixed'
+export type Workload = 'rmw' | 'put' | 'read' | 'transfer' | 'append-hot' | 'literal' | 'mixed' | 'update'
 
-/** In the order in which they are listed. */
+/** The workloads for short strings, in the order in which they are listed. */
 export const WORKLOADS: readonly Workload[] = ['rmw', 'put', 'read', 'transfer', 'append-hot', 'literal', 'mixed']
+
+/** The workloads for documents. */
+export const DOCUMENT_WORKLOADS: readonly Workload[] = ['read', 'put', 'update']
 
 /** A description of each workload for readers of the results. */
 export const EXPLAINED: Readonly<Record<Workload, string>> = {
@@ -16,6 +19,7 @@ export const EXPLAINED: Readonly<Record<Workload, string>> = {
   'append-hot': 'appends to the value of one key, the same for all callers, and cuts it to its size',
   literal: 'as rmw, with key and value as literals in a text that is new each time',
   mixed: '90 % read, 10 % rmw',
+  update: 'adds one to a field of a document',
 }
 
 /** Adding one to a number: in one program, or in two calls, of which one reads and the other writes. */
@@ -46,7 +50,8 @@ export function choose(workload: Workload | Counting, keys: Keys, stride: Stride
     case 'literal':
       return { type: workload, key, value: keys.value(number) }
     case 'read':
-      return { type: 'read', key }
+    case 'update':
+      return { type: workload, key }
     case 'mixed':
       if (Math.random() < MIXED_READ_SHARE) return { type: 'read', key }
       return { type: 'rmw', key, value: keys.value(number) }

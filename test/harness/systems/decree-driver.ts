@@ -1,22 +1,31 @@
 import { type CallOptions, connect, type Database, DecreeError, type Result } from '../../../client/index.ts'
+import { type Document, textOf } from '../callers/documents.ts'
 import { type Answer, type Driver, type DriverOptions, FailedCall, groups, type Operation } from '../callers/driver.ts'
 
 const READ = 'get $key;'
 const WRITE = 'x = get $key; put $key $value;'
 const PUT = 'put $key $value;'
 const INCREMENT = 'put $key get $key + $one;'
+const UPDATE = 'd = get $key; d.n += 1; put $key d;'
+const REWRITE = 'd = get $key; put $key d;'
 const TRANSFER = 'a = get $from; if a >= $amount { b = get $to; put $from a - $amount; put $to b + $amount; }'
 /** Maximum size of the values that one program writes or reads when filling or reading back keys. */
 const BYTES_AT_ONCE = 1024 * 1024
 /** Deadline of such a program, and for connecting, in ms. It is long, because the disk or the machine may be busy. */
 const FILL_MS_MAX = 60_000
 
-/** Uses the public library: by default one connection for all callers. */
-export async function openDecree(given: DriverOptions): Promise<Driver> {
+/**
+ * Uses the public library: by default one connection for all callers. With the variant `strings`, documents are stored as JSON
+ * text. With the variant `reads`, an update returns the old document, which is the library's default.
+ */
+export async function openDecree(given: DriverOptions, variant?: 'strings' | 'reads'): Promise<Driver> {
   const { addresses, connections = [addresses], access, keys } = given
   const open = connections.map((servers) => connect({ servers, ...access, timeoutMs: FILL_MS_MAX }))
   const databases = await Promise.all(open)
   const options: CallOptions = { timeoutMs: given.timeoutMs }
+  const updateOptions = variant === 'reads' ? options : { ...options, reads: false }
+  const toStored = (value: string | number | Document) =>
+    variant === 'strings' && typeof value === 'object' ? textOf(value) : value
   const append = `x = get $key; put $key slice(x + $piece, -${keys.valueBytes});`
   const fitting = (from: number, to: number) =>
     groups(from, to, Math.max(1, Math.floor(BYTES_AT_ONCE / keys.valueBytes)))
@@ -34,7 +43,7 @@ export async function openDecree(given: DriverOptions): Promise<Driver> {
       case 'read':
         return db.run(READ, { key }, options)
       case 'rmw':
-        return db.run(WRITE, { key, value: operation.value }, options)
+        return db.run(WRITE, { key, value: toStored(operation.value) }, options)
       case 'literal': {
         const name = JSON.stringify(key)
         return db.run(`x = get ${name}; put ${name} ${JSON.stringify(operation.value)};`, {}, options)
@@ -42,7 +51,9 @@ export async function openDecree(given: DriverOptions): Promise<Driver> {
       case 'append':
         return db.run(append, { key, piece: operation.piece }, options)
       case 'put':
-        return db.run(PUT, { key, value: operation.value }, options)
+        return db.run(PUT, { key, value: toStored(operation.value) }, options)
+      case 'update':
+        return db.run(variant === 'strings' ? REWRITE : UPDATE, { key }, updateOptions)
       case 'increment':
         return db.run(INCREMENT, { key, one: 1 }, options)
       case 'get-and-put':
@@ -70,7 +81,7 @@ export async function openDecree(given: DriverOptions): Promise<Driver> {
 
     async fill(from, to) {
       for (const group of fitting(from, to)) {
-        const entries = group.map((key) => [keys.nameOf(key), keys.firstValue(key)])
+        const entries = group.map((key) => [keys.nameOf(key), toStored(keys.firstValue(key))])
         await next().run('for key, value in $entries { put key value; }', { entries }, { timeoutMs: FILL_MS_MAX })
       }
     },
@@ -82,6 +93,8 @@ export async function openDecree(given: DriverOptions): Promise<Driver> {
         const name = keys.nameOf(key)
         const { reads, revision } = committed(await run(operation, name))
         const answer = { revision: Number(revision) }
+        if (operation.type === 'update' && variant !== 'reads')
+          return { revision: answer.revision, isUnchanged: variant === 'strings' }
         return operation.type === 'put' ? answer : { ...answer, read: keys.numberOf(key, reads.get(name)) }
       } catch (error) {
         if (!(error instanceof DecreeError)) throw error

@@ -1,5 +1,6 @@
 import { waitFor } from '../../support/wait.ts'
-import { type Answer, type Driver, FailedCall, type Operation, type Received } from '../callers/driver.ts'
+import { type Document, textOf } from '../callers/documents.ts'
+import { type Answer, type Driver, FailedCall, groups, type Operation, type Received } from '../callers/driver.ts'
 import type { Keys } from '../callers/keys.ts'
 
 export interface EtcdAnswer {
@@ -28,6 +29,9 @@ export interface EtcdChannel {
   readonly watch?: (prefix: string, count: number, received: Received) => Promise<void>
 }
 
+/** Maximum size of the values in one request when filling, because the light gRPC client sends only small requests. */
+const FILL_BYTES_MAX = 16 * 1024
+
 /** The last known state of a key that only one caller writes. */
 interface Known {
   readonly modRevision: number
@@ -54,12 +58,13 @@ export class EtcdCallers implements Driver {
   }
 
   async fill(from: number, to: number): Promise<void> {
-    const keys = Array.from({ length: to - from }, (_, n) => from + n)
-    // Only keys that do not exist: an attempt that was given up may arrive late.
-    const writes = keys.map((key) => {
-      return { key: this.#keys.nameOf(key), value: String(this.#keys.firstValue(key)), modRevision: 0 }
-    })
-    await waitFor('etcd to be filled', () => this.#channel.transact(writes))
+    for (const keys of groups(from, to, Math.max(1, Math.floor(FILL_BYTES_MAX / this.#keys.valueBytes)))) {
+      // Only keys that do not exist: an attempt that was given up may arrive late.
+      const writes = keys.map((key) => {
+        return { key: this.#keys.nameOf(key), value: textOf(this.#keys.firstValue(key)), modRevision: 0 }
+      })
+      await waitFor('etcd to be filled', () => this.#channel.transact(writes))
+    }
   }
 
   prepare(): Promise<void> {
@@ -97,7 +102,8 @@ export class EtcdCallers implements Driver {
       }
       case 'put': {
         const { key, value } = operation
-        const { revision } = await this.#channel.transact([{ key: this.#keys.nameOf(key), value, modRevision: null }])
+        const write = { key: this.#keys.nameOf(key), value: textOf(value), modRevision: null }
+        const { revision } = await this.#channel.transact([write])
         this.#known.set(key, { modRevision: revision, number: this.#keys.numberOf(key, value) })
         return { revision }
       }
@@ -109,6 +115,14 @@ export class EtcdCallers implements Driver {
       case 'get-and-put': {
         const was = await this.#read(operation.key)
         const revision = await this.#replace([[operation.key, was, String(was.number + 1)]])
+        return { revision, read: was.number }
+      }
+      case 'update': {
+        const { key } = operation
+        const { value, modRevision } = await this.#get(key)
+        const document = JSON.parse(value) as Document
+        const was = { modRevision, number: this.#keys.numberOf(key, document) }
+        const revision = await this.#replace([[key, was, { ...document, n: document.n + 1 }]])
         return { revision, read: was.number }
       }
       case 'transfer': {
@@ -129,9 +143,13 @@ export class EtcdCallers implements Driver {
     }
   }
 
-  async #replace(writes: readonly (readonly [key: number, was: Known, value: string])[]): Promise<number> {
+  async #replace(writes: readonly (readonly [key: number, was: Known, value: string | Document])[]): Promise<number> {
     const answer = await this.#channel.transact(
-      writes.map(([key, { modRevision }, value]) => ({ key: this.#keys.nameOf(key), value, modRevision })),
+      writes.map(([key, { modRevision }, value]) => ({
+        key: this.#keys.nameOf(key),
+        value: textOf(value),
+        modRevision,
+      })),
     )
     // Nobody else writes the key, so this was a late write of a call that had failed.
     if (!answer.succeeded) throw new FailedCall('conflict', false, 'The key has changed.')
@@ -151,10 +169,17 @@ export class EtcdCallers implements Driver {
   }
 
   async #read(key: number): Promise<Known & { readonly revision: number }> {
+    const { revision, modRevision, value } = await this.#get(key)
+    return { revision, modRevision, number: this.#keys.numberOf(key, value) }
+  }
+
+  async #get(
+    key: number,
+  ): Promise<{ readonly revision: number; readonly modRevision: number; readonly value: string }> {
     const { revision, entries } = await this.#channel.range(this.#keys.nameOf(key))
     const [entry] = entries
     if (entry === undefined) throw new Wrong(`${this.#keys.nameOf(key)} is gone from etcd.`)
-    return { revision, modRevision: entry.modRevision, number: this.#keys.numberOf(key, entry.value) }
+    return { revision, modRevision: entry.modRevision, value: entry.value }
   }
 
   /** Reads the revisions of all keys in advance, so that the first write of each key is as fast as later ones. */

@@ -46,8 +46,8 @@ describe('a light gRPC connection', () => {
     expect(answers.every((answer, n) => messages[n]!.equals(answer))).toBe(true)
   })
 
-  test('takes answers of many frames', async () => {
-    const messages = Array.from({ length: 20 }, (_, n) => Buffer.alloc(16_000, String(n)))
+  test('carries requests and answers of several frames', async () => {
+    const messages = Array.from({ length: 20 }, (_, n) => Buffer.alloc(32_000, String(n)))
     const answers = await Promise.all(messages.map((message) => connection.call('/test/Echo', message)))
     expect(answers.every((answer, n) => messages[n]!.equals(answer))).toBe(true)
   })

@@ -14,6 +14,7 @@ import {
   INITIAL_WINDOW_SIZE,
   numbersFrame,
   PADDED,
+  PAYLOAD_BYTES_MAX,
   PING,
   PREFACE,
   RST_STREAM,
@@ -38,7 +39,7 @@ interface Call {
   /** For a stream of responses: gets each of them. */
   readonly received?: (message: Uint8Array) => void
   /** What has arrived of the response, or of the next ones. */
-  body: Buffer
+  chunks: Buffer[]
   /** For a stream: number of data bytes that its window has lost. */
   taken: number
 }
@@ -59,7 +60,7 @@ export class GrpcConnection {
   #out: Buffer[] = []
   /** Number of data bytes that the server's flow control currently accepts. */
   #window = FIRST_WINDOW_BYTES
-  #waiting: Buffer[] = []
+  #waiting: { readonly request: Buffer; readonly dataBytes: number }[] = []
   #failure: Error | null = null
 
   /** `address`: `host:port` */
@@ -83,19 +84,25 @@ export class GrpcConnection {
     this.#widen(UINT31_MAX - FIRST_WINDOW_BYTES)
   }
 
-  /** Calls the method at `path` with an encoded message. Returns the encoded response. Throws `GrpcFailure`. */
+  /**
+   * Calls the method at `path` with an encoded message, and returns the encoded response. Throws `GrpcFailure`. The message
+   * must be smaller than 32 KiB: it is only sent as a whole, and a server may restore its window only when half of it is used.
+   */
   call(path: string, message: Uint8Array): Promise<Uint8Array> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
     const stream = this.#nextStream
     this.#nextStream += 2
     const body = bodyOf(message)
-    // Each message is a single frame, because the messages of this benchmark are far smaller than the 16 KiB that every
-    // server accepts.
-    const head = frame(HEADERS, END_HEADERS, stream, this.#headersOf(path))
-    const request = Buffer.concat([head, frame(DATA, END_STREAM, stream, body)])
+    const frames = [frame(HEADERS, END_HEADERS, stream, this.#headersOf(path))]
+    for (let at = 0; at < body.length; at += PAYLOAD_BYTES_MAX) {
+      const end = at + PAYLOAD_BYTES_MAX
+      frames.push(frame(DATA, end < body.length ? 0 : END_STREAM, stream, body.subarray(at, end)))
+    }
+    const request = Buffer.concat(frames)
     return new Promise((resolve, reject) => {
-      this.#calls.set(stream, { resolve, reject, body: Buffer.alloc(0), taken: 0 })
-      if (this.#waiting.length > 0 || this.#window < body.length) this.#waiting.push(request)
+      this.#calls.set(stream, { resolve, reject, chunks: [], taken: 0 })
+      if (this.#waiting.length > 0 || this.#window < body.length)
+        this.#waiting.push({ request, dataBytes: body.length })
       else this.#transmit(request, body.length)
     })
   }
@@ -113,7 +120,7 @@ export class GrpcConnection {
     if (dataBytes > this.#window) return Promise.reject(new GrpcFailure('The requests exceed the window.'))
     const frames = bodies.map((body) => frame(DATA, 0, stream, body))
     return new Promise((resolve, reject) => {
-      this.#calls.set(stream, { resolve, reject, received, body: Buffer.alloc(0), taken: 0 })
+      this.#calls.set(stream, { resolve, reject, received, chunks: [], taken: 0 })
       this.#transmit(Buffer.concat([frame(HEADERS, END_HEADERS, stream, this.#headersOf(path)), ...frames]), dataBytes)
     })
   }
@@ -162,7 +169,7 @@ export class GrpcConnection {
         if (type === DATA) {
           const data = flags & PADDED ? payload.subarray(1, payload.length - (payload[0] ?? 0)) : payload
           if (call.received !== undefined) this.#pass(stream, call, call.received, data, payload.length)
-          else call.body = call.body.length === 0 ? Buffer.from(data) : Buffer.concat([call.body, data])
+          else call.chunks.push(data)
         }
         if (flags & END_STREAM) this.#end(stream, call)
         return
@@ -187,7 +194,7 @@ export class GrpcConnection {
 
   /** Passes on each whole response of a stream. */
   #pass(stream: number, call: Call, received: (message: Uint8Array) => void, data: Buffer, taken: number): void {
-    const bytes = call.body.length === 0 ? data : Buffer.concat([call.body, data])
+    const bytes = call.chunks.length === 0 ? data : Buffer.concat([...call.chunks, data])
     let at = 0
     while (bytes.length - at >= MESSAGE_HEADER) {
       const end = at + MESSAGE_HEADER + bytes.readUInt32BE(at + 1)
@@ -195,7 +202,7 @@ export class GrpcConnection {
       received(bytes.subarray(at + MESSAGE_HEADER, end))
       at = end
     }
-    call.body = Buffer.from(bytes.subarray(at))
+    call.chunks = at === bytes.length ? [] : [bytes.subarray(at)]
     call.taken += taken
     if (call.taken < WINDOW_STEP) return
     this.#widen(call.taken, stream)
@@ -206,7 +213,8 @@ export class GrpcConnection {
    * Trailers without a message mean that the call failed. The error message is not decoded, because it is compressed
    * with HPACK.
    */
-  #end(stream: number, { resolve, reject, received, body }: Call): void {
+  #end(stream: number, { resolve, reject, received, chunks }: Call): void {
+    const body = Buffer.concat(chunks)
     this.#calls.delete(stream)
     if (received !== undefined) reject(new GrpcFailure('The server has ended the call.'))
     else if (body.length < MESSAGE_HEADER) reject(new GrpcFailure('The server refused the call.'))
@@ -216,9 +224,9 @@ export class GrpcConnection {
   #grow(bytes: number): void {
     this.#window += bytes
     while (this.#waiting[0] !== undefined) {
-      const dataBytes = dataBytesOf(this.#waiting[0])
+      const { request, dataBytes } = this.#waiting[0]
       if (this.#window < dataBytes) return
-      this.#transmit(this.#waiting[0], dataBytes)
+      this.#transmit(request, dataBytes)
       this.#waiting.shift()
     }
   }
@@ -258,9 +266,4 @@ function bodyOf(message: Uint8Array): Buffer {
   body.writeUInt32BE(message.length, 1)
   body.set(message, MESSAGE_HEADER)
   return body
-}
-
-/** Length of the request's second frame, which contains the data. */
-function dataBytesOf(request: Buffer): number {
-  return request.readUIntBE(HEAD_BYTES + request.readUIntBE(0, 3), 3)
 }

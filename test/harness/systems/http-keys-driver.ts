@@ -1,3 +1,4 @@
+import { textOf } from '../callers/documents.ts'
 import { type Answer, type Driver, type DriverOptions, FailedCall } from '../callers/driver.ts'
 import { HttpLine } from './http-line.ts'
 
@@ -37,10 +38,10 @@ export async function openHttpKeys({ addresses: [address = ''], keys }: DriverOp
   return {
     ownKeys: false,
     async fill(from, to) {
-      for (let key = from; key < to; key += 1) await put(key, String(keys.firstValue(key)))
+      for (let key = from; key < to; key += 1) await put(key, textOf(keys.firstValue(key)))
     },
     async perform(operation) {
-      if (operation.type === 'put') return put(operation.key, operation.value)
+      if (operation.type === 'put') return put(operation.key, textOf(operation.value))
       if (operation.type === 'read') return get(operation.key)
       throw new Error(`No single request does what ${operation.type} does.`)
     },

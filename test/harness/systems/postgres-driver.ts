@@ -1,5 +1,6 @@
 import pg from 'pg'
 import { hostOf, portOf } from '../../../proto/address.ts'
+import { textOf } from '../callers/documents.ts'
 import { type Driver, type DriverOptions, FailedCall, type Operation } from '../callers/driver.ts'
 import type { Keys } from '../callers/keys.ts'
 
@@ -39,7 +40,7 @@ export async function openPostgres({ addresses: [address = ''], keys, callersMax
 
     async fill(from, to) {
       const all = Array.from({ length: to - from }, (_, n) => from + n)
-      const values = all.map((key) => String(keys.firstValue(key)))
+      const values = all.map((key) => textOf(keys.firstValue(key)))
       await pool.query({ name: 'fill', text: FILL, values: [all.map((key) => keys.nameOf(key)), values] })
     },
 
@@ -82,9 +83,9 @@ function statementFor(operation: Operation, keys: Keys): Statement {
     case 'read':
       return { name: 'read', text: READ, values: [keys.nameOf(operation.key)] }
     case 'put':
-      return { name: 'put', text: PUT, values: [keys.nameOf(operation.key), operation.value] }
+      return { name: 'put', text: PUT, values: [keys.nameOf(operation.key), textOf(operation.value)] }
     case 'rmw':
-      return { name: 'rmw', text: RMW, values: [keys.nameOf(operation.key), operation.value] }
+      return { name: 'rmw', text: RMW, values: [keys.nameOf(operation.key), textOf(operation.value)] }
     case 'transfer': {
       const { from, to, amount } = operation
       return { name: 'transfer', text: TRANSFER, values: [keys.nameOf(from), keys.nameOf(to), amount] }

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { createClient } from '@redis/client'
+import { textOf } from '../callers/documents.ts'
 import { type Driver, type DriverOptions, FailedCall, type Operation } from '../callers/driver.ts'
 
 /** The equivalent of `x = get $key; put $key $value;`. */
@@ -49,9 +50,9 @@ async function open(
       case 'read':
         return ['GET', keys.nameOf(operation.key)]
       case 'put':
-        return ['SET', keys.nameOf(operation.key), operation.value]
+        return ['SET', keys.nameOf(operation.key), textOf(operation.value)]
       case 'rmw':
-        return ['EVALSHA', RMW_SHA, '1', keys.nameOf(operation.key), operation.value]
+        return ['EVALSHA', RMW_SHA, '1', keys.nameOf(operation.key), textOf(operation.value)]
       case 'append':
         return ['EVALSHA', appendSha, '1', keys.nameOf(operation.key), operation.piece]
       case 'transfer': {
@@ -69,7 +70,7 @@ async function open(
 
     async fill(from, to) {
       const words = ['MSET']
-      for (let key = from; key < to; key += 1) words.push(keys.nameOf(key), String(keys.firstValue(key)))
+      for (let key = from; key < to; key += 1) words.push(keys.nameOf(key), textOf(keys.firstValue(key)))
       await first.sendCommand(words)
     },
 

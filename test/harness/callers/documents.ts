@@ -1,0 +1,31 @@
+/** A JSON document as an application might store it. Callers change only `n`, which is the number of the value. */
+export type Document = { readonly n: number; readonly rows: readonly Row[] }
+
+type Row = { readonly id: number; readonly name: string; readonly price: number; readonly ok: boolean }
+
+/** A document with this many rows has about 30 KB, which still fits into one request of the light gRPC client. */
+export const ROWS_MAX = 600
+
+/** Each row has about 50 bytes as JSON. */
+export function createRows(count: number): readonly Row[] {
+  return Array.from({ length: count }, (_, id) => ({ id, name: `item ${id}`, price: id * 3, ok: true }))
+}
+
+/**
+ * Whether the value is a document with these rows. Only the number of rows and one random row are compared, so that the
+ * check costs much less than decoding the document.
+ */
+export function isDocumentWith(rows: readonly Row[], value: unknown): value is Document {
+  const document = value as Partial<Document> | null | undefined
+  if (!Number.isSafeInteger(document?.n) || document?.rows?.length !== rows.length) return false
+  const index = Math.floor(Math.random() * rows.length)
+  const [row, expected] = [document.rows[index], rows[index]]
+  return ROW_FIELDS.every((field) => row?.[field] === expected?.[field])
+}
+
+const ROW_FIELDS = ['id', 'name', 'price', 'ok'] as const
+
+/** Serializes a value for a system that stores only text. */
+export function textOf(value: string | number | Document): string {
+  return typeof value === 'string' ? value : JSON.stringify(value)
+}
