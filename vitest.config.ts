@@ -59,7 +59,7 @@ export default defineConfig(({ mode }) => ({
       ...(mode === 'quick' ? SLOW : []),
       ...(mode === 'slow' ? LONG : []),
     ],
-    setupFiles: ['test/support/seed.ts'],
+    setupFiles: ['test/support/seed.ts', 'test/support/encoded-values.ts'],
     pool: 'forks',
     // Three nodes and a browser are enough for two cores.
     fileParallelism: mode !== 'browser',

@@ -1,7 +1,7 @@
 import { readNumber } from './builtins/number-text.ts'
 import { exceeded, TokenError } from './errors.ts'
 import { limits } from './limits.ts'
-import type { Value } from './value.ts'
+import { opened, type Value } from './value.ts'
 import { isList, type Spend, spendBytes, typeName } from './values.ts'
 
 /** A binary operator. `at` is its token. Throws a TokenError there. Reports the cost of work that grows with the data. */
@@ -25,10 +25,12 @@ export function add(left: Value, right: Value, at: number, spend: Spend): Value 
     case 'number':
       if (isNumber(right)) return float(left + Number(right), left, '+', right, at)
       break
-    case 'object':
-      if (left instanceof Uint8Array && right instanceof Uint8Array) return joinBytes(left, right, at, spend)
-      if (isList(left) && isList(right)) return joinLists(left, right, at, spend)
+    case 'object': {
+      const [first, second] = [opened(left), opened(right)]
+      if (first instanceof Uint8Array && second instanceof Uint8Array) return joinBytes(first, second, at, spend)
+      if (isList(first) && isList(second)) return joinLists(first, second, at, spend)
       break
+    }
     case 'boolean':
       break
     default:

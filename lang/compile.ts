@@ -6,7 +6,7 @@ import { compileRange } from './compile/scan.ts'
 import { TokenError } from './errors.ts'
 import type { Frame } from './frame.ts'
 import { isKeep, type Lifetime, ttlOf } from './ttl.ts'
-import type { Value } from './value.ts'
+import { type Opened, opened, type Value } from './value.ts'
 import { isList, isMap, typeName } from './values.ts'
 
 /** Executes statements in a frame, and returns how execution goes on. Throws a TokenError. */
@@ -135,7 +135,7 @@ function compileFor({ names, each, body, at }: For, facts: Facts): Perform {
   return (frame) => {
     frame.step(at)
     let index = 0
-    for (const item of itemsOf(items(frame), names.length, each.at)) {
+    for (const item of itemsOf(opened(items(frame)), names.length, each.at)) {
       frame.step(at)
       assign(frame, item, index)
       index += 1
@@ -148,7 +148,7 @@ function compileFor({ names, each, body, at }: For, facts: Facts): Perform {
 }
 
 /** What a loop with this number of names iterates over. Values are immutable, so the loop body cannot change it. */
-function itemsOf(value: Value, names: number, at: number): Iterable<Value> {
+function itemsOf(value: Opened, names: number, at: number): Iterable<Value> {
   if (isList(value)) return value
   if (isMap(value)) return names === 1 ? value.keys() : value
   const advice = value === null ? '; write a ?? [] where a may be absent' : ''
@@ -166,7 +166,8 @@ function assignOne([name]: readonly [string], facts: Facts): Assign {
 
 function assignTwo([first, second]: readonly [string, string], facts: Facts, at: number): Assign {
   const [firstSlot, secondSlot] = [slotOf(first, facts), slotOf(second, facts)]
-  return (frame, item, index) => {
+  return (frame, pair, index) => {
+    const item = opened(pair)
     if (!isList(item) || item.length !== 2) {
       const found = `element ${index} is ${isList(item) ? `a list of ${item.length}` : typeName(item)}`
       throw new TokenError('type_error', `for with two names goes over a map, or lists of two elements; ${found}`, at)

@@ -7,9 +7,10 @@ import { costs, limits } from './limits.ts'
 import { firstIndex, OwnKeys } from './own-keys.ts'
 import { Ownership } from './ownership.ts'
 import type { Guard, ProgramView, RunOptions, ScanRange, ViewEntry, Written } from './run.ts'
+import { DECODED_RATIO_MAX, decodedBytes, spendRead, valueBytes } from './size.ts'
 import type { Lifetime } from './ttl.ts'
 import type { Value } from './value.ts'
-import { compareKeys, type Spend, spendBytes, spendRead, tooDeep, valueBytes } from './values.ts'
+import { compareKeys, type Spend, spendBytes, tooDeep } from './values.ts'
 
 /** One execution of a program: its variables, reads, writes and cost. */
 export class Frame implements CallContext {
@@ -242,11 +243,14 @@ export class Frame implements CallContext {
     const known = this.#keys.get(key)
     if (known !== undefined) return known
     const entry = this.#view.get(key)
-    const before = entry === undefined || entry.value === null ? undefined : entry
+    let before = entry === undefined || entry.value === null ? undefined : entry
+    // What a program costs must not reveal the size of a value that it may not read, but replaces.
+    if (before !== undefined && this.#guard?.mayRead(key) !== false) {
+      const value = spendRead(before.value, this.spend)
+      if (value !== before.value) before = { ...before, value }
+    }
     const found: KnownKey = { before, isRead: false }
     this.#keys.set(key, found)
-    // What a program costs must not reveal the size of a value that it may not read, but replaces.
-    if (before !== undefined && this.#guard?.mayRead(key) !== false) spendRead(before.value, this.spend)
     return found
   }
 
@@ -312,8 +316,7 @@ export class Frame implements CallContext {
     const value = (isOwn ? this.writes.get(key) : undefined)?.value
     const shown = value === undefined ? (entry?.value ?? null) : value
     if (shown === null) return false
-    spendRead(shown, this.#spendOnScan)
-    take(key, shown, entry)
+    take(key, spendRead(shown, this.#spendOnScan), entry)
     return true
   }
 
@@ -325,10 +328,12 @@ export class Frame implements CallContext {
 
   #checkWritten(value: Value, bytes: number, at: number): void {
     if (bytes === Number.POSITIVE_INFINITY) throw tooDeep('a value', at)
-    if (bytes > limits.valueBytesMax) {
-      // For values with parts, `bytes` is only a lower bound, because counting stops at the limit.
-      const what = `a value of ${bytes} bytes${typeof value === 'string' ? '' : ' or more'}`
-      throw exceeded('valueBytesMax', what, bytes, at)
+    // Measuring encoded parts takes time, so it is skipped for values that are certainly small enough.
+    const size = bytes * DECODED_RATIO_MAX > limits.valueBytesMax ? decodedBytes(value, limits.valueBytesMax) : bytes
+    if (size > limits.valueBytesMax) {
+      // For values with parts, `size` is only a lower bound, because counting stops at the limit.
+      const what = `a value of ${size} bytes${typeof value === 'string' ? '' : ' or more'}`
+      throw exceeded('valueBytesMax', what, size, at)
     }
     spendBytes(bytes, this.spend)
   }

@@ -1,7 +1,7 @@
 import { TokenError } from './errors.ts'
 import { limits } from './limits.ts'
 import type { Value } from './value.ts'
-import { compareKeys, isList, isMap, typeName } from './values.ts'
+import { compareKeys, typeName } from './values.ts'
 
 /** Why a value cannot be a key, as the end of a sentence; undefined if it can. */
 export function keyProblem(value: Value): string | undefined {
@@ -49,6 +49,6 @@ export function checkedKey(
 }
 
 function adviceOnKey(value: Value): string {
-  if (isMap(value)) return '; write (x.name) for a key that a map contains'
-  return isList(value) ? '; the entries of a scan are read by for key, value in scan prefix' : ''
+  if (typeName(value) === 'map') return '; write (x.name) for a key that a map contains'
+  return typeName(value) === 'list' ? '; the entries of a scan are read by for key, value in scan prefix' : ''
 }

@@ -72,6 +72,11 @@ export const costs = {
   entry: 4,
   /** Building, writing or comparing this many bytes costs 1. */
   bytesPerUnit: 64,
-  /** Reading this many bytes of a value from the store costs 1. For lists and maps it is a quarter of them. */
+  /** Reading this many bytes of a value from the store costs 1. */
   bytesReadPerUnit: 256,
+  /**
+   * Opening one level of a stored list or map costs this many times as much as reading it. Released versions charged four
+   * times for reading the whole value, so a higher weight would stop programs that they ran.
+   */
+  openedWeight: 3,
 } as const

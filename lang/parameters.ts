@@ -3,10 +3,11 @@ import { exceeded, TokenError } from './errors.ts'
 import { keyProblem, prefixProblem } from './keys.ts'
 import { limits } from './limits.ts'
 import { shown, shownNames } from './shown.ts'
+import { valueBytes } from './size.ts'
 import { nearestName } from './suggestion.ts'
 import { isWellFormed } from './text.ts'
-import type { Value } from './value.ts'
-import { compareKeys, isList, isMap, tooDeep, valueBytes } from './values.ts'
+import { Encoded, type Value } from './value.ts'
+import { compareKeys, isList, isMap, tooDeep } from './values.ts'
 
 /**
  * Checks the parameters of a program: their names are those that the text uses, their values are valid, and those used
@@ -87,7 +88,7 @@ function canonicalValue(value: Value, name: string, depth: number): Value {
       if (Number.isFinite(value)) return Object.is(value, -0) ? 0 : value
       throw invalid(`${named(name)} contains a float that is not finite`)
     case 'object':
-      if (value instanceof Uint8Array) return value
+      if (value instanceof Uint8Array || value instanceof Encoded) return value
       if (isList(value)) return canonicalList(value, name, depth)
       if (isMap(value)) return canonicalMap(value, name, depth)
       break

@@ -10,8 +10,8 @@ import { parseShape, treeOf } from './parse.ts'
 import type { ProgramView, RunOptions, RunResult } from './run.ts'
 import { scan } from './scan.ts'
 import { type Shape, shapeOfTree } from './shape.ts'
+import { valueBytes } from './size.ts'
 import type { Value } from './value.ts'
-import { valueBytes } from './values.ts'
 
 /** A compiled program. It is stateless, so it can run any number of times. */
 export interface Program {
@@ -97,31 +97,34 @@ export class BoundProgram implements Program {
       const frame = new Frame(facts, this.#literals, checked, view, options)
       try {
         perform(frame)
-        return this.#result(frame)
+        return this.#result(frame, options.omitsReads === true ? NO_READS : this.#reads(frame))
       } finally {
         options.onCost?.(frame.cost)
       }
     })
   }
 
-  #result(frame: Frame): RunResult {
-    const { hasAborted, value } = frame
-    const status = hasAborted ? 'aborted' : 'committed'
+  #reads(frame: Frame): RunResult['reads'] {
     const { literalReads, parameterReads } = this.#compiled.facts
     // They have been checked to be keys.
     for (const slot of literalReads) frame.promise(this.#literals[slot] as string)
     for (const name of parameterReads) frame.promise(frame.parameters.get(name) as string)
     const reads = new Map<string, Value>()
+    for (const [key, before] of frame.readEntries()) reads.set(key, before.value)
+    return reads
+  }
+
+  #result(frame: Frame, reads: RunResult['reads']): RunResult {
+    const { hasAborted, value } = frame
+    const status = hasAborted ? 'aborted' : 'committed'
     let bytes = valueBytes(value)
-    for (const [key, before] of frame.readEntries()) {
-      reads.set(key, before.value)
-      bytes += Buffer.byteLength(key) + valueBytes(before.value) + READ_BYTES
-    }
+    for (const [key, read] of reads) bytes += Buffer.byteLength(key) + valueBytes(read) + READ_BYTES
     if (bytes > limits.resultBytesMax) throw exceeded('resultBytesMax', `a result of ${bytes} bytes`, bytes, undefined)
     return { reads, status, value, writes: hasAborted ? NO_WRITES : frame.writes }
   }
 }
 
+const NO_READS: RunResult['reads'] = new Map()
 const NO_WRITES: RunResult['writes'] = new Map()
 
 /** The size of an entry's tags and lengths in an encoded result. */

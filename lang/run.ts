@@ -82,6 +82,8 @@ export interface RunOptions {
   readonly nowMs?: number
   /** Returns a new id for each `uuid()`. Without it `uuid()` is an error. */
   readonly uuid?: () => string
+  /** Whether the result leaves `reads` empty, so that the values do not count towards its size. Default: false. */
+  readonly omitsReads?: boolean
   /** Called once with the cost of the execution, however it ended. */
   readonly onCost?: (cost: number) => void
 }

@@ -1,13 +1,42 @@
 /**
  * A value of the language at run time. An int is a `bigint` (64-bit signed), a float is a `number` (finite, no negative
- * zero), bytes are a `Uint8Array`, a map is a `Map` in key order (by code point). Null means absence.
+ * zero), bytes are a `Uint8Array`, a map is a `Map` in key order (by code point). Null means absence. A list or map may
+ * also be `Encoded`.
  */
-export type Value =
-  | null
-  | boolean
-  | bigint
-  | number
-  | string
-  | Uint8Array
-  | readonly Value[]
-  | ReadonlyMap<string, Value>
+export type Value = Opened | Encoded
+
+/** A value whose outermost level is decoded. The elements of a list or map may still be encoded. */
+export type Opened = null | boolean | bigint | number | string | Uint8Array | Container
+
+export type Container = readonly Value[] | ReadonlyMap<string, Value>
+
+/**
+ * A valid, non-empty list or map in its encoded form. Programs copy, store and return it without decoding it. When a
+ * program looks inside, only one level is decoded, so reading or changing a field decodes only the path to that field.
+ *
+ * The language does not know the encoding. The node implements this class.
+ */
+export abstract class Encoded {
+  abstract readonly type: 'list' | 'map'
+  abstract readonly bytes: Uint8Array
+
+  /** Decodes the outermost level. Every call returns the same object, which must not be modified. */
+  abstract open(): Container
+
+  /**
+   * Returns a copy that reports each level that is opened, at any depth. `onOpen` receives the size of the level by the
+   * measure of `decodedBytes`, without the lists and maps inside it.
+   */
+  abstract metered(onOpen: (bytes: number) => void): Encoded
+
+  /** The result of `valueBytes` for the fully decoded value. Takes time in proportion to the size. */
+  abstract decodedBytes(): number
+
+  /** Whether the value stays within `valueNestingMax` when it is placed inside `depth` lists and maps. */
+  abstract fitsAt(depth: number): boolean
+}
+
+/** Decodes the outermost level of a value, if necessary. */
+export function opened(value: Value): Opened {
+  return value instanceof Encoded ? value.open() : value
+}

@@ -2,9 +2,9 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { compareKeys, equalValues, limits, type Value, valueBytes } from './index.ts'
 import { costs } from './limits.ts'
+import { spendRead } from './size.ts'
 import { faultOf } from './testing/errors.ts'
 import { anyValue } from './testing/values.ts'
-import { spendRead } from './values.ts'
 
 const bytes = (...items: number[]): Uint8Array => new Uint8Array(items)
 const map = (items: Readonly<Record<string, Value>>): ReadonlyMap<string, Value> => new Map(Object.entries(items))

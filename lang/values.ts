@@ -1,6 +1,6 @@
 import { exceeded, type TokenError } from './errors.ts'
 import { costs, limits } from './limits.ts'
-import type { Value } from './value.ts'
+import { Encoded, type Opened, opened, type Value } from './value.ts'
 
 /** The name of a value's type in the language. */
 export type TypeName = 'null' | 'bool' | 'int' | 'float' | 'string' | 'bytes' | 'list' | 'map'
@@ -17,15 +17,16 @@ export function typeName(value: Value): TypeName {
     case 'string':
       return 'string'
     default:
+      if (value instanceof Encoded) return value.type
       return value instanceof Uint8Array ? 'bytes' : isList(value) ? 'list' : 'map'
   }
 }
 
-export function isList(value: Value): value is readonly Value[] {
+export function isList(value: Opened): value is readonly Value[] {
   return Array.isArray(value)
 }
 
-export function isMap(value: Value): value is ReadonlyMap<string, Value> {
+export function isMap(value: Opened): value is ReadonlyMap<string, Value> {
   return value instanceof Map
 }
 
@@ -92,12 +93,16 @@ function areEqual(a: Value, b: Value, depth: number, spend: Spend, at: number | 
 }
 
 function areContentsEqual(
-  a: Value & object,
-  b: Value & object,
+  left: Value & object,
+  right: Value & object,
   depth: number,
   spend: Spend,
   at: number | undefined,
 ): boolean {
+  if (left instanceof Encoded && right instanceof Encoded && left.bytes === right.bytes) return true
+  const a = opened(left)
+  const b = opened(right)
+  if (a === b) return true
   if (a instanceof Uint8Array) {
     if (!(b instanceof Uint8Array) || a.byteLength !== b.byteLength) return false
     spendBytes(a.byteLength, spend)
@@ -131,71 +136,14 @@ export function tooDeep(what: string, at: number | undefined): TokenError {
   return exceeded('valueNestingMax', `the nesting of ${what}, ${levels} levels or more,`, levels, at)
 }
 
-/**
- * Estimates the encoded size of a value in bytes, rather too high than too low. Returns Infinity if it is nested deeper
- * than `valueNestingMax`. Counting stops once the size exceeds `bytesMax`: parts that occur several times count each
- * time, so a value that is small in memory can be huge when encoded. The default exceeds every limit on the size of a
- * value.
- */
-export function valueBytes(value: Value, bytesMax: number = limits.resultBytesMax): number {
-  return withValue(0, value, 0, bytesMax)
-}
-
-/**
- * Each of these functions adds to the bytes counted so far. Lists and maps have a function each, because V8 gives up the
- * optimized code of a loop that meets new types, and takes long to make it again.
- */
-function withValue(bytes: number, value: Value, depth: number, bytesMax: number): number {
-  if (value === null) return bytes + 2
-  switch (typeof value) {
-    case 'boolean':
-      return bytes + 2
-    case 'number':
-      return bytes + 9
-    case 'bigint':
-      return bytes + 11
-    case 'string':
-      return bytes + FIELD_BYTES + Buffer.byteLength(value)
-    default:
-      if (value instanceof Uint8Array) return bytes + FIELD_BYTES + value.byteLength
-      if (depth >= limits.valueNestingMax && !isEmpty(value)) return Number.POSITIVE_INFINITY
-      if (isList(value)) return withElements(bytes + FIELD_BYTES, value, depth + 1, bytesMax)
-      // Parameters are measured before their types are checked.
-      return isMap(value) ? withEntries(bytes + FIELD_BYTES, value, depth + 1, bytesMax) : bytes
-  }
-}
-
-function withElements(before: number, list: readonly Value[], depth: number, bytesMax: number): number {
-  let bytes = before
-  for (let index = 0; index < list.length && bytes <= bytesMax; index++) {
-    bytes = withValue(bytes + FIELD_BYTES, list[index] ?? null, depth, bytesMax)
-  }
-  return bytes
-}
-
-function withEntries(before: number, map: ReadonlyMap<string, Value>, depth: number, bytesMax: number): number {
-  let bytes = before
-  for (const [key, item] of map) {
-    bytes = withValue(bytes + 3 * FIELD_BYTES + Buffer.byteLength(key), item, depth, bytesMax)
-    if (bytes > bytesMax) break
-  }
-  return bytes
-}
-
-function isEmpty(value: Value): boolean {
+/** Whether the value is a list or map without elements. */
+export function isEmpty(value: Opened): boolean {
   return isList(value) ? value.length === 0 : isMap(value) && value.size === 0
 }
 
 /** Reports the cost of building, writing or comparing so many bytes. */
 export function spendBytes(bytes: number, spend: Spend): void {
   if (bytes >= costs.bytesPerUnit) spend(Math.floor(bytes / costs.bytesPerUnit))
-}
-
-/** Reports the cost of reading a value from the store. Decoding takes time, and more so for a value with many parts. */
-export function spendRead(value: Value, spend: Spend): void {
-  const weight = isList(value) || isMap(value) ? PARTS_WEIGHT : 1
-  const bytes = valueBytes(value) * weight
-  if (bytes >= costs.bytesReadPerUnit) spend(Math.floor(bytes / costs.bytesReadPerUnit))
 }
 
 /** The value under a key; null if there is none. Finding it takes a comparison of two keys. */
@@ -206,13 +154,7 @@ export function valueUnder(map: ReadonlyMap<string, Value>, key: string, spend: 
 
 function FREE(): void {}
 
-/** The cost per byte of a list or map, relative to a string. Measured with lists of nulls and with maps. */
-const PARTS_WEIGHT = 4
-
 /** Up to this length, a comparison by units is as fast as JavaScript's. */
 const SHORT_UNITS = 64
 /** Surrogates and higher units. For strings in Latin-1 this needs no search. */
 const HIGH = /[\ud800-\uffff]/
-
-/** The maximum size of a field's tag and length. */
-const FIELD_BYTES = 6

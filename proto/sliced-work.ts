@@ -1,13 +1,15 @@
+import { TimeBudget, type WorkClock } from './time-budget.ts'
 import { setImmediate } from './timers.ts'
 
 /**
- * Does a slice of some work that costs about `units`, but at least one step, and returns what it cost. To go on, the
+ * Does a slice of some work that costs about `units`, but at least one step, and returns what it cost. To continue, the
  * function must be added again. One unit is the cost of reading or writing a byte of a large message.
  */
 export type Slice = (units: number) => number
 
-/** What is done in one turn of the event loop: a few milliseconds of work. */
+/** A turn of the event loop ends after this many units, or after this time in ms. */
 const UNITS_PER_TURN = 512 * 1024
+const TURN_MS_MAX = 5
 
 /**
  * Work for many clients, in slices: one client after the other, and in each turn of the event loop only a bounded amount.
@@ -17,6 +19,7 @@ export class SlicedWork {
   readonly #unitsAtOnce: number
   readonly #unitsPerTurn: number
   readonly #soon: (run: () => void) => void
+  readonly #budget: TimeBudget
   /** First in, first out. */
   readonly #waiting = new Set<Slice>()
   /** Whether a turn is scheduled or in progress. */
@@ -27,10 +30,12 @@ export class SlicedWork {
     unitsAtOnce = UNITS_PER_TURN,
     unitsPerTurn = UNITS_PER_TURN,
     soon: (run: () => void) => void = setImmediate,
+    clock?: WorkClock,
   ) {
     this.#unitsAtOnce = unitsAtOnce
     this.#unitsPerTurn = unitsPerTurn
     this.#soon = soon
+    this.#budget = new TimeBudget(TURN_MS_MAX, clock)
   }
 
   add(slice: Slice): void {
@@ -42,6 +47,14 @@ export class SlicedWork {
     this.#waiting.delete(slice)
   }
 
+  /** Runs the slice immediately if this turn has time left. The caller must `add` whatever work remains. */
+  tryNow(slice: Slice): void {
+    if (this.#budget.isSpent) return
+    this.#budget.resume()
+    slice(this.#unitsAtOnce)
+    this.#budget.charge()
+  }
+
   #schedule(): void {
     this.#isDue = this.#waiting.size > 0
     if (this.#isDue) this.#soon(() => this.#turn())
@@ -49,11 +62,12 @@ export class SlicedWork {
 
   #turn(): void {
     let left = this.#unitsPerTurn
+    this.#budget.renew()
     // Those that are added again come last.
     for (const slice of this.#waiting) {
       this.#waiting.delete(slice)
       left -= slice(Math.min(left, this.#unitsAtOnce))
-      if (left <= 0) break
+      if (this.#budget.charge() || left <= 0) break
     }
     this.#schedule()
   }

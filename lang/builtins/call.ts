@@ -2,7 +2,7 @@ import type { Builtin, CallContext } from '../builtin.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { keyProblem } from '../keys.ts'
 import { limits } from '../limits.ts'
-import type { Value } from '../value.ts'
+import { opened, type Value } from '../value.ts'
 import { equalValues, isList, isMap, spendBytes, typeName } from '../values.ts'
 import { entriesWeight, Meter } from './weights.ts'
 
@@ -89,12 +89,14 @@ export class Call {
   }
 
   list(value: Value, parameter: string): readonly Value[] {
-    if (isList(value)) return value
+    const list = opened(value)
+    if (isList(list)) return list
     throw this.wrongType(parameter, 'a list', value, '[]')
   }
 
   map(value: Value, parameter: string): ReadonlyMap<string, Value> {
-    if (isMap(value)) return value
+    const map = opened(value)
+    if (isMap(map)) return map
     throw this.wrongType(parameter, 'a map', value, '{}')
   }
 

@@ -1,6 +1,6 @@
 import { elements } from '../shown.ts'
-import type { Value } from '../value.ts'
-import { compareKeys, isList, isMap } from '../values.ts'
+import { opened, type Value } from '../value.ts'
+import { compareKeys, isList, isMap, typeName } from '../values.ts'
 import { type Call, define } from './call.ts'
 import { inKeyOrder } from './order.ts'
 import { entriesWeight, weights } from './weights.ts'
@@ -30,8 +30,9 @@ const set = define(
 
 /** The map or list `x` with `v` under the key or at the index `k`. `mayChange`: nothing else refers to `x`. */
 export function withPart(x: Value, k: Value, v: Value, call: Call, mayChange = false): Value {
-  if (isMap(x)) return withEntry(x, call.mapKey(k, 'k'), v, call, mayChange)
-  if (isList(x)) return withElement(x, call.int(k, 'k'), v, call, mayChange)
+  const holder = opened(x)
+  if (isMap(holder)) return withEntry(holder, call.mapKey(k, 'k'), v, call, mayChange)
+  if (isList(holder)) return withElement(holder, call.int(k, 'k'), v, call, mayChange)
   throw call.wrongType('x', 'a map or list', x, '{}')
 }
 
@@ -62,7 +63,7 @@ const remove = define(
   'remove(list, x)',
   'the list without the elements equal to x',
   ([list = null, x = null], call) => {
-    if (isMap(list)) throw call.typeError('list must be a list, not map; write unset(map, k)')
+    if (typeName(list) === 'map') throw call.typeError('list must be a list, not map; write unset(map, k)')
     const elements = call.list(list, 'list')
     call.buildElements(elements.length, weights.visit)
     return elements.filter((element) => !call.equal(element, x))

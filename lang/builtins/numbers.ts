@@ -1,5 +1,5 @@
 import { shown } from '../shown.ts'
-import type { Value } from '../value.ts'
+import { opened, type Value } from '../value.ts'
 import { isList } from '../values.ts'
 import { type Call, define } from './call.ts'
 import { readFloat, readNumber, toInt } from './number-text.ts'
@@ -115,7 +115,7 @@ function inRange(integer: bigint, call: Call, written: bigint | number = integer
 
 /** Returns the greatest value (`sign` 1) or the least one (-1); of several equal ones, the first. */
 function extreme(args: readonly Value[], sign: 1 | -1, call: Call): Value {
-  const [only = null] = args
+  const only = opened(args[0] ?? null)
   const isOne = args.length === 1
   if (isOne && !isList(only)) throw call.wrongType('one argument', 'a list', only)
   const values = isOne && isList(only) ? only : args

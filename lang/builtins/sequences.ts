@@ -1,11 +1,12 @@
-import type { Value } from '../value.ts'
+import { opened, type Value } from '../value.ts'
 import { isList, isMap } from '../values.ts'
 import { type Call, define } from './call.ts'
 import { characterCount, unitFromEnd, unitFromStart } from './characters.ts'
 import { Search } from './search.ts'
 import { weights } from './weights.ts'
 
-const len = define('len(x)', 'how many characters, bytes, elements or entries x has', ([x = null], call) => {
+const len = define('len(x)', 'how many characters, bytes, elements or entries x has', ([given = null], call) => {
+  const x = opened(given)
   if (typeof x === 'string') {
     call.weigh(x.length)
     return BigInt(characterCount(x))
@@ -19,7 +20,8 @@ const len = define('len(x)', 'how many characters, bytes, elements or entries x 
 const contains = define(
   'contains(x, y)',
   'whether the string x contains y, the list x has an element equal to y, or the map x has the key y',
-  ([x = null, y = null], call) => {
+  ([given = null, y = null], call) => {
+    const x = opened(given)
     if (typeof x === 'string') return containsText(x, call.string(y, 'y'), call)
     if (isList(x)) return containsElement(x, y, call)
     if (isMap(x)) return x.has(call.mapKey(y, 'y'))
@@ -30,7 +32,8 @@ const contains = define(
 const slice = define(
   'slice(x, from, to?)',
   'the part of a string, bytes or list from one index up to, without, the other; negative ones count from the end',
-  ([x = null, from = null, to], call) => {
+  ([given = null, from = null, to], call) => {
+    const x = opened(given)
     const isSequence = typeof x === 'string' || x instanceof Uint8Array || isList(x)
     if (!isSequence) throw call.wrongType('x', 'a string, bytes or list', x, '[]')
     const first = call.int(from, 'from')

@@ -1,5 +1,5 @@
 import { elements, shown } from '../shown.ts'
-import type { Value } from '../value.ts'
+import { type Opened, opened, type Value } from '../value.ts'
 import { isList, isMap, typeName, valueUnder } from '../values.ts'
 import { type Call, define } from './call.ts'
 import { orderOf } from './order.ts'
@@ -45,7 +45,8 @@ function sortedBy(list: readonly Value[], k: Value, call: Call): readonly Value[
   const without: Value[] = []
   const rows: { readonly element: Value; readonly value: Value }[] = []
   for (const [index, element] of list.entries()) {
-    const value = typeof k === 'string' ? memberOf(element, k, index, call) : itemOf(element, k, index, call)
+    const value =
+      typeof k === 'string' ? memberOf(opened(element), k, index, call) : itemOf(opened(element), k, index, call)
     if (value === null) without.push(element)
     else rows.push({ element, value })
   }
@@ -55,14 +56,14 @@ function sortedBy(list: readonly Value[], k: Value, call: Call): readonly Value[
   return without.concat(rows.map(({ element }) => element))
 }
 
-function memberOf(element: Value, k: string, index: number, call: Call): Value {
+function memberOf(element: Opened, k: string, index: number, call: Call): Value {
   // A string is no index of a list, so `[key, value]` can only mean the value.
-  const map = isList(element) && element.length === 2 ? (element[1] ?? null) : element
+  const map = isList(element) && element.length === 2 ? opened(element[1] ?? null) : element
   if (isMap(map)) return valueUnder(map, k, call.context.spend)
   throw call.typeError(`element ${index} must be a map, or an entry of a scan with a map as its value`)
 }
 
-function itemOf(element: Value, k: bigint, index: number, call: Call): Value {
+function itemOf(element: Opened, k: bigint, index: number, call: Call): Value {
   if (!isList(element))
     throw call.typeError(`element ${index} must be a list, as k is an int, not ${typeName(element)}`)
   const item = k < 0n ? undefined : element[Number(k)]

@@ -5,7 +5,7 @@ import { withPart } from '../builtins/collections.ts'
 import type { Facts } from '../check.ts'
 import { TokenError } from '../errors.ts'
 import type { Frame } from '../frame.ts'
-import type { Value } from '../value.ts'
+import { opened, type Value } from '../value.ts'
 import { isList } from '../values.ts'
 import { compileChange, isCallOfChange, isOwned, own } from './change.ts'
 import { elementOf, memberOf } from './containers.ts'
@@ -34,10 +34,12 @@ export function compileAssignment(assignment: Assignment, facts: Facts): (frame:
     return (frame) => {
       const right = evaluate(frame)
       const old = frame.variables[slot] ?? null
-      if (operator !== '+=' || !isList(old) || !isList(right)) frame.variables[slot] = changed(old, right, frame)
+      const list = opened(old)
+      const more = isList(list) ? opened(right) : null
+      if (operator !== '+=' || !isList(list) || !isList(more)) frame.variables[slot] = changed(old, right, frame)
       else {
         frame.step(at)
-        own(frame, slot, joinLists(old, right, at, frame.spend, isOwned(frame, slot)))
+        own(frame, slot, joinLists(list, more, at, frame.spend, isOwned(frame, slot)))
       }
     }
   }
@@ -49,7 +51,7 @@ export function compileAssignment(assignment: Assignment, facts: Facts): (frame:
     let old = frame.variables[slot] ?? null
     for (const part of path) {
       frame.step(part.at)
-      const holder = old ?? absentHolder(part)
+      const holder = opened(old ?? absentHolder(part))
       if (isList(holder) && part.key === BigInt(holder.length)) throw noElement(part)
       holders.push(holder)
       const { key, at } = part

@@ -3,7 +3,7 @@ import { compareStrings } from '../compare.ts'
 import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'
 import { elements, shown } from '../shown.ts'
-import type { Value } from '../value.ts'
+import { type Opened, opened, type Value } from '../value.ts'
 import { isList, isMap, type Spend, spendBytes, typeName, valueUnder } from '../values.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
 
@@ -65,10 +65,10 @@ export function compilePath({ steps }: Path, target: Evaluate, compile: Compile)
       if (step.type === 'index') {
         const index = step.index(frame)
         frame.step(at)
-        value = elementOf(value, index, at, frame.spend)
+        value = elementOf(opened(value), index, at, frame.spend)
       } else {
         frame.step(at)
-        value = memberOf(value, step.name, at, frame.spend)
+        value = memberOf(opened(value), step.name, at, frame.spend)
       }
     }
     return value
@@ -76,7 +76,7 @@ export function compilePath({ steps }: Path, target: Evaluate, compile: Compile)
 }
 
 /** `target[index]`. */
-export function elementOf(target: Value, index: Value, at: number, spend: Spend): Value {
+export function elementOf(target: Opened, index: Value, at: number, spend: Spend): Value {
   if (isList(target)) {
     if (typeof index === 'bigint') return elementAt(target, index, at)
     const advice = typeof index === 'number' ? '; write int(x)' : ''
@@ -100,7 +100,7 @@ function elementAt(list: readonly Value[], index: bigint, at: number): Value {
 }
 
 /** `target.name`. */
-export function memberOf(target: Value, name: string, at: number, spend: Spend): Value {
+export function memberOf(target: Opened, name: string, at: number, spend: Spend): Value {
   if (isMap(target)) return valueUnder(target, name, spend)
   throw new TokenError(
     'type_error',
@@ -109,7 +109,7 @@ export function memberOf(target: Value, name: string, at: number, spend: Spend):
   )
 }
 
-function adviceOnMember(target: Value, name: string): string {
+function adviceOnMember(target: Opened, name: string): string {
   const hasLength = typeof target === 'string' || target instanceof Uint8Array || isList(target)
   if (hasLength && LENGTHS.has(name.toLowerCase())) return '; write len(x)'
   return isList(target) ? '; its elements are x[0], x[1], …' : adviceToIndex(target)

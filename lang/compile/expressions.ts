@@ -5,7 +5,7 @@ import { TokenError } from '../errors.ts'
 import { checkedKey, keyProblem } from '../keys.ts'
 import { costs } from '../limits.ts'
 import type { Value } from '../value.ts'
-import { isList, typeName } from '../values.ts'
+import { typeName } from '../values.ts'
 import { share } from './change.ts'
 import { compileList, compileMap, compilePath } from './containers.ts'
 import type { Evaluate, EvaluateBool, EvaluateKey } from './evaluate.ts'
@@ -85,7 +85,7 @@ function adviceOnBool(value: Value, role: string): string {
   }
   const sign = role.endsWith('!') ? '==' : '!='
   if (typeof value === 'bigint' || typeof value === 'number') return `; compare it, as in n ${sign} 0`
-  if (isList(value)) return `; compare it, as in len(x) ${sign === '==' ? '==' : '>'} 0`
+  if (typeName(value) === 'list') return `; compare it, as in len(x) ${sign === '==' ? '==' : '>'} 0`
   const absent = value === null ? ', or x ?? false if it is a bool' : ''
   return `; write x ${sign} null to ask whether it ${sign === '==' ? 'is absent' : 'exists'}${absent}`
 }

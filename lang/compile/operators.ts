@@ -2,7 +2,7 @@ import { add, divide, multiply, negate, type Operation, remainder, subtract } fr
 import type { Comparison, Expression, Product, Sum } from '../ast.ts'
 import { compareValues } from '../compare.ts'
 import { TokenError } from '../errors.ts'
-import { equalValues, isList, typeName } from '../values.ts'
+import { equalValues, typeName } from '../values.ts'
 import type { Compile, Evaluate, EvaluateBool } from './evaluate.ts'
 
 /** The arithmetic operators. */
@@ -42,7 +42,7 @@ const READS: ReadonlySet<Expression['type']> = new Set(['exists', 'version', 're
 function addToRead(type: string): Operation {
   return (left, right, at, spend) => {
     if (left === null || typeof right !== 'string') return add(left, right, at, spend)
-    const advice = isList(left) ? '' : ', or str(x) to join'
+    const advice = typeName(left) === 'list' ? '' : ', or str(x) to join'
     const sentence = `cannot add ${typeName(left)} and string; write ${type} (a + b) for a computed key${advice}`
     throw new TokenError('type_error', sentence, at)
   }

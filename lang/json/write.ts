@@ -1,7 +1,7 @@
 import type { Call } from '../builtins/call.ts'
 import { formatFloat } from '../builtins/number-text.ts'
 import { type Meter, weights } from '../builtins/weights.ts'
-import type { Value } from '../value.ts'
+import { opened, type Value } from '../value.ts'
 import { isList, isMap } from '../values.ts'
 
 /** How JSON text looks. */
@@ -60,9 +60,10 @@ class JsonWriter {
         return this.#string(value)
       default:
     }
-    if (value instanceof Uint8Array) this.#base64(value)
-    else if (isList(value)) this.#list(value, depth)
-    else if (isMap(value)) this.#map(value, depth)
+    const content = opened(value)
+    if (content instanceof Uint8Array) this.#base64(content)
+    else if (isList(content)) this.#list(content, depth)
+    else if (isMap(content)) this.#map(content, depth)
   }
 
   #list(list: readonly Value[], depth: number): void {

@@ -1,4 +1,4 @@
-import type { Value } from '../../lang/index.ts'
+import { type Opened, opened, type Value } from '../../lang/value.ts'
 import { guardOf, type Token, type TokenGuard } from './token.ts'
 
 /** The key of the entry with all access tokens. Programs cannot name it, because it begins with U+0000. */
@@ -26,8 +26,9 @@ export class Tokens {
 
   /** Reads the value of the entry. Throws an Error if it is malformed. */
   static decode(value: Value): Tokens {
-    if (!Array.isArray(value)) throw new Error('the entry with the access tokens has no list')
-    return new Tokens(value.map(decodeToken))
+    const list = opened(value)
+    if (!Array.isArray(list)) throw new Error('the entry with the access tokens has no list')
+    return new Tokens(list.map(opened).map(decodeToken))
   }
 
   /** The value of the entry. */
@@ -48,8 +49,8 @@ export class Tokens {
   }
 }
 
-function decodeToken(value: Value): Token {
-  const field = (name: string): Value => (value instanceof Map ? (value.get(name) ?? null) : null)
+function decodeToken(value: Opened): Token {
+  const field = (name: string): Opened => (value instanceof Map ? opened(value.get(name) ?? null) : null)
   const [name, hash, expires] = [field('name'), field('hash'), field('expires')]
   if (typeof name !== 'string' || typeof hash !== 'string') throw new Error('an access token has no name or no hash')
   return {
@@ -63,6 +64,6 @@ function decodeToken(value: Value): Token {
   }
 }
 
-function prefixes(value: Value): readonly string[] {
+function prefixes(value: Opened): readonly string[] {
   return Array.isArray(value) ? value.filter((each) => typeof each === 'string') : []
 }

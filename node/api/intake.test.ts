@@ -23,7 +23,7 @@ function countTurns(): { readonly now: () => number; readonly stop: () => void }
 
 describe('an intake', () => {
   test('has one client after the other go on, and each turn of the event loop read only so much', async () => {
-    const intake = new Intake()
+    const intake = new Intake(() => 0)
     const turns = countTurns()
     const read: { readonly who: string; readonly turn: number; readonly units: number }[] = []
     const client = (who: string, left: number) => {
@@ -53,7 +53,7 @@ describe('an intake', () => {
   })
 
   test('ends a turn with a request that is larger than what a turn reads', async () => {
-    const intake = new Intake()
+    const intake = new Intake(() => 0)
     const turns = countTurns()
     const read: number[] = []
     for (let times = 0; times < 3; times++) {
@@ -68,7 +68,7 @@ describe('an intake', () => {
   })
 
   test('goes on with what is added when it had ended', async () => {
-    const intake = new Intake()
+    const intake = new Intake(() => 0)
     for (let times = 0; times < 2; times++) {
       let units = 0
       intake.add((given) => {

@@ -1,10 +1,11 @@
 import { SlicedWork } from '../../proto/sliced-work.ts'
+import type { WorkClock } from '../../proto/time-budget.ts'
 import { LIMITS } from '../shared/limits.ts'
 
 /** The clients whose requests are not yet read. They cost units as `requestUnits` says. */
 export class Intake extends SlicedWork {
-  constructor() {
-    super(LIMITS.clientAtOnceBytesMax, LIMITS.clientTurnBytesMax)
+  constructor(clock?: WorkClock) {
+    super(LIMITS.clientAtOnceBytesMax, LIMITS.clientTurnBytesMax, undefined, clock)
   }
 }
 

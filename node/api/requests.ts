@@ -1,8 +1,9 @@
 import type { Value } from '../../lang/index.ts'
 import { limits } from '../../lang/limits.ts'
 import type { WireReader } from '../../proto/reader.ts'
+import { readUntrusted } from '../codec/encoded-value.ts'
 import { BeyondLimit, quoted, shortened, ValueReader } from '../codec/value-reader.ts'
-import { type ErrorCode, type Failure, failed, type Request } from '../exec/requests.ts'
+import { type ErrorCode, type Failure, failed, programCall, type Request } from '../exec/requests.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 
@@ -48,6 +49,7 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
   const values = new ValueReader(reader)
   let textAt: number | null = null
   let count = 0
+  let omitsReads = false
   while (reader.pos < end) {
     const tag = reader.uint32()
     if (tag === 18) {
@@ -58,10 +60,11 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
       continue
     }
     if (tag === 10) textAt = reader.leave(end)
+    else if (tag === 24) omitsReads = reader.bool()
     else reader.pass(tag, end)
   }
   reader.ends(end)
-  return { type: 'program', text: textAt === null ? '' : stringAt(reader, textAt), parameters }
+  return programCall(textAt === null ? '' : stringAt(reader, textAt), parameters, omitsReads)
 }
 
 function readParameter(reader: WireReader, end: number, values: ValueReader, parameters: Map<string, Value>): void {
@@ -78,7 +81,7 @@ function readParameter(reader: WireReader, end: number, values: ValueReader, par
   if (valueAt === null) throw broken(`The parameter ${quoted(name)} has no value.`)
   reader.pos = valueAt
   try {
-    parameters.set(name, values.value(reader.partEnd(end)))
+    parameters.set(name, readUntrusted(reader, reader.partEnd(end), values))
   } catch (error) {
     if (error instanceof BeyondLimit) throw beyond(error, name)
     throw broken(`The parameter ${quoted(name)} cannot be read: ${reasonOf(error)}.`)

@@ -112,7 +112,7 @@ export class SessionStream implements AnswerStreamOwner {
     if (!this.#greeted && !this.#greet(frame)) return
     this.#frames.push(frame)
     if (this.#frames.length > 1) return
-    this.#read(LIMITS.clientAtOnceBytesMax, false)
+    this.#intake.tryNow((units) => this.#read(units, false))
     this.#goOn()
   }
 

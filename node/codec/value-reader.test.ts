@@ -4,9 +4,8 @@ import { limits, type Value, valueBytes } from '../../lang/index.ts'
 import { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
 import { WireReader } from '../../proto/reader.ts'
 import { anyValue } from './testing/any-value.ts'
-import { encodeValue } from './testing/wire-value.ts'
+import { decodeValue, encodeValue } from './testing/wire-value.ts'
 import { BeyondLimit, ValueReader } from './value-reader.ts'
-import { decodeValue } from './values.ts'
 
 const anyValueOrLargeBytes = anyValue(fc.uint8Array({ minLength: 1_000, maxLength: 1_100 }))
 

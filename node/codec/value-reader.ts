@@ -1,5 +1,6 @@
 import type { Value } from '../../lang/index.ts'
 import { type Limit, limits } from '../../lang/limits.ts'
+import { FIELD_BYTES } from '../../lang/size.ts'
 import { compareKeys } from '../../lang/values.ts'
 import type { WireReader } from '../../proto/reader.ts'
 import { BOOL, BYTES, FLOAT, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from '../../proto/value-tags.ts'
@@ -29,12 +30,26 @@ export class BeyondLimit extends Error {
 export class ValueReader {
   readonly #reader: WireReader
   readonly #bytesMax: number
+  readonly #nested: ((bytes: Uint8Array) => Value) | undefined
   #spent = 0
 
-  /** `bytesMax`: maximum size of all values together. */
-  constructor(reader: WireReader, bytesMax: number = limits.parametersBytesMax) {
+  /**
+   * `bytesMax`: maximum size of all values together. If `nested` is given, only the outermost level is decoded, and
+   * `nested` receives a view of each non-empty list or map inside it.
+   */
+  constructor(reader: WireReader, bytesMax: number = limits.parametersBytesMax, nested?: (bytes: Uint8Array) => Value) {
     this.#reader = reader
     this.#bytesMax = bytesMax
+    this.#nested = nested
+  }
+
+  /** The size of the values that were read so far. */
+  get spent(): number {
+    return this.#spent
+  }
+
+  get bytesLeft(): number {
+    return this.#bytesMax - this.#spent
   }
 
   /**
@@ -48,6 +63,11 @@ export class ValueReader {
 
   #value(end: number, depth: number): Value {
     const reader = this.#reader
+    if (depth > 0 && this.#nested !== undefined && isContainer(reader, end)) {
+      const bytes = reader.source.subarray(reader.pos, end)
+      reader.pos = end
+      return this.#nested(bytes)
+    }
     let value: Value | undefined
     while (reader.pos < end) {
       const tag = reader.uint32()
@@ -55,19 +75,19 @@ export class ValueReader {
       switch (tag) {
         case NULL:
           reader.bool()
-          this.#spend(2)
+          this.spend(2)
           value = null
           break
         case BOOL:
-          this.#spend(2)
+          this.spend(2)
           value = reader.bool()
           break
         case INT:
-          this.#spend(11)
+          this.spend(11)
           value = BigInt(reader.sint64())
           break
         case FLOAT:
-          this.#spend(9)
+          this.spend(9)
           // Adding zero turns negative zero into zero.
           value = finite(reader.double()) + 0
           break
@@ -93,7 +113,7 @@ export class ValueReader {
   }
 
   #list(end: number, depth: number): readonly Value[] {
-    this.#spend(FIELD_BYTES)
+    this.spend(FIELD_BYTES)
     const reader = this.#reader
     if (reader.pos === end) return NO_ITEMS
     checkDepth(depth)
@@ -101,7 +121,7 @@ export class ValueReader {
     while (reader.pos < end) {
       const tag = reader.uint32()
       if (tag === ITEM) {
-        this.#spend(FIELD_BYTES)
+        this.spend(FIELD_BYTES)
         checkElements(items.length)
         items.push(this.#value(reader.partEnd(end), depth + 1))
       } else reader.pass(tag, end)
@@ -111,7 +131,7 @@ export class ValueReader {
   }
 
   #map(end: number, depth: number): ReadonlyMap<string, Value> {
-    this.#spend(FIELD_BYTES)
+    this.spend(FIELD_BYTES)
     const reader = this.#reader
     if (reader.pos === end) return NO_PAIRS
     checkDepth(depth)
@@ -137,7 +157,7 @@ export class ValueReader {
 
   #pair(end: number, depth: number): readonly [string, Value] {
     const reader = this.#reader
-    this.#spend(2 * FIELD_BYTES)
+    this.spend(2 * FIELD_BYTES)
     let key = ''
     let value: Value | undefined
     while (reader.pos < end) {
@@ -155,7 +175,7 @@ export class ValueReader {
     const reader = this.#reader
     const start = reader.pos
     const length = reader.partEnd(end) - reader.pos
-    this.#spend(FIELD_BYTES + length)
+    this.spend(FIELD_BYTES + length)
     reader.pos = start
     return reader.string()
   }
@@ -164,17 +184,28 @@ export class ValueReader {
   #copy(end: number): Uint8Array {
     const reader = this.#reader
     const start = reader.pos
-    this.#spend(FIELD_BYTES + end - start)
+    this.spend(FIELD_BYTES + end - start)
     reader.pos = end
-    // Small copies share memory: to allocate it for each would cost more than to copy the bytes.
-    const copy = Buffer.from(reader.source.subarray(start, end))
-    return new Uint8Array(copy.buffer, copy.byteOffset, copy.length)
+    return copyOf(reader.source.subarray(start, end))
   }
 
-  #spend(bytes: number): void {
+  /** Counts a value, or a part of one. Throws BeyondLimit. */
+  spend(bytes: number): void {
     this.#spent += bytes
     if (this.#spent > this.#bytesMax) throw new BeyondLimit('parametersBytesMax', this.#spent)
   }
+}
+
+/** Whether a non-empty list or map lies between the reader's position and `end`, if it is in canonical form. */
+export function isContainer({ source, pos }: WireReader, end: number): boolean {
+  return (source[pos] === LIST || source[pos] === MAP) && end - pos > 2
+}
+
+/** Copies bytes. Small copies share memory, because allocating it would cost more than copying. */
+export function copyOf(bytes: Uint8Array): Uint8Array {
+  const copy = Buffer.allocUnsafe(bytes.length)
+  copy.set(bytes)
+  return new Uint8Array(copy.buffer, copy.byteOffset, copy.length)
 }
 
 /** A name or key as shown in error messages. */
@@ -195,9 +226,6 @@ function checkElements(before: number): void {
 function checkDepth(depth: number): void {
   if (depth >= limits.valueNestingMax) throw new BeyondLimit('valueNestingMax', depth + 1)
 }
-
-/** Size of a part's tag and length, as `valueBytes` counts them. */
-const FIELD_BYTES = 6
 
 /** Values are immutable, so all empty ones can share an object. */
 const NO_ITEMS: readonly Value[] = []

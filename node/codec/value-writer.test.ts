@@ -12,9 +12,8 @@ import { decodePatch, encodePatch, type Patch, type ReplacedEntry } from '../sto
 import { decodeResults, encodeEntry, encodeResults, withTraits } from '../store/rows.ts'
 import type { Result } from './result.ts'
 import { anyText, anyValue } from './testing/any-value.ts'
-import { encodeValue } from './testing/wire-value.ts'
+import { decodeValue, encodeValue } from './testing/wire-value.ts'
 import { writeValue } from './value-writer.ts'
-import { decodeValue } from './values.ts'
 
 const count = fc.oneof(fc.constant(0), fc.maxSafeNat())
 const value = anyValue(fc.string({ unit: 'binary', minLength: 100, maxLength: 300 }))

@@ -1,5 +1,5 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
-import type { Value } from '../../lang/index.ts'
+import { Encoded, type Value } from '../../lang/value.ts'
 import { BOOL, BYTES, FLOAT, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from '../../proto/value-tags.ts'
 import { checkDepth, finite, inKeyOrder } from './values.ts'
 
@@ -51,11 +51,12 @@ export function writeEntry(writer: BinaryWriter, key: string, value: Value, dept
   writeValueField(writer, VALUE, value, depth)
 }
 
-function writeObject(
-  writer: BinaryWriter,
-  value: Uint8Array | readonly Value[] | ReadonlyMap<string, Value>,
-  depth: number,
-): void {
+function writeObject(writer: BinaryWriter, value: Value & object, depth: number): void {
+  if (value instanceof Encoded) {
+    if (!value.fitsAt(depth)) checkDepth(Number.POSITIVE_INFINITY)
+    writer.raw(value.bytes)
+    return
+  }
   if (value instanceof Uint8Array) {
     writer.uint32(BYTES).bytes(value)
     return

@@ -1,45 +1,6 @@
 import type { Value } from '../../lang/index.ts'
 import { limits } from '../../lang/limits.ts'
 import { compareKeys } from '../../lang/values.ts'
-import { Value as ValueTree } from '../../proto/gen/decree/v1/value.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
-
-/**
- * Decodes a wire value. Bytes are copied; maps are in code point order.
- *
- * Throws an Error for a value without a kind, a float that is not finite, and a duplicate key in a map.
- */
-export function decodeValue(wire: WireValue): Value {
-  return fromTree(ValueTree.decode(wire))
-}
-
-function fromTree({ kind }: ValueTree): Value {
-  if (kind === undefined) throw new Error('a value without a kind')
-  switch (kind.$case) {
-    case 'null':
-      return null
-    case 'bool':
-    case 'int':
-    case 'string':
-      return kind.value
-    case 'float':
-      // Adding zero turns negative zero into zero.
-      return finite(kind.value) + 0
-    case 'bytes':
-      return new Uint8Array(kind.value.buffer, kind.value.byteOffset, kind.value.byteLength)
-    case 'list':
-      return kind.value.items.map(fromTree)
-    case 'map': {
-      const pairs: [string, Value][] = kind.value.pairs.map(({ key, value }) => {
-        if (value === undefined) throw new Error(`a map without a value for the key ${JSON.stringify(key)}`)
-        return [key, fromTree(value)]
-      })
-      return new Map(inKeyOrder(pairs))
-    }
-    default:
-      return kind satisfies never
-  }
-}
 
 /**
  * `depth`: number of lists and maps around the value. Throws an Error if the value is nested too deeply to be decoded.

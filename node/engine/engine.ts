@@ -136,6 +136,7 @@ export class Engine {
         isBackedBy: (backing) => host.holdsStorage() && this.#core?.isBackedBy(backing) === true,
         isStorageSlow: () => host.isStorageSlow(),
         servedMs: () => this.time.servedMs,
+        workClock: host.workClock,
         uuid: () => host.uuid(),
         parse: (job) => host.parse(job, (outcome) => this.#parsed(outcome)),
       },
@@ -182,7 +183,7 @@ export class Engine {
   }
 
   /** What the executor tells about itself. */
-  get executor(): Pick<Executor, 'revision' | 'programs' | 'loads'> {
+  get executor(): Pick<Executor, 'revision' | 'programs' | 'loads' | 'unsentAnswers'> {
     return this.#executor
   }
 

@@ -1,4 +1,5 @@
 import type { ParseJob, ParseOutcome } from '../../lang/index.ts'
+import type { WorkClock } from '../../proto/time-budget.ts'
 import type { CoreOptions, NodeId, Notice, Write } from '../core/index.ts'
 import type { ExecutorOptions, Programs } from '../exec/index.ts'
 import type { PeerMessage } from '../peer/index.ts'
@@ -54,6 +55,8 @@ export interface EngineHost {
   wake?(): void
   /** Monotonic time, ms. Deadlines of requests refer to it. */
   nowMs(): number
+  /** Measures how long work takes. Default: the clock of the process. */
+  readonly workClock?: WorkClock
   /** Wall-clock time, ms since 1970. */
   wallClockMs(): number
   /** A new, globally unique UUID for each call. */

@@ -15,6 +15,7 @@ export class Watching {
   readonly #audience = new Audience()
   readonly #retention: Retention
   #isWatched = false
+  #tombstones = 0
 
   /** `state`: that of the core; null without one. `soon`: as in `EngineHost`. */
   constructor(options: Options, state: () => State | null, soon: WatchesHost['soon']) {
@@ -39,7 +40,13 @@ export class Watching {
 
   /** The slot up to which tombstones are of no use to clients that watch. Call it at every tick. */
   collectMax({ tick, marks }: State): number {
-    return this.#retention.tick(tick, marks.complete, this.#isWatched, () => this.#view.held.tombstones)
+    return this.#retention.tick(tick, marks.complete, this.#isWatched, () => this.#countTombstones())
+  }
+
+  /** Counting would finish a merge without a pause, so the previous count is used during one. */
+  #countTombstones(): number {
+    if (this.#view.isMerging !== true) this.#tombstones = this.#view.held.tombstones
+    return this.#tombstones
   }
 
   /** The core has made a step with these writes, and the view shows them. */

@@ -82,9 +82,9 @@ describe('a request that cannot be answered in time', () => {
 })
 
 describe('a request that would wait too long to be executed', () => {
-  /** A leader with about two dozen waiting requests, which answers two in 40 ms. */
+  /** A leader with about two dozen waiting requests, which answers about two in 40 ms. */
   function behind(waitMsMax: number): LoneCluster {
-    const cluster = new LoneCluster({ waitMsMax, turnCostMax: 25 }).lead()
+    const cluster = new LoneCluster({ waitMsMax, turnMsMax: 2 }).lead()
     crowd(cluster, 'first', 31)
     for (let n = 0; n < 3; n += 1) {
       cluster.executor.turn(cluster.nowMs)
@@ -101,7 +101,7 @@ describe('a request that would wait too long to be executed', () => {
   })
 
   test('is not refused because others of another session wait', () => {
-    const cluster = new LoneCluster({ waitMsMax: 100, turnCostMax: 25 }).lead()
+    const cluster = new LoneCluster({ waitMsMax: 100, turnMsMax: 1 }).lead()
     for (let number = 1; number <= 20; number += 1) cluster.run('l1', number, 'append k x', { deadlineMs: 60_000 })
     for (let n = 0; n < 4; n += 1) {
       cluster.executor.turn(cluster.nowMs)

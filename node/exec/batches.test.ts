@@ -77,19 +77,15 @@ test('reads that wait have an end: what comes behind them waits to be executed',
   expect(reads[2]?.responses).toMatchObject([{ type: 'committed' }])
 })
 
-test('a long queue is executed in pieces', () => {
-  const cluster = new LoneCluster({ drainMax: 4 })
-  cluster.executor.candidate()
-  const sent = Array.from({ length: 10 }, (_, index) => cluster.run(`l${index}`, 1, 'append a x'))
-  cluster.lead()
-  let last = 0
-  while (cluster.executor.hasBatch) {
+test('a batch is closed at a number of transactions and keys', () => {
+  const cluster = new LoneCluster({ batchRowsMax: 6 }).lead()
+  const sent = Array.from({ length: 5 }, (_, index) => cluster.run(`l${index}`, 1, `put a${index} x; put b${index} x`))
+  const answered = () => sent.filter(({ responses }) => responses.length === 1).length
+  expect(cluster.executor.wantsTurn).toBe(false)
+  for (const count of [2, 4, 5]) {
     cluster.decree()
-    const answered = sent.filter(({ responses }) => responses.length === 1).length
-    expect(answered - last).toBeLessThanOrEqual(8)
-    last = answered
+    expect(answered()).toBe(count)
   }
-  expect(cluster.view.get('a')?.value).toBe('x'.repeat(10))
 })
 
 test('a request whose deadline is past is not executed', () => {

@@ -11,27 +11,23 @@ import { ownSession } from './own-session.ts'
 import type { Work } from './queue.ts'
 import { isAnsweredByRecord } from './recorded.ts'
 import { overloaded } from './refusals.ts'
-import { type Failure, failed, type Request, type Respond, type Result } from './requests.ts'
+import { type Failure, failed, type ProgramCall, type Request, type Respond, type Result } from './requests.ts'
 import { refusalByRestore } from './restore.ts'
 import { type EncodedResult, encodeResult } from './results.ts'
 import { ended, failureOf, type Ran, responseBytes, run } from './run.ts'
 import { heldBy, lookUp, recordResult } from './sessions.ts'
 import { entryBytes } from './size.ts'
 import type { Term } from './term.ts'
-import { turnCosts } from './turn.ts'
 import { hasEnded, NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded } from './unrecorded.ts'
-
-type Parameters = ReadonlyMap<string, Value>
 
 /**
  * Executes a request on top of the term's layers. Its response waits for the events that make it certain. Returns false
  * if the request does not fit into the batch being built; then nothing has happened, and it must be executed again for
- * the next batch.
+ * the next batch. Throws `Interrupted`, also without any effect, if it must be executed again in the next turn.
  */
 export function execute(term: Term, work: Work, nowMs: number, context: ExecutionContext): boolean {
   const { request, program } = work
   const { kind } = request
-  context.spend(turnCosts.request)
   if (request.deadlineMs < nowMs) {
     context.answer(work.respond, failed('timeout', 'the deadline passed before the request was executed'))
     return true
@@ -49,10 +45,10 @@ export function execute(term: Term, work: Work, nowMs: number, context: Executio
     case 'program':
       if (program === null) throw new Error('a program was not compiled before its execution')
       if (program.canWrite && mayRecord) {
-        return write(term, request, kind.parameters, program, guard, respond, context)
+        return write(term, request, kind, program, guard, respond, context)
       }
       if (program.canWrite && hasEnded(term, request, respond, context)) return true
-      return read(term, request, kind.parameters, program, guard, respond, context)
+      return read(term, request, kind, program, guard, respond, context)
     default:
       return kind satisfies never
   }
@@ -107,7 +103,7 @@ function outcome(term: Term, request: Request, number: number, respond: Respond,
 function write(
   term: Term,
   request: Request,
-  parameters: Parameters,
+  call: ProgramCall,
   program: Program,
   guard: Guard | undefined,
   respond: Respond,
@@ -116,7 +112,7 @@ function write(
   const { session, number } = request
   if (isAnsweredByRecord(term, session, number, respond, context)) return true
   if (isRefused(refusalByRestore(term), term, respond)) return true
-  const ran = run(program, term.layers, parameters, runOptions(term, program, guard, context))
+  const ran = runCall(term, call, program, guard, context)
   if (program.usesExpiry) {
     const refusal = refusalOfEntries(ran.writes.values(), term.layers.view, context.memberBelow)
     if (isRefused(refusal, term, respond)) return true
@@ -130,7 +126,7 @@ function write(
 function read(
   term: Term,
   { backing }: Request,
-  parameters: Parameters,
+  call: ProgramCall,
   program: Program,
   guard: Guard | undefined,
   respond: Respond,
@@ -139,7 +135,7 @@ function read(
   if (isRefused(refusalByRestore(term), term, respond)) return true
   const { layers, established } = term
   layers.beginRead()
-  const { result } = run(program, layers, parameters, runOptions(term, program, guard, context))
+  const { result } = runCall(term, call, program, guard, context)
   // Before the term is established, a decree that an earlier leader proposed may be missing. And with a fast disk, all callers of a slot
   // should go on together, because their next requests then share messages and a slot again.
   const awaited = established && context.isStorageSlow() ? layers.seen : layers.unsettled
@@ -174,18 +170,27 @@ function refuse(term: Term, request: Request, why: string, respond: Respond, con
   return true
 }
 
-/** The time and random values that a program may use. The decree gets a time that is not before any `now()` in it. */
-function runOptions(term: Term, program: Program, guard: Guard | undefined, context: ExecutionContext): RunOptions {
+/** Runs a program with the time and random values that it may use. The decree gets a time that is not before any `now()` in it. */
+function runCall(
+  { layers }: Term,
+  call: ProgramCall,
+  program: Program,
+  guard: Guard | undefined,
+  context: ExecutionContext,
+): Ran {
   const { options, timeMs, uuid } = context
   const { costMax } = options
   const given: { -readonly [name in keyof RunOptions]: RunOptions[name] } = {
-    nowMs: timeMs(term.layers.building.timeMs),
+    nowMs: timeMs(layers.building.timeMs),
     uuid,
+    omitsReads: call.omitsReads === true,
     onCost: (cost) => context.ran(program, cost),
   }
   if (costMax !== undefined) given.costMax = costMax
-  if (guard !== undefined) given.guard = guard
-  return given
+  if (guard === undefined) return run(program, layers, call.parameters, given)
+  given.guard = guard
+  layers.heads.allow(options.headsBytesMax)
+  return run(program, layers.guardedBy(guard), call.parameters, given)
 }
 
 /** Adds an execution and its result to the batch being built, if they fit. */

@@ -1,4 +1,5 @@
 import { type CacheStats, type ParseOutcome, ProgramCache } from '../../lang/index.ts'
+import { TimeBudget } from '../../proto/time-budget.ts'
 import type { Caller } from '../access/index.ts'
 import type { ReadView } from '../store/index.ts'
 import { changeTokens } from './change-tokens.ts'
@@ -6,6 +7,7 @@ import { Compiler, type Programs } from './compiler.ts'
 import { DecreeTime } from './decree-time.ts'
 import { execute } from './execute.ts'
 import { Expiry } from './expiry.ts'
+import { Interrupted } from './heads.ts'
 import type { Batch, ChangeContext, ExecutionContext, ExecutorHost } from './host.ts'
 import type { HeldResponse } from './layers.ts'
 import { DEFAULT_EXECUTOR_OPTIONS, type ExecutorOptions } from './options.ts'
@@ -20,7 +22,6 @@ import { isUnderWay } from './restore-record.ts'
 import { WaitingRoom } from './room.ts'
 import { requestBytes } from './run.ts'
 import { Term } from './term.ts'
-import { Turn } from './turn.ts'
 
 type Mode =
   | { readonly type: 'follower'; readonly leader: Leader | null }
@@ -39,14 +40,17 @@ type Mode =
  * response does not depend on any state. Followers redirect before they compile, so that a long program costs only one
  * node.
  *
- * Each turn of the event loop compiles and executes a limited amount of work. Other requests wait in a queue, where
- * sessions take turns. A request that would wait too long is refused on arrival.
+ * The executor works for a limited time in each turn of the event loop. It first sends the responses that are certain, then
+ * lets the store merge chosen decrees, and then executes requests. The remaining requests wait in a queue, where sessions
+ * take turns. A request that would wait too long is rejected on arrival.
  */
 export class Executor {
   readonly #view: ReadView
   readonly #host: ExecutorHost
   readonly #options: ExecutorOptions
-  readonly #turn: Turn
+  readonly #budget: TimeBudget
+  /** Deleting expired keys has a separate budget, so that a busy leader still does it. */
+  readonly #expiryBudget: TimeBudget
   readonly #room: WaitingRoom
   readonly #queue: WorkQueue
   readonly #preparation: Preparation
@@ -65,10 +69,11 @@ export class Executor {
     this.#view = view
     this.#host = host
     this.#options = { ...DEFAULT_EXECUTOR_OPTIONS, ...options }
-    this.#turn = new Turn(this.#options.turnCostMax, this.#options.turnMsMax)
+    this.#budget = new TimeBudget(this.#options.turnMsMax, host.workClock)
+    this.#expiryBudget = new TimeBudget(this.#options.turnMsMax, host.workClock)
     this.#room = new WaitingRoom(this.#options.queueMax, this.#options.queueBytesMax)
     this.#queue = new WorkQueue(this.#room)
-    const compiler = new Compiler(programs ?? new ProgramCache(this.#options.programCacheBytes), this.#turn)
+    const compiler = new Compiler(programs ?? new ProgramCache(this.#options.programCacheBytes))
     this.#preparation = new Preparation(compiler, this.#room, {
       answer: (respond, response) => this.#answer({ respond, response }),
       refuse: (respond) => this.#refuse(respond),
@@ -89,11 +94,7 @@ export class Executor {
       isBackedBy: (backing) => host.isBackedBy?.(backing) === true,
       isStorageSlow: () => host.isStorageSlow?.() === true,
       shortage: null,
-      spend: (units) => this.#turn.spend(units),
-      ran: (program, cost) => {
-        this.#turn.spend(cost)
-        this.#loads.add(program, cost)
-      },
+      ran: (program, cost) => this.#loads.add(program, cost),
     }
   }
 
@@ -139,16 +140,15 @@ export class Executor {
       const refusal = refusalByPace(mode.term, this.#queue, request, this.#options.waitMsMax, this.#nowMs)
       if (refusal !== null) return this.#answer({ respond, response: refusal })
     }
-    this.#turn.requestAt(this.#nowMs)
-    if (this.#turn.isOver && request.kind.type === 'program') return this.#enqueue({ request, respond, program: null })
+    const budget = this.#budget
+    if (budget.isSpent && request.kind.type === 'program') return this.#enqueue({ request, respond, program: null })
+    budget.resume()
     const work = this.#preparation.prepare(request, respond)
-    if (work === null) return
-    if (mode.type === 'leading' && this.#queue.length === 0 && this.#canExecute(mode.term)) {
-      if (execute(mode.term, work, this.#nowMs, this.#context)) return
-      mode.term.full = true
+    if (work !== null) {
+      const isNext = mode.type === 'leading' && this.#queue.length === 0 && this.#canExecute(mode.term)
+      if (!isNext || !this.#execute(mode.term, work)) this.#enqueue(work)
     }
-    this.#enqueue(work)
-    if (mode.type === 'leading') this.#drain(mode.term)
+    budget.charge()
   }
 
   /**
@@ -172,18 +172,24 @@ export class Executor {
   }
 
   /**
-   * Begins a new turn of the event loop and continues with the waiting requests. `nowMs`: the monotonic time. Call it
-   * in a later turn than the last `submit`, as long as `wantsTurn` is true.
+   * Ends a turn of the event loop: uses the rest of the turn's time for waiting work, and then renews the budget. `nowMs`:
+   * the monotonic time. Call it after the requests of a turn were submitted, and in each further turn while `wantsTurn` is true.
    */
   turn(nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
-    this.#turn.begin()
     if (this.#term !== null) this.#drain(this.#term)
+    this.#budget.renew()
   }
 
-  /** Whether requests are waiting only for the next turn. */
+  /** Whether responses or requests are waiting only for the next turn. */
   get wantsTurn(): boolean {
-    return this.#term !== null && this.#queue.length > 0 && this.#hasRoom(this.#term)
+    const term = this.#term
+    return term !== null && (term.hasAnswers || (this.#queue.length > 0 && this.#hasRoom(term)))
+  }
+
+  /** The number of responses to chosen transactions that wait for the next turn. */
+  get unsentAnswers(): number {
+    return this.#term?.certain.length ?? 0
   }
 
   /**
@@ -222,11 +228,8 @@ export class Executor {
     const term = this.#term
     if (term === null || term.established) return
     term.established = true
-    const { held } = term
-    term.held = []
-    if (term.layers.flight === null) this.#settle(term)
-    else this.#choose(term)
-    for (const answer of held) this.#answer(answer)
+    term.choose()
+    for (const answer of term.held.splice(0)) term.certain.push(answer)
     this.#drain(term)
   }
 
@@ -248,12 +251,12 @@ export class Executor {
     const { building } = term.layers
     building.timeMs = this.#timeMs(building.timeMs)
     this.#expiry.drop(term.layers, this.#options, term.restore)
-    term.keyExpiry.delete(term.layers, this.#options)
+    term.keyExpiry.delete(term.layers, this.#options, this.#expiryBudget)
     if (!isNeeded && building.count === 0 && building.sessions.size === 0) return null
     return term.seal(isLearnedByAll)
   }
 
-  /** The sealed batch has been proposed for `slot`. Continues with the requests that did not fit into it. */
+  /** The sealed batch has been proposed for `slot`. Requests that did not fit wait for `turn`, so the `accept` leaves first. */
   proposed(slot: number): void {
     const term = this.#term
     if (term === null) return
@@ -262,7 +265,6 @@ export class Executor {
       throw new Error(`slot ${slot} was proposed while the batch in flight has slot ${flight?.slot ?? 'none'}`)
     }
     flight.slot = slot
-    this.#drain(term)
   }
 
   /** `slot` is chosen in this ballot. Sends the responses of its requests and of the reads that it confirms. */
@@ -273,7 +275,7 @@ export class Executor {
     if (flight?.slot !== slot) throw new Error(`slot ${slot} was chosen while ${flight?.slot ?? 'none'} is in flight`)
     // A term becomes established when its re-proposed slot is chosen.
     if (!term.established) return this.established()
-    this.#choose(term)
+    term.choose()
     this.#drain(term)
   }
 
@@ -296,10 +298,7 @@ export class Executor {
 
   /** The confirming round `round` starts now. */
   roundStarted(round: number): void {
-    const term = this.#term
-    if (term === null) return
-    term.reads.roundStarted(round)
-    this.#drain(term)
+    this.#term?.reads.roundStarted(round)
   }
 
   /** Round `round` has confirmed that this node was still the leader when the round started. */
@@ -307,7 +306,6 @@ export class Executor {
     const term = this.#term
     if (term === null) return
     term.reads.roundConfirmed(round)
-    this.#settle(term)
     this.#drain(term)
   }
 
@@ -324,12 +322,11 @@ export class Executor {
    */
   expire(nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
-    this.#turn.begin()
     if (!this.#room.isEmpty) this.#expireWaiting()
     const term = this.#term
     if (term === null) return this.#time.saw(this.#view.timeMs, this.#nowMs)
-    this.#drain(term)
-    if (!term.established) return
+    this.#budget.resume()
+    if (!term.established || !this.#isMerged()) return
     const timeMs = this.#timeMs(term.layers.building.timeMs)
     this.#expiry.look(this.#view, timeMs, this.#options)
     const isRestoring = term.restore !== null && isUnderWay(term.restore)
@@ -379,51 +376,68 @@ export class Executor {
   }
 
   #canExecute(term: Term): boolean {
-    return !this.#turn.isOver && this.#hasRoom(term)
+    return !this.#budget.isSpent && !term.hasAnswers && this.#hasRoom(term) && this.#isMerged()
   }
 
-  #hasRoom({ reads, full }: Term): boolean {
-    return !full && reads.size < this.#options.readsMax && reads.bytes < this.#options.readsBytesMax
+  #hasRoom({ reads, full, layers: { building } }: Term): boolean {
+    const { readsMax, readsBytesMax, batchRowsMax } = this.#options
+    if (full || building.count + building.entries.size >= batchRowsMax) return false
+    return reads.size < readsMax && reads.bytes < readsBytesMax
   }
 
-  /** Executes waiting requests, as many as fit. */
+  /** Lets the store merge within this turn's budget. Otherwise the next scan would merge everything without a pause. */
+  #isMerged(): boolean {
+    return this.#view.mergePending?.(this.#budget) ?? true
+  }
+
+  /** Returns false if the request had no effect and must be executed again later. */
+  #execute(term: Term, work: Work): boolean {
+    try {
+      term.full = !execute(term, work, this.#nowMs, this.#context)
+      return !term.full
+    } catch (error) {
+      if (!(error instanceof Interrupted)) throw error
+      this.#budget.exhaust()
+      return false
+    }
+  }
+
+  /** Sends the responses that are certain, and executes waiting requests, until the budget is spent. */
   #drain(term: Term): void {
-    // A response may trigger a new request and thereby a nested call, which leaves the work to the outer one.
+    // A response may trigger a nested call, which leaves the work to the outer one.
     if (this.#isDraining) return
     this.#isDraining = true
+    this.#budget.resume()
     try {
-      for (let left = this.#options.drainMax; left > 0 && this.#term === term && this.#canExecute(term); left--) {
+      this.#sendAnswers(term)
+      while (this.#term === term && this.#queue.length > 0 && this.#canExecute(term)) {
         const waiting = this.#queue.removeFirst()
         if (waiting === undefined) break
         const work = this.#preparation.resume(waiting, this.#nowMs)
-        if (work === null || execute(term, work, this.#nowMs, this.#context)) continue
-        this.#queue.putBack({ ...work, bytes: waiting.bytes, parsed: null })
-        term.full = true
+        if (work !== null && !this.#execute(term, work))
+          this.#queue.putBack({ ...work, bytes: waiting.bytes, parsed: null })
+        this.#budget.charge()
       }
     } finally {
       this.#isDraining = false
     }
   }
 
-  #choose(term: Term): void {
-    const answers = term.choose()
-    for (const answer of answers) this.#answer(answer)
-    this.#settle(term, answers.length)
-  }
-
-  /** Sends the responses of all reads that are confirmed. `others`: number of requests responded to just before. */
-  #settle(term: Term, others = 0): void {
-    if (!term.established) return
-    let count = others
-    for (let read = term.reads.next(); read !== undefined; read = term.reads.next()) {
-      this.#answer(read)
+  #sendAnswers(term: Term): void {
+    let count = 0
+    while (!this.#budget.isSpent) {
+      const answer = term.nextAnswer()
+      if (answer === undefined) break
+      this.#answer(answer)
       count += 1
+      this.#budget.charge()
     }
     term.pace.answered(count, term.underWay + this.#queue.length, this.#nowMs)
   }
 
   #endTerm(term: Term, leader: Leader | null): void {
-    const { proposed, others } = term.end()
+    const { certain, proposed, others } = term.end()
+    for (const answer of certain) this.#answer(answer)
     for (const { respond } of proposed) this.#redirect(respond, leader, true)
     for (const { respond } of others) this.#redirect(respond, leader)
   }

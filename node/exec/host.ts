@@ -1,4 +1,5 @@
 import type { ParseJob, Program } from '../../lang/index.ts'
+import type { WorkClock } from '../../proto/time-budget.ts'
 import type { Caller } from '../access/index.ts'
 import type { Backing } from '../core/index.ts'
 import type { AccessRules } from './access.ts'
@@ -33,6 +34,8 @@ export interface ExecutorHost {
   isBackedBy?(backing: Backing): boolean
   /** Whether reads should not wait for the storage if they can be answered without. Default: false. */
   isStorageSlow?(): boolean
+  /** Measures how long work takes. Default: the clock of the process. */
+  readonly workClock?: WorkClock | undefined
   /** A new UUID for each call. */
   uuid(): string
   /** Parses a shape outside this thread, and reports the result by `Executor.parsed`. It receives one job at a time. */
@@ -53,8 +56,6 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'> {
   /** Why writes that need more storage are refused; null: they are accepted. */
   readonly shortage: string | null
   readonly memberBelow: MemberBelow
-  /** Adds to the cost of this turn of the event loop. */
-  spend(units: number): void
   /** A program has run, at this cost. */
   ran(program: Program, cost: number): void
 }

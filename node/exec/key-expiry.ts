@@ -1,4 +1,6 @@
+import type { TimeBudget } from '../../proto/time-budget.ts'
 import type { ReadView } from '../store/index.ts'
+import { Interrupted } from './heads.ts'
 import type { Layers } from './layers.ts'
 import type { ExecutorOptions } from './options.ts'
 import { entryBytes } from './size.ts'
@@ -38,37 +40,59 @@ export class KeyExpiry {
     return !view.expires || view.revision === this.#quietRevision
   }
 
-  /** Deletes expired keys, and those that they own, in the layer being built, as one transaction after all others. */
-  delete(layers: Layers, { expiredMax, ownedMax, batchBytesMax }: ExecutorOptions): void {
+  /**
+   * Deletes expired keys, and those that they own, in the layer being built, as one transaction after all others. Stops when
+   * `budget` is spent. The next `look` finds the remaining keys.
+   */
+  delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): void {
     const dueMs = this.#dueMs
     if (dueMs === null) return
     this.#dueMs = null
-    const { building, view } = layers
+    const { building } = layers
     const revision = building.revision + 1
-    // More than the batch can have written, so that expired keys cannot accumulate.
-    let left = Math.max(expiredMax, 2 * building.count)
-    search: for (const key of view.expiring(dueMs)) {
-      // A layer may have deleted the key already, or given it more time.
-      const expiresMs = layers.get(key)?.expiresMs
-      if (expiresMs === undefined || expiresMs > dueMs) continue
-      const ending = ownedBy(key, layers, ownedMax)
-      // The owner comes last: if they need several decrees, it stays due until all others are gone.
-      if (ending.size <= ownedMax) ending.add(key)
-      let allBytes = 0
-      for (const each of ending) allBytes += entryBytes(each, null)
-      const mayPart = allBytes > batchBytesMax / 2
-      for (const gone of ending) {
-        const bytes = entryBytes(gone, null)
-        if (building.bytes + (mayPart ? bytes : allBytes) > batchBytesMax) break search
-        layers.put(gone, { revision, version: 0, value: null })
-        building.bytes += bytes
-        allBytes -= bytes
-        building.revision = revision
-        left -= 1
-      }
-      if (left <= 0) break
+    layers.heads.allow(options.headsBytesMax)
+    try {
+      deleteDue(layers, dueMs, revision, options, budget.renew())
+    } catch (error) {
+      if (!(error instanceof Interrupted)) throw error
     }
     if (building.revision === revision) building.count += 1
+  }
+}
+
+function deleteDue(
+  layers: Layers,
+  dueMs: number,
+  revision: number,
+  options: ExecutorOptions,
+  budget: TimeBudget,
+): void {
+  const { expiredMax, ownedMax, batchBytesMax } = options
+  const { building, view } = layers
+  // More than the batch can have written, so that expired keys cannot accumulate.
+  let left = Math.max(expiredMax, 2 * building.count)
+  // A layer may have deleted the key already, or given it more time.
+  const isOutdated = (key: string): boolean => {
+    const changed = layers.changed(key)
+    return changed !== undefined && (changed.expiresMs === undefined || changed.expiresMs > dueMs)
+  }
+  for (const key of view.expiring(dueMs, isOutdated)) {
+    const ending = ownedBy(key, layers, ownedMax)
+    // The owner comes last: if its keys need several decrees, it stays due until all of them are gone.
+    if (ending.size <= ownedMax) ending.add(key)
+    let allBytes = 0
+    for (const each of ending) allBytes += entryBytes(each, null)
+    const mayPart = allBytes > batchBytesMax / 2
+    for (const gone of ending) {
+      const bytes = entryBytes(gone, null)
+      if (building.bytes + (mayPart ? bytes : allBytes) > batchBytesMax) return
+      layers.put(gone, { revision, version: 0, value: null })
+      building.bytes += bytes
+      allBytes -= bytes
+      building.revision = revision
+      left -= 1
+    }
+    if (left <= 0 || budget.charge()) return
   }
 }
 
@@ -81,7 +105,7 @@ function hasExpiring(view: ReadView, timeMs: number): boolean {
 function ownedBy(owner: string, layers: Layers, most: number): Set<string> {
   const owned = new Set<string>()
   for (const key of layers.owned?.(owner) ?? []) {
-    if (layers.get(key)?.owner === owner) owned.add(key)
+    if (layers.head(key)?.owner === owner) owned.add(key)
     if (owned.size > most) break
   }
   return owned

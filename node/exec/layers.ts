@@ -1,4 +1,4 @@
-import type { ProgramView, ScanRange } from '../../lang/index.ts'
+import type { Guard, ProgramView, ScanRange } from '../../lang/index.ts'
 import { Gaps, scanLiving } from '../shared/gaps.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { FIRST_NAMED, isOwnRecord, SortedKeys } from '../shared/sorted-keys.ts'
@@ -10,6 +10,7 @@ import {
   type ReadView,
   type ReplacedEntry,
 } from '../store/index.ts'
+import { Heads } from './heads.ts'
 import type { Respond, Response } from './requests.ts'
 import { FIELD_BYTES, NUMBER_BYTES } from './size.ts'
 
@@ -170,6 +171,7 @@ export function resultBytes(result: Uint8Array): number {
  */
 export class Layers implements ProgramView {
   readonly view: ReadView
+  readonly heads: Heads
   #chosen: Layer[] = []
   #flight: Layer | null
   #building: Layer
@@ -185,6 +187,7 @@ export class Layers implements ProgramView {
   /** `reproposed`: the body of the decree re-proposed for `slot`; null if there is none. */
   constructor(view: ReadView, slot: number, reproposed: Uint8Array | null) {
     this.view = view
+    this.heads = new Heads(view)
     this.#flight = reproposed === null ? null : Layer.decode(reproposed, slot, view)
     const below = this.#flight ?? view
     this.#building = new Layer(below.revision, below.timeMs)
@@ -236,6 +239,16 @@ export class Layers implements ProgramView {
 
   /** The latest entry of a key. For a deleted key, it is undefined or has the value null. */
   get(key: string): PatchEntry | undefined {
+    return this.changed(key) ?? this.view.get(key)
+  }
+
+  /** Like `get`, for a caller that does not need the value. See `Heads`. */
+  head(key: string): PatchEntry | undefined {
+    return this.changed(key) ?? this.heads.get(key)
+  }
+
+  /** The latest entry of a key in the layers; undefined if only the view can have one. */
+  changed(key: string): PatchEntry | undefined {
     const entry = this.#building.entries.get(key) ?? this.#flight?.entries.get(key)
     if (entry !== undefined) {
       this.#hasSeen = true
@@ -245,7 +258,17 @@ export class Layers implements ProgramView {
       const chosen = this.#chosen[index]?.entries.get(key)
       if (chosen !== undefined) return chosen
     }
-    return this.view.get(key)
+    return undefined
+  }
+
+  /** The state for a program that may replace keys which it may not read. It does not get their values. */
+  guardedBy(guard: Guard): ProgramView {
+    return {
+      revision: this.revision,
+      get: (key) => (guard.mayRead(key) ? this.get(key) : this.head(key)),
+      scan: (...range) => this.scan(...range),
+      owned: this.owned,
+    }
   }
 
   /** Undefined as long as no key has an owner, so that deleting keys costs no more. */
@@ -262,6 +285,7 @@ export class Layers implements ProgramView {
   /** Puts an entry into the layer being built. */
   put(key: string, entry: PatchEntry): void {
     this.#building.put(key, entry)
+    this.heads.invalidate(key)
     if (entry.value !== null) this.#gaps.fill(key)
   }
 

@@ -13,6 +13,11 @@ export interface ExecutorOptions {
    */
   readonly batchBytesMax: number
   /**
+   * A batch is closed when it has this many transactions and written keys together, because a decree is encoded and decoded
+   * without a pause. Default 10,000.
+   */
+  readonly batchRowsMax: number
+  /**
    * Maximum expected time until a request is executed, estimated from the leader's recent throughput. If the estimate
    * is longer, or too long for the request's own deadline, the response is `overloaded` at once. Default 1 s: a fifth
    * of the usual deadline.
@@ -30,20 +35,12 @@ export interface ExecutorOptions {
   /** Memory for the responses of these reads. Default 32 MiB. */
   readonly readsBytesMax: number
   /**
-   * Maximum number of waiting requests executed in one call, so that a long queue does not delay heartbeats. The next
-   * call of any method continues. Default 250: about 50 ms in a process that has just started, and 3 ms in one that has
-   * run for a while.
-   */
-  readonly drainMax: number
-  /**
-   * Maximum cost of compiling and executing in one turn of the event loop, in the units of `costMax`. The next turn
-   * continues. Default 200,000: twice the limit for one program, at most about 40 ms.
-   */
-  readonly turnCostMax: number
-  /**
-   * Requests that arrive later than this after the first one of the same turn wait for the next turn. Default 20 ms.
+   * Time for responding, compiling and executing in one turn of the event loop. The next turn continues. Deleting expired
+   * keys may take as long again for each batch. Default 10 ms.
    */
   readonly turnMsMax: number
+  /** Bytes of stored values that work which does not pay for them reads in one turn; see `Heads`. Default 8 MiB. */
+  readonly headsBytesMax: number
   /** Memory for the responses of one batch, which is closed before it exceeds this. Default 16 MiB. */
   readonly answersBytesMax: number
   /**
@@ -70,8 +67,8 @@ export interface ExecutorOptions {
    */
   readonly dropsMax: number
   /**
-   * Maximum number of expired keys that one batch deletes, or twice the number of its transactions if that is more. Default
-   * 1,000: a few milliseconds of work.
+   * Maximum number of expired keys that one batch deletes, or twice the number of its transactions if that is more. It
+   * deletes fewer if `turnMsMax` has passed. Default 1,000.
    */
   readonly expiredMax: number
   /**
@@ -90,14 +87,14 @@ export interface ExecutorOptions {
 export const DEFAULT_EXECUTOR_OPTIONS: ExecutorOptions = {
   costMax: undefined,
   batchBytesMax: LIMITS.decreeBytesMax - 256 * KiB,
+  batchRowsMax: 10_000,
   waitMsMax: 1_000,
   queueMax: 50_000,
   queueBytesMax: 64 * MiB,
   readsMax: 10_000,
   readsBytesMax: 32 * MiB,
-  drainMax: 250,
-  turnCostMax: 200_000,
-  turnMsMax: 20,
+  turnMsMax: 10,
+  headsBytesMax: 8 * MiB,
   answersBytesMax: 16 * MiB,
   programCacheBytes: 40 * MiB,
   resultBytesMax: 64 * KiB,

@@ -176,11 +176,10 @@ test('those who wait for a parser and for their turn are bounded together, in nu
 })
 
 test('many that wait for one shape are executed in pieces, each once', () => {
-  const cluster = new LoneCluster({ drainMax: 10 }).lead()
+  const cluster = new LoneCluster({ turnMsMax: 10 }).lead()
   const sent = Array.from({ length: 35 }, (_, index) => cluster.run(`l${index}`, 1, 'apart one; append a x'))
   cluster.parsed()
-  for (let turn = 0; turn < 4; turn += 1) cluster.executor.expire(cluster.nowMs)
-  cluster.decree()
+  expect(cluster.finish()).toBeGreaterThanOrEqual(4)
   expect(typesOf(sent)).toEqual(sent.map(() => ['committed']))
   expect(cluster.view.get('a')?.value).toBe('x'.repeat(35))
 })

@@ -96,6 +96,11 @@ export class WaitingReads {
     return this.size > 0 && this.#arrived > Math.max(this.#confirmed, this.#started, flight?.readsBefore ?? 0)
   }
 
+  /** Whether a read may be answered. */
+  get hasNext(): boolean {
+    return this.#isCertain(this.#free.first) || this.#isCertain(this.#bound.first)
+  }
+
   /** Removes the next read that may be answered; undefined if there is none yet. */
   next(): WaitingRead | undefined {
     const read = this.#isCertain(this.#free.first)

@@ -5,7 +5,6 @@ import { ASK_AGAIN, failed, type Respond, type Response } from './requests.ts'
 import { decodeResult } from './results.ts'
 import { lookUp } from './sessions.ts'
 import type { Term } from './term.ts'
-import { turnCosts } from './turn.ts'
 
 /** Whether the request must not be executed, because its outcome is known. Its response is then sent or waiting. */
 export function isAnsweredByRecord(
@@ -42,9 +41,8 @@ function answerByRecord(
   respond: Respond,
   context: ExecutionContext,
 ): void {
-  const { options, answer, spend } = context
+  const { options, answer } = context
   const bytes = result.byteLength
-  spend(bytes / turnCosts.textPerUnit)
   if (layer !== null && !layer.chosen) {
     // Limits memory: repeated requests for the same result do not each get a copy.
     if (layer.answersBytes + bytes > options.answersBytesMax) return answer(respond, ASK_AGAIN)

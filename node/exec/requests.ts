@@ -23,10 +23,19 @@ export interface Request {
   readonly caller?: Caller | undefined
   /** Of the node that has passed the request on. */
   readonly backing?: Backing | undefined
-  readonly kind:
-    | { readonly type: 'program'; readonly text: string; readonly parameters: ReadonlyMap<string, Value> }
-    | { readonly type: 'open' }
-    | { readonly type: 'outcome'; readonly number: number }
+  readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }
+}
+
+export interface ProgramCall {
+  readonly type: 'program'
+  readonly text: string
+  readonly parameters: ReadonlyMap<string, Value>
+  /** Whether the result leaves `reads` empty. Default: false. */
+  readonly omitsReads?: boolean
+}
+
+export function programCall(text: string, parameters: ProgramCall['parameters'], omitsReads: boolean): ProgramCall {
+  return omitsReads ? { type: 'program', text, parameters, omitsReads } : { type: 'program', text, parameters }
 }
 
 export type Response =

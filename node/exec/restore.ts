@@ -1,5 +1,6 @@
 import { keyProblem } from '../../lang/keys.ts'
 import { ACCESS_KEY, Tokens } from '../access/index.ts'
+import { readUntrusted } from '../codec/encoded-value.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { decodePatch, type Patch } from '../store/index.ts'
@@ -192,7 +193,7 @@ function revisionLost({ revision, timeMs }: Patch, nowMs: number): number {
 function decoded({ entries, from, patch: bytes }: RestorePiece): Patch | Failure {
   let patch: Patch
   try {
-    patch = decodePatch(bytes)
+    patch = decodePatch(bytes, readUntrusted)
   } catch (error) {
     return invalid(reasonOf(error))
   }

@@ -2,8 +2,8 @@ import { LANGUAGE_ERROR_CODES } from '../../lang/errors.ts'
 import type { Value } from '../../lang/index.ts'
 import { CALL_ERROR_CODES } from '../../proto/error-codes.ts'
 import { type Entry, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
+import { trustedValue } from '../codec/encoded-value.ts'
 import { type ErrorCode, encodeWhole, failed, type Result } from '../codec/result.ts'
-import { decodeValue } from '../codec/values.ts'
 
 /** The full encoding of a result, and the one that decrees and sessions keep. They are usually the same. */
 export interface EncodedResult {
@@ -87,7 +87,7 @@ function decodeReads(entries: readonly Entry[]): ReadonlyMap<string, Value> {
 
 function decodePresent(value: Entry['value']): Value {
   if (value === undefined) throw new Error('a recorded result without a value')
-  return decodeValue(value)
+  return trustedValue(value)
 }
 
 function isErrorCode(code: string): code is ErrorCode {

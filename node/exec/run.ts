@@ -2,14 +2,16 @@ import {
   LanguageError,
   limits,
   type Program,
+  type ProgramView,
   type RunOptions,
   type Value,
   valueBytes,
   type Written,
 } from '../../lang/index.ts'
+import { toEncoded } from '../codec/encoded-value.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { StoreError } from '../store/index.ts'
-import type { Layers } from './layers.ts'
+import { Interrupted } from './heads.ts'
 import { type Failure, failed, type Request, type Result } from './requests.ts'
 import { entryBytes } from './size.ts'
 
@@ -27,29 +29,49 @@ export function ended(result: Result): Ran {
 }
 
 /**
- * Runs a program on the state of `layers`. If it commits with writes, its result has the next revision; without writes,
- * the revision at which it read. Errors of the program become its result. Throws only errors of the store.
+ * Runs a program on the state of `view`. If it commits with writes, its result has the next revision; without writes,
+ * the revision at which it read. Errors of the program become its result. Lists and maps in the result and in the
+ * writes are encoded. Throws only errors of the store, and `Interrupted`.
  */
 export function run(
   program: Program,
-  layers: Layers,
+  view: ProgramView,
   parameters: ReadonlyMap<string, Value>,
   options: RunOptions,
 ): Ran {
   try {
-    const { status, value, reads, writes } = program.run(layers, parameters, options)
-    if (valueBytes(value) === Number.POSITIVE_INFINITY) return ended(tooDeep('the value given back'))
-    if (status === 'aborted') return ended({ type: 'aborted', value, reads })
+    const ran = program.run(view, parameters, options)
+    if (valueBytes(ran.value) === Number.POSITIVE_INFINITY) return ended(tooDeep('the value given back'))
+    const value = toEncoded(ran.value)
+    const reads = mapValues(ran.reads, toEncoded)
+    if (ran.status === 'aborted') return ended({ type: 'aborted', value, reads })
+    const writes = mapValues(ran.writes, encodeWritten)
     let bytes = 0
     for (const [key, written] of writes) bytes += entryBytes(key, written.value, written.owner)
-    if (bytes === Number.POSITIVE_INFINITY) return ended(tooDeep('a value to be stored'))
-    const revision = writes.size > 0 ? layers.revision + 1 : layers.revision
+    const revision = writes.size > 0 ? view.revision + 1 : view.revision
     return { result: { type: 'committed', revision, reads, value, complete: true }, writes, bytes }
   } catch (error) {
     // A failure of the store is not a result of the program: a node that cannot read its data must end.
-    if (error instanceof StoreError) throw error
+    if (error instanceof StoreError || error instanceof Interrupted) throw error
     return ended(failureOf(error))
   }
+}
+
+function encodeWritten(written: Written): Written {
+  const value = toEncoded(written.value)
+  return value === written.value ? written : { ...written, value }
+}
+
+/** Returns the same map if no value changes. */
+function mapValues<T>(map: ReadonlyMap<string, T>, change: (value: T) => T): ReadonlyMap<string, T> {
+  let changed: Map<string, T> | undefined
+  for (const [key, before] of map) {
+    const after = change(before)
+    if (after === before) continue
+    changed ??= new Map(map)
+    changed.set(key, after)
+  }
+  return changed ?? map
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { Tokens } from '../access/index.ts'
+import { Fifo } from '../shared/fifo.ts'
 import type { ReadView } from '../store/index.ts'
 import { latestTokens } from './access.ts'
 import type { Batch } from './host.ts'
@@ -16,6 +17,8 @@ export class Term {
   established = false
   readonly layers: Layers
   readonly reads = new WaitingReads()
+  /** Responses to chosen transactions that are not sent yet. */
+  readonly certain = new Fifo<HeldResponse>()
   /** Responses with recorded results from the merged view. They wait for `established`. */
   held: HeldResponse[] = []
   /** Approximate memory of these responses. */
@@ -40,10 +43,20 @@ export class Term {
     this.pace = new Pace(nowMs)
   }
 
-  /** Number of executed requests whose responses are not certain yet. */
+  /** Number of executed requests whose responses are not sent yet. */
   get underWay(): number {
     const { building, flight } = this.layers
-    return building.answers.length + (flight?.answers.length ?? 0) + this.reads.size
+    return building.answers.length + (flight?.answers.length ?? 0) + this.reads.size + this.certain.length
+  }
+
+  /** Whether `nextAnswer` would return a response. */
+  get hasAnswers(): boolean {
+    return this.certain.length > 0 || (this.established && this.reads.hasNext)
+  }
+
+  /** Removes the next response that may be sent. */
+  nextAnswer(): HeldResponse | undefined {
+    return this.certain.removeFirst() ?? (this.established ? this.reads.next() : undefined)
   }
 
   /**
@@ -68,25 +81,31 @@ export class Term {
     return { body, count: building.count }
   }
 
-  /** The slot in flight is chosen. Returns the responses of its requests, which are certain now. */
-  choose(): readonly HeldResponse[] {
+  /** The slot in flight is chosen. The responses of its requests become certain. */
+  choose(): void {
     const layer = this.layers.choose()
-    if (layer === null) return []
+    if (layer === null) return
     this.chosenSlot = layer.slot ?? this.chosenSlot
     this.reads.layerChosen(layer)
-    const { answers } = layer
+    for (const answer of layer.answers) this.certain.push(answer)
     layer.answers = []
-    return answers
   }
 
-  /** Removes all requests whose responses were not certain. Only those in `proposed` may have been executed. */
-  end(): { readonly proposed: readonly Waiting[]; readonly others: readonly Waiting[] } {
+  /**
+   * Removes all requests without a response. The responses in `certain` must still be sent. The requests in `proposed` may
+   * have been executed, and the others had no effect.
+   */
+  end(): {
+    readonly certain: readonly HeldResponse[]
+    readonly proposed: readonly Waiting[]
+    readonly others: readonly Waiting[]
+  } {
     const { building, flight } = this.layers
     const proposed = [...(flight?.answers ?? []), ...this.held]
     const others = [...building.answers, ...this.reads.takeAll()]
     if (flight !== null) flight.answers = []
     building.answers = []
     this.held = []
-    return { proposed, others }
+    return { certain: this.certain.takeAll(), proposed, others }
   }
 }

@@ -1,46 +1,82 @@
 import { describe, expect, test } from 'vitest'
+import { callerWith } from '../access/index.ts'
 import type { Response } from './requests.ts'
-import { lead } from './testing/lead.ts'
+import { type Lead, lead } from './testing/lead.ts'
 import { LoneCluster, type Sent } from './testing/lone-cluster.ts'
 
 const typesOf = (sent: readonly Sent[]) =>
   sent.map(({ responses }) => responses.map((response) => (response.type === 'failed' ? response.code : response.type)))
 
+const answered = (sent: readonly Sent[]): number => sent.filter(({ responses }) => responses.length > 0).length
+
+/** Submits requests in separate turns, so that all of them are executed. */
+function spread(cluster: LoneCluster, count: number, text: string): readonly Sent[] {
+  return Array.from({ length: count }, (_, index) => {
+    const sent = cluster.run(`l${index}`, 1, text)
+    cluster.turn()
+    return sent
+  })
+}
+
+// In these tests every step of work takes 1 ms by the executor's clock.
 describe('a turn of the event loop', () => {
-  test('executes only so much; the next one goes on, in the order of arrival, each request once', () => {
-    const cluster = new LoneCluster({ turnCostMax: 50 }).lead()
+  test('executes requests until its time is used up, and later turns execute the rest in order, each once', () => {
+    const cluster = new LoneCluster({ turnMsMax: 2 }).lead()
     const sent = ['a', 'b', 'c', 'd', 'e'].map((letter, index) => cluster.run(`l${index}`, 1, `append k ${letter}`))
     cluster.decree()
-    expect(typesOf(sent)).toEqual([['committed'], ['committed'], [], [], []])
+    expect(cluster.view.get('k')?.value).toBe('ab')
     expect(cluster.executor.wantsTurn).toBe(true)
-    cluster.executor.turn(cluster.nowMs)
-    expect(cluster.executor.wantsTurn).toBe(true)
-    cluster.executor.turn(cluster.nowMs)
-    expect(cluster.executor.wantsTurn).toBe(false)
-    cluster.decree()
+    cluster.finish()
     expect(typesOf(sent)).toEqual(sent.map(() => ['committed']))
     expect(cluster.view.get('k')?.value).toBe('abcde')
   })
 
-  test('that takes long is over, whatever it cost; one that begins late is not', () => {
-    const cluster = new LoneCluster({ turnMsMax: 20 }).lead()
-    cluster.nowMs += 1_000
-    const sent = [0, 19, 1, 50].map((ms, index) => {
-      cluster.nowMs += ms
-      return cluster.run(`l${index}`, 1, `append k ${index}`)
-    })
+  test('does not get more time from ticks or from events of consensus', () => {
+    const cluster = new LoneCluster({ turnMsMax: 2 }).lead()
+    for (const letter of 'abcde') cluster.run(`l${letter}`, 1, `append k ${letter}`)
+    cluster.executor.expire(cluster.nowMs)
+    cluster.confirm()
+    expect(cluster.executor.takeBatch()?.count).toBe(2)
+  })
+
+  test('answers only as many confirmed reads as it has time for', () => {
+    const cluster = new LoneCluster({ turnMsMax: 4 }).lead()
+    const sent = spread(cluster, 10, 'get k')
+    cluster.confirm()
+    expect(answered(sent)).toBe(4)
+    expect(cluster.executor.wantsRound).toBe(false)
+    expect(cluster.finish()).toBe(3)
+    expect(typesOf(sent)).toEqual(sent.map(() => ['committed']))
+  })
+
+  test('answers only as many chosen writes as it has time for, and executes nothing before the rest', () => {
+    const cluster = new LoneCluster({ turnMsMax: 4 }).lead()
+    const sent = spread(cluster, 10, 'append k x')
     cluster.decree()
-    expect(typesOf(sent)).toEqual([['committed'], ['committed'], [], []])
-    expect(cluster.executor.wantsTurn).toBe(true)
-    cluster.executor.turn(cluster.nowMs)
+    expect(answered(sent)).toBe(4)
+    cluster.turn()
+    cluster.run('llate', 1, 'append k y')
+    cluster.turn()
+    expect(answered(sent)).toBe(7)
+    expect(cluster.executor.hasBatch).toBe(false)
+    cluster.finish()
+    expect(cluster.view.get('k')?.value).toBe('xxxxxxxxxxy')
+  })
+
+  test('leaves the results of chosen writes to be sent even if the leader is deposed first', () => {
+    const cluster = new LoneCluster({ turnMsMax: 4 }).lead()
+    const sent = spread(cluster, 10, 'append k x')
     cluster.decree()
+    expect(cluster.executor.unsentAnswers).toBe(6)
+    cluster.executor.deposed(null)
     expect(typesOf(sent)).toEqual(sent.map(() => ['committed']))
   })
 
   test('that waits for a full batch, or leads no longer, wants no other', () => {
-    const cluster = new LoneCluster({ turnCostMax: 25, batchBytesMax: 300 }).lead()
+    const cluster = new LoneCluster({ turnMsMax: 1, batchBytesMax: 300 }).lead()
     const sent = [1, 2].map((index) => cluster.run(`l${index}`, 1, `put k ${'x'.repeat(150)}`))
-    cluster.executor.turn(cluster.nowMs)
+    cluster.turn()
+    cluster.turn()
     expect(cluster.executor.wantsTurn).toBe(false)
     cluster.propose()
     cluster.run('l3', 1, 'put k y')
@@ -50,7 +86,7 @@ describe('a turn of the event loop', () => {
   })
 
   test('leaves what it does not compile to the next one: what is wrong with it is told then', () => {
-    const cluster = new LoneCluster({ turnCostMax: 25 }).lead()
+    const cluster = new LoneCluster({ turnMsMax: 1 }).lead()
     const first = cluster.run('l0', 1, 'put a A')
     const others = ['syntax', 'put b $x', 'apart one; put c C', 'put d D'].map((text, index) =>
       cluster.run(`l${index + 1}`, 1, text),
@@ -58,10 +94,9 @@ describe('a turn of the event loop', () => {
     const late = cluster.run('l9', 1, 'syntax', { deadlineMs: cluster.nowMs + 1 })
     expect(typesOf([...others, late])).toEqual([[], [], [], [], []])
     cluster.nowMs += 2
-    for (let turn = 0; turn < 9; turn += 1) cluster.executor.turn(cluster.nowMs)
+    cluster.finish()
     cluster.parsed()
-    cluster.executor.turn(cluster.nowMs)
-    cluster.decree()
+    cluster.finish()
     expect(typesOf([first, ...others, late])).toEqual([
       ['committed'],
       ['syntax_error'],
@@ -72,30 +107,125 @@ describe('a turn of the event loop', () => {
     ])
   })
 
-  test('counts what programs cost, however they end', async () => {
-    const list = `split("${'.'.repeat(90)}", "")`
-    for (const end of ['put "a" 1;', 'put "a" 1; abort 1;', 'put "a" 1; x = 1 + "a";', 'return 1;']) {
-      const leader = await lead({ turnCostMax: 30_000 })
-      const text = `for a in ${list} { for b in ${list} { x = a; } } ${end}`
-      const responses: (readonly Response[])[] = [1, 2].map(() => leader.submit(text))
-      await leader.decree()
-      expect(responses.map(({ length }) => length)).toEqual([1, 0])
-      leader.turn()
-      await leader.decree()
-      expect(responses.map(({ length }) => length)).toEqual([1, 1])
-      await leader.close()
+  test('counts the time of programs that are rejected', () => {
+    const cluster = new LoneCluster({ turnMsMax: 2 }).lead()
+    const sent = [1, 2, 3].map((index) => cluster.run(`l${index}`, 1, 'syntax'))
+    expect(typesOf(sent)).toEqual([['syntax_error'], ['syntax_error'], []])
+  })
+
+  test('deletes only as many expired keys as it has time for', () => {
+    const cluster = new LoneCluster({ turnMsMax: 4 }).lead()
+    cluster.run('l1', 1, Array.from({ length: 10 }, (_, index) => `put k${index} x 1000`).join('; '))
+    cluster.finish()
+    for (const left of [6, 2, 0]) {
+      cluster.pass(1_000)
+      cluster.decree()
+      expect(cluster.view.held.entries).toBe(left)
     }
   })
 
-  test('counts shapes that are new', async () => {
-    const leader = await lead({ turnCostMax: 30_000 })
-    const texts = ['put "a" 1;', 'put "a" 1 + 1;', 'put "a" 1 + 1 + 1;', 'put "a" +;']
-    const responses = texts.map((text) => leader.submit(text))
-    expect(responses[3]).toEqual([])
-    leader.turn()
-    leader.turn()
+  test('merges only part of a large decree, and executes nothing until the rest is merged', async () => {
+    const leader = await lead({ turnMsMax: 10 })
+    leader.submit('for i in range(100) { put ("k" + str(i)) i; }')
+    const writing = leader.decree()
+    const responses = leader.submit('return len(scan "k");')
+    let turns = 0
+    for (; !leader.executor.wantsRound; turns += 1) leader.turn()
+    expect(turns).toBeGreaterThanOrEqual(10)
+    await writing
     await leader.decree()
-    expect(responses.map(([response]) => response?.type)).toEqual(['committed', 'committed', 'committed', 'failed'])
+    expect(responses).toMatchObject([{ value: 100n }])
+    await leader.close()
+  })
+})
+
+describe('work that does not pay for the size of values', () => {
+  const [ADMIN, WRITER] = [callerWith('admin'), callerWith('writer')]
+  const VALUE = `"${'x'.repeat(1_000)}"`
+
+  /** Runs a function and then turns and decrees, until `isDone`. Returns the most values that one turn has read. */
+  async function mostReads(leader: Lead, act: () => void, isDone: () => boolean): Promise<number> {
+    const { get } = leader.view
+    let [reads, most] = [0, 0]
+    leader.view.get = (key) => {
+      reads += 1
+      return get(key)
+    }
+    for (act(); !isDone(); await leader.decree()) {
+      most = Math.max(most, reads)
+      reads = 0
+      leader.executor.expire(0)
+      leader.turn()
+    }
+    leader.view.get = get
+    return Math.max(most, reads)
+  }
+
+  /** A leader with 20 values of 1,000 bytes, of which a turn may read five. */
+  async function filled(lifetime = ''): Promise<Lead> {
+    const leader = await lead({ headsBytesMax: 5_000, turnMsMax: 1_000 })
+    leader.submit(`put "owner" 1 ttl 1s; for i in range(20) { put ("k" + str(i)) ${VALUE} ${lifetime}; }`)
+    await leader.decree()
+    return leader
+  }
+
+  async function withWriter(): Promise<Lead> {
+    const leader = await filled()
+    for (const [name, { hash }] of Object.entries({ admin: ADMIN, writer: WRITER })) {
+      const token = {
+        name,
+        hash,
+        read: [],
+        write: name === 'admin' ? [] : ['k'],
+        isAdmin: name === 'admin',
+        expiresMs: null,
+      }
+      leader.executor.changeTokens({ type: 'add', token }, ADMIN, () => undefined, 0)
+      await leader.decree()
+    }
+    return leader
+  }
+
+  function submit(leader: Lead, session: string, text: string): readonly Response[] {
+    const responses: Response[] = []
+    const kind = { type: 'program', text, parameters: new Map() } as const
+    const request = { session, number: 1, acked: 0, deadlineMs: 1_000, caller: WRITER, kind }
+    leader.executor.submit(request, (response) => responses.push(response), 0)
+    return responses
+  }
+
+  test('is spread over turns for a token that may only write, and commits as one transaction', async () => {
+    const leader = await withWriter()
+    let responses: readonly Response[] = []
+    const act = (): void => {
+      responses = submit(leader, 'x1', 'for i in range(20) { put ("k" + str(i)) i; }')
+    }
+    expect(await mostReads(leader, act, () => responses.length > 0)).toBe(5)
+    expect(responses).toMatchObject([{ type: 'committed', revision: leader.view.revision }])
+    const entries = [...leader.view.scan('k', '')].map(([, entry]) => entry)
+    expect(entries).toMatchObject(entries.map(() => ({ version: 1, revision: leader.view.revision })))
+    await leader.close()
+  })
+
+  test('sees the latest version of a key that it has read before', async () => {
+    const leader = await withWriter()
+    for (const session of ['x1', 'x2', 'x3']) {
+      submit(leader, session, `put "k0" ${VALUE};`)
+      await leader.decree()
+    }
+    expect(leader.view.get('k0')?.version).toBe(3)
+    await leader.close()
+  })
+
+  test('is spread over turns for an owner that expires, which is still deleted together with its keys', async () => {
+    const leader = await filled('ttl "owner"')
+    const counts = new Set<number>()
+    const isDone = (): boolean => counts.add(leader.view.held.entries).has(0)
+    const act = (): void => {
+      leader.wallClockMs += 2_000
+    }
+    expect(await mostReads(leader, act, isDone)).toBe(5)
+    expect([...counts]).toEqual([21, 0])
     await leader.close()
   })
 })

@@ -11,13 +11,13 @@ import { WireReader } from '../../proto/reader.ts'
 import { callerWith } from '../access/index.ts'
 import { timeoutMs } from '../api/requests.ts'
 import { encodeResponse } from '../api/responses.ts'
+import { readUntrusted } from '../codec/encoded-value.ts'
 import { ProtocolError } from '../codec/protocol-error.ts'
 import { decodeBallot, decodeNodeId } from '../codec/records.ts'
 import { isOfKind, sessionId, sessionName } from '../codec/session-name.ts'
 import { writeEntry } from '../codec/value-writer.ts'
-import { decodeValue } from '../codec/values.ts'
 import type { Backing } from '../core/index.ts'
-import type { Request, Response } from '../exec/requests.ts'
+import { type ProgramCall, programCall, type Request, type Response } from '../exec/requests.ts'
 import { decodeResultKind } from '../exec/results.ts'
 
 /** The version of the protocol for forwarding requests. */
@@ -129,20 +129,21 @@ function encodeKind(kind: Request['kind']): WireRequest['kind'] {
   return kind.type === 'outcome' ? { $case: 'outcome', value: { number: kind.number } } : undefined
 }
 
-function writeProgram(writer: BinaryWriter, { text, parameters }: Extract<Request['kind'], { type: 'program' }>): void {
+function writeProgram(writer: BinaryWriter, { text, parameters, omitsReads }: ProgramCall): void {
   writer.uint32(PROGRAM).fork().uint32(10).string(text)
   for (const [name, value] of parameters) {
     writer.uint32(18).fork()
     writeEntry(writer, name, value)
     writer.join()
   }
+  if (omitsReads === true) writer.uint32(24).bool(true)
   writer.join()
 }
 
 function decodeKind({ kind }: WireRequest): Request['kind'] {
   switch (kind?.$case) {
     case 'program':
-      return { type: 'program', text: kind.value.text, parameters: decodeParameters(kind.value) }
+      return programCall(kind.value.text, decodeParameters(kind.value), kind.value.omitReads === true)
     case 'open':
       return { type: 'open' }
     case 'outcome':
@@ -158,7 +159,7 @@ function decodeParameters({ parameters }: WireProgram): ReadonlyMap<string, Valu
   return new Map(
     parameters.map(({ name, value }) => {
       if (value === undefined) throw new ProtocolError(`The parameter ${JSON.stringify(name)} has no value.`)
-      return [name, decodeValue(value)]
+      return [name, readUntrusted(new WireReader(value), value.length)]
     }),
   )
 }

@@ -1,6 +1,6 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { endOfScan } from '../../lang/keys.ts'
-import { limits } from '../../lang/limits.ts'
+import { TimeBudget } from '../../proto/time-budget.ts'
 import { ACCESS_KEY, type Tokens } from '../access/index.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import {
@@ -68,8 +68,10 @@ const TOMBSTONE_MS = 600_000
 /** Rows of the first piece of a scan. Each further one has four times as many. */
 const PAGE_ROWS = 64
 const PAGE_GROWTH = 4
-/** So much work is done in one turn of the event loop, in the units of programs' costs: about 40 ms. */
-const COST_MAX = 2 * limits.costMax
+/** After programs have run for this time, the remaining requests wait for the next batch. */
+const RUN_MS_MAX = 30
+/** The rows are fetched already, so reading them is never interrupted. */
+const EXECUTOR_OPTIONS = { ...DEFAULT_EXECUTOR_OPTIONS, headsBytesMax: Number.POSITIVE_INFINITY }
 
 /**
  * Runs requests as one transaction of the database. The executor's own functions run them, on what was fetched so far. If a
@@ -111,7 +113,6 @@ class Batch {
   readonly #view = new FetchedView()
   /** Responses that would not wait for a decree. */
   #certain: HeldResponse[] = []
-  #cost = 0
   readonly #ids = new Ids()
   /** The session of a restore that is under way. */
   #restoring: unknown = null
@@ -139,7 +140,7 @@ class Batch {
   /** Returns the requests that did not fit; null if everything must run again with later revisions. */
   async #execute(term: Term, works: readonly Work[], tasks: readonly Task[]): Promise<readonly Work[] | null> {
     this.#certain = []
-    this.#cost = 0
+    const budget = new TimeBudget(RUN_MS_MAX)
     const left: Work[] = []
     const context = this.#context()
     const deleted = new Set<string>()
@@ -151,10 +152,12 @@ class Batch {
       }
       this.#deleteExpired(term, deleted)
       const unready: Work[] = []
+      budget.resume()
       for (const work of waiting) {
         this.#ids.begin(work)
         try {
-          if (this.#cost > COST_MAX || !execute(term, work, this.#options.nowMs, context)) left.push(work)
+          if (budget.isSpent || !execute(term, work, this.#options.nowMs, context)) left.push(work)
+          budget.charge()
         } catch (error) {
           if (!(error instanceof NotFetched)) throw error
           this.#explore(term, work)
@@ -193,7 +196,7 @@ class Batch {
   #context(): ExecutionContext {
     const answer = (respond: Respond, response: Response): void => void this.#certain.push({ respond, response })
     return {
-      options: DEFAULT_EXECUTOR_OPTIONS,
+      options: EXECUTOR_OPTIONS,
       answer,
       answerRead: answer,
       timeMs: (lastMs) => lastMs,
@@ -203,12 +206,7 @@ class Batch {
       isStorageSlow: () => false,
       isBackedBy: () => false,
       isLocalAdmin: () => false,
-      spend: (units) => {
-        this.#cost += units
-      },
-      ran: (_, cost) => {
-        this.#cost += cost
-      },
+      ran: () => undefined,
     }
   }
 

@@ -21,7 +21,6 @@ import {
   type Respond,
   requestBytes,
   type TokenRequest,
-  Turn,
   UNPARSED,
   WaitingRoom,
   type Work,
@@ -90,10 +89,10 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     this.#options = options
     this.#connector = connector
     this.#tokens = tokens
-    const { queueMax, queueBytesMax, programCacheBytes, turnCostMax, turnMsMax } = DEFAULT_EXECUTOR_OPTIONS
+    const { queueMax, queueBytesMax, programCacheBytes } = DEFAULT_EXECUTOR_OPTIONS
     this.#room = new WaitingRoom(queueMax, queueBytesMax)
     this.#parser = new Parser(troubled)
-    const compiler = new Compiler(new ProgramCache(programCacheBytes), new Turn(turnCostMax, turnMsMax))
+    const compiler = new Compiler(new ProgramCache(programCacheBytes))
     this.#preparation = new Preparation(compiler, this.#room, {
       answer: (respond, response) => this.#answer({ respond, response }),
       refuse: (respond) => this.#refuse(respond),

@@ -1,8 +1,8 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Value } from '../../lang/index.ts'
 import { encodedBy } from '../../proto/encode.ts'
+import { trustedValue } from '../codec/encoded-value.ts'
 import { writeValue } from '../codec/value-writer.ts'
-import { decodeValue } from '../codec/values.ts'
 import type { Entry } from '../store/index.ts'
 import type { Row } from './connection.ts'
 import { RANGE_BYTES } from './statements.ts'
@@ -27,7 +27,7 @@ export function entryOf({ value, version, revision, expires }: Row): Entry {
     slot: 1,
     revision: Number(revision),
     version: Number(version),
-    value: Buffer.isBuffer(value) ? decodeValue(value) : null,
+    value: Buffer.isBuffer(value) ? trustedValue(value) : null,
   }
   return expires === null || value === null ? entry : { ...entry, expiresMs: Number(expires) }
 }

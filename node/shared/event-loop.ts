@@ -1,3 +1,4 @@
+import type { WorkClock } from '../../proto/time-budget.ts'
 import { later, setImmediate } from '../../proto/timers.ts'
 
 /** What code knows of its process if the simulator runs it, too. There, time is simulated. */
@@ -8,6 +9,8 @@ export interface EventLoop {
   later(ms: number, run: () => void): () => void
   /** Monotonic time, ms. */
   nowMs(): number
+  /** Measures how long work takes. Default: the clock of the process. */
+  readonly workClock?: WorkClock
 }
 
 export const EVENT_LOOP: EventLoop = {

@@ -1,6 +1,7 @@
 import { compareKeys } from '../../lang/values.ts'
 import { isKnownFormat } from '../../proto/entries-format.ts'
 import { EncodedChunk } from '../../proto/gen/decree/v1/record.ts'
+import { readUntrusted } from '../codec/encoded-value.ts'
 import { cursorOf, type KeyRange, type Position, rangesOf } from './cursor.ts'
 import type { MergedTable } from './merged-table.ts'
 import { decodeEntry, decodeSession, encodeEntry, encodeSession, isDeadRow, slotOf } from './rows.ts'
@@ -116,7 +117,9 @@ export function isReadable(table: Table, row: Uint8Array): boolean {
 /** The row as this software encodes it, because older software may have written it differently; null if it is damaged. */
 function normalized(table: Table, row: Uint8Array): Buffer | null {
   try {
-    return Buffer.from(table === 'entries' ? encodeEntry(decodeEntry(row)) : encodeSession(decodeSession(row)))
+    return Buffer.from(
+      table === 'entries' ? encodeEntry(decodeEntry(row, readUntrusted)) : encodeSession(decodeSession(row)),
+    )
   } catch {
     return null
   }

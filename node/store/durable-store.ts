@@ -55,6 +55,7 @@ export async function openStore(
   try {
     const host = {
       soon: loop.soon,
+      workClock: loop.workClock,
       newStoreId: options.newStoreId ?? (() => new Uint8Array(randomBytes(STORE_BYTES))),
       failed: fail,
     }

@@ -37,17 +37,24 @@ export class Entries extends MergedTable<Entry> {
 
   override set(key: string, row: Entry, before: Entry | undefined): void {
     super.set(key, row, before)
-    if (key === ACCESS_KEY) this.had.isSecured = true
-    if (row.created !== undefined || row.owner !== undefined) this.had.isTracked = true
+    this.noteFeatures(key, row)
     const [earlier, later] = [endOf(before), endOf(row)]
     if (earlier !== undefined || later !== undefined) this.expiries.changed(key, earlier, later, row.slot)
   }
 
+  /** Records the features that an entry uses, as soon as its decree is chosen. */
+  noteFeatures(key: string, entry: Omit<Entry, 'slot'>): void {
+    if (key === ACCESS_KEY) this.had.isSecured = true
+    if (entry.created !== undefined || entry.owner !== undefined) this.had.isTracked = true
+    if (endOf(entry) !== undefined) this.expiries.isUsed = true
+  }
+
   /** See `ReadView`. */
-  *expiring(timeMs: number): IterableIterator<string> {
+  *expiring(timeMs: number, isSkipped?: (key: string) => boolean): IterableIterator<string> {
     const leftOver: (readonly [key: string, expiresMs: number])[] = []
     try {
       for (const [key, expiresMs] of this.expiries.until(timeMs)) {
+        if (isSkipped?.(key) === true) continue
         if (this.get(key)?.expiresMs === expiresMs) yield key
         else leftOver.push([key, expiresMs])
       }

@@ -1,5 +1,6 @@
 import { encoded } from '../../proto/encode.ts'
 import { LogRecord } from '../../proto/gen/decree/v1/record.ts'
+import type { TimeBudget } from '../../proto/time-budget.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import type { Config, Write } from '../core/index.ts'
 import { reasonOf } from '../shared/reason.ts'
@@ -10,6 +11,7 @@ import { Entries } from './entries.ts'
 import { unreadable, WriteError } from './errors.ts'
 import { type MergedRows, mergedRows } from './merged-rows.ts'
 import { decodePatch, type Patch, type PatchEntry } from './patch.ts'
+import { PendingPatches } from './pending-patches.ts'
 import { RecentDecrees } from './recent-decrees.ts'
 import { decodeWrite, encodeWrite } from './record.ts'
 import { type Entry, withTraits } from './rows.ts'
@@ -57,7 +59,16 @@ export class Ledger {
   readonly #collected: CollectedRevision
   readonly #state: { -readonly [name in keyof NodeState]: NodeState[name] }
   /** Patches that must be merged before entries or sessions are read. See `settle`. */
-  #unsettled: { readonly slot: number; readonly patch: Patch }[] = []
+  readonly #pending = new PendingPatches({
+    entry: (slot, key, entry) => {
+      const isLeftToSync = entry.value !== null && toldBy(this.#state.sync, slot)('entries', key)
+      if (!isLeftToSync) this.#entries.merge(key, inSlot(slot, entry))
+    },
+    session: (slot, timeMs, id, { dropped, acked, results }) => {
+      const isLeftToSync = !dropped && toldBy(this.#state.sync, slot)('sessions', id)
+      if (!isLeftToSync) this.#sessions.merge(id, { slot, timeMs, dropped, acked, results })
+    },
+  })
 
   /**
    * Restores everything that was durable: the content of the tables, and the log records behind it, which `read`
@@ -98,32 +109,43 @@ export class Ledger {
       this.settle()
       return { entries: this.#entries, sessions: this.#sessions, collectedRevision: this.#collected.revision }
     })
+    const [entries, pending, current] = [this.#entries, this.#pending, this.#state]
     this.view = {
-      get: (key) => settled().#entries.get(key),
+      get: (key) => {
+        this.#pending.mergeEntry(key)
+        return this.#entries.get(key)
+      },
       scan: (...range) => settled().#entries.scanLiving(...range),
-      session: (id) => settled().#sessions.get(id),
+      session: (id) => {
+        this.#pending.mergeSession(id)
+        return this.#sessions.get(id)
+      },
       sessionTimes: (after) => settled().#sessions.times(after),
-      expiring: (timeMs) => settled().#entries.expiring(timeMs),
+      expiring: (timeMs, isSkipped) => settled().#entries.expiring(timeMs, isSkipped),
+      mergePending: (budget) => this.settle(budget),
       owned: (owner) => settled().#entries.expiries.with(owner),
+      get isMerging() {
+        return !pending.isEmpty
+      },
       get expires() {
-        return settled().#entries.expiries.isUsed
+        return entries.expiries.isUsed
       },
       get isSecured() {
-        return settled().#entries.had.isSecured
+        return entries.had.isSecured
       },
       get isTracked() {
-        return settled().#entries.had.isTracked
+        return entries.had.isTracked
       },
       get held() {
-        const { living: entries, dead: tombstones } = settled().#entries
+        const { living, dead: tombstones } = settled().#entries
         const { living: sessions, dead: expiredSessions } = settled().#sessions
-        return { entries, tombstones, sessions, expiredSessions }
+        return { entries: living, tombstones, sessions, expiredSessions }
       },
       get revision() {
-        return settled().#state.revision
+        return current.revision
       },
       get timeMs() {
-        return settled().#state.timeMs
+        return current.timeMs
       },
     }
   }
@@ -151,21 +173,19 @@ export class Ledger {
 
   /** Whether some patches are not merged yet. */
   get isUnsettled(): boolean {
-    return this.#unsettled.length > 0
+    return !this.#pending.isEmpty
   }
 
   /**
-   * Merges the patches that wait. Every read calls it first. A node without reads calls it after it has sent its
-   * responses, to send them sooner. Throws a StoreError `corrupt` if a row on the disk cannot be read; then the store
-   * must end.
+   * Merges the patches that wait, until `budget` is spent if there is one. Returns whether all are merged. Every read of more
+   * than one row calls it first. A node without reads calls it after it has sent its responses, to send them sooner. Throws a
+   * StoreError `corrupt` if a row on the disk cannot be read; then the store must end.
    */
-  settle(): void {
-    if (this.#unsettled.length === 0) return
-    for (const { slot, patch } of this.#unsettled) this.#mergePatch(slot, patch)
-    // Cleared only after success: if merging fails, later reads must fail too, and not see half of the patches. Merging
-    // a patch twice is harmless.
-    this.#unsettled = []
-    this.#collect()
+  settle(budget?: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean {
+    if (this.#pending.isEmpty) return true
+    this.#pending.merge(budget)
+    if (this.#pending.isEmpty) this.#collect()
+    return this.#pending.isEmpty
   }
 
   /**
@@ -230,7 +250,9 @@ export class Ledger {
   #apply(prepared: Prepared): void {
     if ('patch' in prepared) {
       const { slot, decree } = prepared.write
-      this.#unsettled.push({ slot, patch: prepared.patch })
+      this.#pending.add(slot, prepared.patch)
+      this.#advance(prepared.patch.revision, prepared.patch.timeMs)
+      for (const [key, entry] of prepared.patch.entries) this.#entries.noteFeatures(key, entry)
       this.#collected.merged(slot, prepared.patch.revision)
       this.#lookForRestore(prepared.patch)
       this.#learn(decree.header.next ?? decree.header.config)
@@ -289,17 +311,6 @@ export class Ledger {
   #learn(config: Config): void {
     const { config: known } = this.#state
     if (known === null || config.version > known.version) this.#state.config = config
-  }
-
-  #mergePatch(slot: number, { revision, timeMs, entries, sessions }: Patch): void {
-    const isTold = toldBy(this.#state.sync, slot)
-    for (const [key, entry] of entries) {
-      if (entry.value === null || !isTold('entries', key)) this.#entries.merge(key, inSlot(slot, entry))
-    }
-    for (const [id, { dropped, acked, results }] of sessions) {
-      if (dropped || !isTold('sessions', id)) this.#sessions.merge(id, { slot, timeMs, dropped, acked, results })
-    }
-    this.#advance(revision, timeMs)
   }
 
   #mergeChunk({ revision, timeMs, entries, sessions }: Chunk, { after, whole }: ChunkWrite): void {

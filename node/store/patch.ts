@@ -3,7 +3,7 @@ import type { Value } from '../../lang/index.ts'
 import { encodedBy } from '../../proto/encode.ts'
 import { formatFor, isKnownFormat, TRACKED_FORMAT } from '../../proto/entries-format.ts'
 import { WireReader } from '../../proto/reader.ts'
-import { ValueReader } from '../codec/value-reader.ts'
+import { type ReadValue, readTrusted } from '../codec/encoded-value.ts'
 import { writeValueField } from '../codec/value-writer.ts'
 import { type Entry, inOrder, type Session, withTraits, writeCount, writeTraits } from './rows.ts'
 
@@ -72,18 +72,20 @@ function writeSession(writer: BinaryWriter, id: string, { dropped, acked, result
   writer.join()
 }
 
-/** Throws an Error on bytes that are not a patch, or a patch of another format. Keeps no reference to the bytes. */
-export function decodePatch(bytes: Uint8Array): Patch {
+/**
+ * Throws an Error on bytes that are not a patch, or a patch of another format. Keeps no reference to the bytes. For a patch
+ * from a client, `readValue` must validate the values.
+ */
+export function decodePatch(bytes: Uint8Array, readValue: ReadValue = readTrusted): Patch {
   const reader = new WireReader(bytes)
-  const values = new ValueReader(reader, Number.POSITIVE_INFINITY)
   const entries = new Map<string, PatchEntry>()
   const sessions = new Map<string, SessionUpdate>()
   const replaced: ReplacedEntry[] = []
   let [format, revision, timeMs] = [0, 0, 0]
   let isWhole = false
   reader.message(bytes.length, (tag) => {
-    if (tag === ENTRY) entries.set(...readEntry(reader, reader.partEnd(bytes.length), values))
-    else if (tag === REPLACED) replaced.push(readEntry(reader, reader.partEnd(bytes.length), values))
+    if (tag === ENTRY) entries.set(...readEntry(reader, reader.partEnd(bytes.length), readValue))
+    else if (tag === REPLACED) replaced.push(readEntry(reader, reader.partEnd(bytes.length), readValue))
     else if (tag === 56) isWhole = reader.bool()
     else if (tag === 42) readSession(reader, reader.partEnd(bytes.length), sessions)
     else if (tag === 8) format = reader.uint32()
@@ -97,7 +99,7 @@ export function decodePatch(bytes: Uint8Array): Patch {
   return { revision, timeMs, entries, sessions, replaced, isWhole }
 }
 
-function readEntry(reader: WireReader, end: number, values: ValueReader): ReplacedEntry {
+function readEntry(reader: WireReader, end: number, readValue: ReadValue): ReplacedEntry {
   let [key, owner] = ['', '']
   let [revision, version, expiresMs, created] = [0, 0, 0, 0]
   let value: Value = null
@@ -106,7 +108,7 @@ function readEntry(reader: WireReader, end: number, values: ValueReader): Replac
     if (tag === 10) key = reader.string()
     else if (tag === 16) revision = reader.count()
     else if (tag === 24) version = reader.count()
-    else if (tag === 34) value = values.value(reader.partEnd(end))
+    else if (tag === 34) value = readValue(reader, reader.partEnd(end))
     else if (tag === 48) expiresMs = reader.count()
     else if (tag === 56) created = reader.count()
     else if (tag === 66) owner = reader.string()

@@ -1,3 +1,4 @@
+import { TimeBudget, type WorkClock } from '../../proto/time-budget.ts'
 import type { Write } from '../core/index.ts'
 import { StoreError } from './errors.ts'
 import { type Checkpoint, Ledger } from './ledger.ts'
@@ -9,6 +10,8 @@ import type { LogPlace, LogPosition, LogReading, WriteAheadLog } from './wal/log
 export interface RecorderHost {
   /** Calls `run` in a later turn of the event loop, after other waiting work. */
   soon(run: () => void): void
+  /** Measures how long merging takes. Default: the clock of the process. */
+  readonly workClock?: WorkClock | undefined
   /** A new random id for a store, 16 bytes. */
   newStoreId(): Uint8Array
   /**
@@ -45,6 +48,12 @@ export const RECORDER_DEFAULTS: RecorderOptions = {
   sliceBytes: 128 * 1024,
   slicesMax: 16,
 }
+
+/** Time for merging patches in one turn of the event loop. */
+const MERGE_MS_MAX = 5
+
+/** At this load, a checkpoint begins even if patches are still being merged. */
+const LOAD_DEFERRED_MAX = 1.25
 
 /** Log records per changed row from which an early checkpoint is worth its cost. */
 const RECORDS_PER_ROW = 10
@@ -88,6 +97,7 @@ export class Recorder {
   readonly #place: LogPlace
   readonly #host: RecorderHost
   readonly #options: RecorderOptions
+  readonly #mergeBudget: TimeBudget
   #storeId: Uint8Array
   #log: WriteAheadLog | null = null
   /** The log's `bytes` when the latest checkpoint began. */
@@ -117,6 +127,7 @@ export class Recorder {
     this.#place = place
     this.#host = host
     this.#options = { ...RECORDER_DEFAULTS, ...options }
+    this.#mergeBudget = new TimeBudget(MERGE_MS_MAX, host.workClock)
     this.recovered = recover(tables, place)
     this.ledger = this.recovered.ledger
     this.#records = this.recovered.records
@@ -163,17 +174,18 @@ export class Recorder {
   #settleSoon(): void {
     if (this.#isSettlingDue) return
     this.#isSettlingDue = true
-    this.#host.soon(() =>
-      this.#host.soon(() => {
-        this.#isSettlingDue = false
-        if (this.#hasEnded) return
-        try {
-          this.ledger.settle()
-        } catch (thrown) {
-          this.#host.failed(thrown)
-        }
-      }),
-    )
+    this.#host.soon(() => this.#host.soon(() => this.#settleSlice()))
+  }
+
+  #settleSlice(): void {
+    if (this.#hasEnded) return
+    try {
+      if (!this.ledger.settle(this.#mergeBudget.renew())) return this.#host.soon(() => this.#settleSlice())
+    } catch (thrown) {
+      return this.#host.failed(thrown)
+    }
+    this.#isSettlingDue = false
+    this.#beginIfDue()
   }
 
   /** Calls `done` when the tables hold all writes made so far. */
@@ -275,16 +287,18 @@ export class Recorder {
     if (!this.#isBeginning) return
     this.#isBeginning = false
     if (this.#hasEnded) return
-    this.#bytesBefore = this.#recordBytes
-    this.#records = 0
     const { position } = this.#theLog()
     let checkpoint: Checkpoint
     try {
+      // Freezing would finish a large merge without a pause. `#settleSlice` begins the checkpoint afterwards instead.
+      if (this.#load() < LOAD_DEFERRED_MAX && !this.ledger.settle(this.#mergeBudget.renew())) return
       checkpoint = this.ledger.freeze({ storeId: this.#storeId, position })
     } catch (thrown) {
       // A row that must be written cannot be read.
       return this.#host.failed(thrown)
     }
+    this.#bytesBefore = this.#recordBytes
+    this.#records = 0
     const [slices, done] = [this.#slices(checkpoint), this.#wanted.splice(0)]
     this.#pass = { checkpoint, position, slices, done, rowsWritten: 0, underWay: 0, isDue: false }
     this.#stepSoon(this.#pass)

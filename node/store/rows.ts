@@ -1,10 +1,11 @@
 import { BinaryReader, type BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Value } from '../../lang/index.ts'
 import { encoded, encodedBy } from '../../proto/encode.ts'
-import { EntryRow, type RecordedResult, SessionRow } from '../../proto/gen/decree/v1/record.ts'
+import { type EntryRow, type RecordedResult, SessionRow } from '../../proto/gen/decree/v1/record.ts'
+import { WireReader } from '../../proto/reader.ts'
+import { type ReadValue, readTrusted, trustedValue } from '../codec/encoded-value.ts'
 import { asBuffer, asBytes } from '../codec/records.ts'
 import { writeValueField } from '../codec/value-writer.ts'
-import { decodeValue } from '../codec/values.ts'
 
 /**
  * A key's latest state. In the merged state, the value `null` marks a tombstone: a key with the value null is absent.
@@ -54,7 +55,7 @@ export interface Session {
 // Encoding is deterministic (results sorted, maps in key order), so equal states have equal rows.
 
 export function entryOfRow({ slot, revision, version, value, expiresMs, created, owner }: EntryRow): Entry {
-  const entry = { slot, revision, version, value: value === undefined ? null : decodeValue(value) }
+  const entry = { slot, revision, version, value: value === undefined ? null : trustedValue(value) }
   return withTraits(entry, expiresMs, created, owner)
 }
 
@@ -77,9 +78,26 @@ export function writeTraits(writer: BinaryWriter, { expiresMs = 0, created = 0, 
   if (owner !== '') writer.uint32(66).string(owner)
 }
 
-/** Throws an Error on bytes that are not an entry. Keeps no reference to the bytes. */
-export function decodeEntry(bytes: Uint8Array): Entry {
-  return entryOfRow(checked(EntryRow.decode(bytes)))
+/** Decodes an `EntryRow`. Throws an Error on bytes that are not an entry. Keeps no reference to the bytes. */
+export function decodeEntry(bytes: Uint8Array, readValue: ReadValue = readTrusted): Entry {
+  const reader = new WireReader(bytes)
+  const end = bytes.length
+  let [slot, revision, version, expiresMs, created] = [0, 0, 0, 0, 0]
+  let owner = ''
+  let value: Value = null
+  while (reader.pos < end) {
+    const tag = reader.uint32()
+    if (tag === 8) slot = reader.count()
+    else if (tag === 16) revision = reader.count()
+    else if (tag === 24) version = reader.count()
+    else if (tag === 34) value = readValue(reader, reader.partEnd(end))
+    else if (tag === 48) expiresMs = reader.count()
+    else if (tag === 56) created = reader.count()
+    else if (tag === 66) owner = reader.string()
+    else reader.pass(tag, end)
+  }
+  reader.ends(end)
+  return withTraits(checked({ slot, revision, version, value }), expiresMs, created, owner)
 }
 
 export function sessionOfRow({ results, ...session }: SessionRow): Session {

@@ -1,3 +1,4 @@
+import type { TimeBudget } from '../../proto/time-budget.ts'
 import type { Config, DurableState, NodeId } from '../core/index.ts'
 import type { Entry, Session } from './rows.ts'
 import type { StorageUsage } from './storage.ts'
@@ -20,8 +21,11 @@ export interface ReadView {
    * expired sessions come with undefined. Read it as `scan` is read.
    */
   sessionTimes(after: string): Iterable<readonly [id: string, timeMs: number | undefined]>
-  /** The keys that expire up to this time, ms since 1970, in the order of their times. Read it as `scan` is read. */
-  expiring(timeMs: number): Iterable<string>
+  /**
+   * The keys that expire up to this time, ms since 1970, in the order of their times. Keys for which `isSkipped` returns true
+   * are left out without reading their entries. Read it as `scan` is read.
+   */
+  expiring(timeMs: number, isSkipped?: (key: string) => boolean): Iterable<string>
   /** Whether an entry that expires, or has an owner, was ever merged. */
   readonly expires: boolean
   /** The keys that `owner` owns, and perhaps some that it has owned. Read it as `scan` is read. */
@@ -35,6 +39,13 @@ export interface ReadView {
   readonly revision: number
   /** The time of the latest merged decree, ms since 1970; never goes back. */
   readonly timeMs: number
+  /**
+   * The store merges chosen decrees in the background. Iterations and `held` first finish that work, which can block the event
+   * loop. To avoid that, call this before them: it merges until `budget` is spent, and returns whether everything is merged.
+   */
+  mergePending?(budget: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean
+  /** Whether some chosen decrees are not merged yet. */
+  readonly isMerging?: boolean
 }
 
 /** How many records a store holds. */

@@ -48,6 +48,10 @@ export interface MachineOptions {
   readonly clockRate: number
   /** Usual time in ms to parse a large program. Some take much longer. */
   readonly parseMs: number
+  /** The time that each step of work seems to take, ms. If it is long, the node divides its work into many turns. */
+  readonly workStepMs: number
+  /** The time until the next turn of the event loop, ms. Messages can arrive in between. */
+  readonly turnMs: number
   /** Probability that the parser's thread dies during a job. */
   readonly parserDies: number
   /** Whether requests are forwarded to the leader instead of redirected. */
@@ -103,6 +107,11 @@ export class Machine {
   #shadow: Shadow | null = null
   /** Number of unanswered requests. */
   #waiting = 0
+  #workMs = 0
+  readonly #workClock = (): number => {
+    this.#workMs += this.#options.workStepMs
+    return this.#workMs
+  }
 
   constructor(name: string, world: World, options: MachineOptions, random: Random) {
     this.name = name
@@ -485,7 +494,14 @@ export class Machine {
         isPrevented = true
       }
     }
-    return { soon: (run) => void later(0, run), later, nowMs: () => this.#nowMs() }
+    const soon = (run: () => void): void =>
+      void later(this.#options.turnMs, () => {
+        const beforeMs = this.#workMs
+        run()
+        const isMerging = this.#workMs > beforeMs && this.#store?.view.isMerging === true
+        if (isMerging) this.#world.witness.saw('patch merged in several turns')
+      })
+    return { soon, later, nowMs: () => this.#nowMs(), workClock: this.#workClock }
   }
 
   /** What the engine of the present process needs from the disk. */
@@ -586,8 +602,11 @@ export class Machine {
           network.send(this.name, receiver.name, () => receiver.receive(this.name, message))
         },
         soon: (run) => {
-          schedule.after(0, () => this.#ifRunning(life, run))
+          if ((this.#engine?.executor.unsentAnswers ?? 0) > 0)
+            this.#world.witness.saw('answer waited for the next turn')
+          schedule.after(this.#options.turnMs, () => this.#ifRunning(life, run))
         },
+        workClock: this.#workClock,
         later: (ms, run) => {
           this.#world.witness.saw('slot waited for callers')
           schedule.after(ms / clockRate, () => this.#ifRunning(life, run))

@@ -279,6 +279,18 @@ export const MUTANTS: readonly Mutant[] = [
     '      return this\n',
   ),
   mutant(
+    'a read of one key misses a patch that is being merged',
+    'node/store/ledger.ts',
+    'this.#pending.mergeEntry(key)',
+    '',
+  ),
+  mutant(
+    'a read of a session misses a patch that is being merged',
+    'node/store/ledger.ts',
+    'this.#pending.mergeSession(id)',
+    '',
+  ),
+  mutant(
     'answered before the log is durable',
     'node/store/wal/segments.ts',
     '      waiting.push({ record, durable })\n',
@@ -432,6 +444,19 @@ export const MUTANTS: readonly Mutant[] = [
     '    flight.slot = slot\n',
     '    flight.slot = slot\n    for (const answer of flight.answers.splice(0)) this.#answer(answer)\n',
   ),
+  mutant(
+    'a deposed leader drops the answers that wait for the next turn',
+    'node/exec/executor.ts',
+    '    for (const answer of certain) this.#answer(answer)\n',
+    '',
+  ),
+  mutant(
+    'answers wait for a turn that nobody schedules',
+    'node/exec/executor.ts',
+    'term.hasAnswers || (this.#queue',
+    '(this.#queue',
+  ),
+  mutant('the cached head of an entry outlives a write', 'node/exec/layers.ts', '    this.heads.invalidate(key)\n', ''),
   mutant(
     'reads answered without a round',
     'node/exec/execute.ts',
@@ -601,19 +626,19 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a key expires by the clock of its reader',
     'lang/frame.ts',
-    'const before = entry === undefined || entry.value === null ? undefined : entry',
-    'const before = entry === undefined || entry.value === null || Number(entry.expiresMs) <= this.nowMs ? undefined : entry',
+    'let before = entry === undefined || entry.value === null ? undefined : entry',
+    'let before = entry === undefined || entry.value === null || Number(entry.expiresMs) <= this.nowMs ? undefined : entry',
   ),
   mutant(
     'a key expires although it was renewed meanwhile',
     'node/exec/key-expiry.ts',
-    'layers.get(key)?.expiresMs',
-    'view.get(key)?.expiresMs',
+    'view.expiring(dueMs, isOutdated)',
+    'view.expiring(dueMs)',
   ),
   mutant(
     'a key that expires leaves those that it owns',
     'node/exec/key-expiry.ts',
-    'if (layers.get(key)?.owner === owner) owned.add(key)',
+    'if (layers.head(key)?.owner === owner) owned.add(key)',
     '',
   ),
   mutant(

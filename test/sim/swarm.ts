@@ -112,10 +112,14 @@ function drawAny(random: Random): Swarm {
   const recentSlotsMax = random.pick([2, 8, 64, 256])
   const syncBytesMax = random.pick([200, 4 * 1024 * 1024])
   const hasOutage = random.stream('outage').chance(0.2)
+  const sessionIdleMs = random.pick([3_600_000, 3_600_000, 1_500])
+  const batchBytesMax = random.pick([3.75 * 1024 * 1024, 700])
+  const workStepMs = random.pick([0, 5])
+  const turnMs = workStepMs === 0 ? 0 : random.stream('turns').pick([0, 0, 0.5])
   const bounds = {
-    sessionIdleMs: random.pick([3_600_000, 3_600_000, 1_500]),
-    batchBytesMax: random.pick([3.75 * 1024 * 1024, 700]),
-    drainMax: random.pick([1_000, 2]),
+    sessionIdleMs,
+    batchBytesMax,
+    batchRowsMax: random.stream('rows').pick([10_000, 10_000, 10_000, 4]),
     readsMax: random.pick([10_000, 3]),
     queueMax: random.pick([10_000, 10]),
     dropsMax: random.pick([100, 1]),
@@ -199,6 +203,8 @@ function drawAny(random: Random): Swarm {
       chunkBytes,
       parseMs,
       parserDies,
+      workStepMs,
+      turnMs,
       comparisonTicks,
       isForwarding,
       isResting,
@@ -222,7 +228,7 @@ function drawOverload(random: Random): Partial<ExecutorOptions> {
   return {
     waitMsMax: random.pick([1_000, 1_000, 20]),
     queueBytesMax: random.pick([64 * 1024 * 1024, 64 * 1024 * 1024, 2_000]),
-    turnCostMax: random.pick([40_000, 40_000, 10]),
+    headsBytesMax: random.pick([8 * 1024 * 1024, 8 * 1024 * 1024, 1]),
     answersBytesMax: random.pick([16 * 1024 * 1024, 16 * 1024 * 1024, 300]),
   }
 }

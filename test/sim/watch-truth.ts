@@ -1,4 +1,4 @@
-import { decodeValue } from '../../node/codec/values.ts'
+import { toDecoded, trustedValue } from '../../node/codec/encoded-value.ts'
 import { isOwnRecord } from '../../node/shared/sorted-keys.ts'
 import type { Patch, PatchEntry } from '../../node/store/index.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
@@ -93,12 +93,12 @@ export class WatchTruth {
 }
 
 function textOf({ revision, version, value, expiresMs = 0 }: PatchEntry): string | null {
-  return value === null ? null : `${revision} ${version} ${expiresMs} ${canonicalText(value)}`
+  return value === null ? null : `${revision} ${version} ${expiresMs} ${canonicalText(toDecoded(value))}`
 }
 
 /** What a client takes from a change. It equals the text in `WatchTruth`. */
 export function textOfChange({ revision, version, value, expiresMs }: KeyChange): string | null {
-  return textOf({ revision, version, value: value === undefined ? null : decodeValue(value), expiresMs })
+  return textOf({ revision, version, value: value === undefined ? null : trustedValue(value), expiresMs })
 }
 
 /**

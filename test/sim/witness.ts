@@ -52,6 +52,8 @@ export const WITNESSES = [
   'log replayed',
   'log replayed again',
   'patch left to be merged',
+  'patch merged in several turns',
+  'answer waited for the next turn',
   'torn record dropped',
   'crash while a checkpoint was written',
   'crash between checkpoint and truncation',

@@ -1,9 +1,48 @@
 import type { Value } from '../../../lang/index.ts'
 import { encodedBy } from '../../../proto/encode.ts'
+import { Value as ValueTree } from '../../../proto/gen/decree/v1/value.ts'
 import type { WireValue } from '../../../proto/wire-value.ts'
 import { writeValue } from '../value-writer.ts'
+import { finite, inKeyOrder } from '../values.ts'
 
 /** The value as it is in a message that was decoded from a `Buffer`. */
 export function encodeValue(value: Value): WireValue {
   return Buffer.from(encodedBy((writer) => writeValue(writer, value)))
+}
+
+/**
+ * The reference for the hand-written readers: decodes with the generated code. Bytes are copied; maps are in code point order.
+ *
+ * Throws an Error for a value without a kind, a float that is not finite, and a duplicate key in a map.
+ */
+export function decodeValue(wire: WireValue): Value {
+  return fromTree(ValueTree.decode(wire))
+}
+
+function fromTree({ kind }: ValueTree): Value {
+  if (kind === undefined) throw new Error('a value without a kind')
+  switch (kind.$case) {
+    case 'null':
+      return null
+    case 'bool':
+    case 'int':
+    case 'string':
+      return kind.value
+    case 'float':
+      // Adding zero turns negative zero into zero.
+      return finite(kind.value) + 0
+    case 'bytes':
+      return new Uint8Array(kind.value.buffer, kind.value.byteOffset, kind.value.byteLength)
+    case 'list':
+      return kind.value.items.map(fromTree)
+    case 'map': {
+      const pairs: [string, Value][] = kind.value.pairs.map(({ key, value }) => {
+        if (value === undefined) throw new Error(`a map without a value for the key ${JSON.stringify(key)}`)
+        return [key, fromTree(value)]
+      })
+      return new Map(inKeyOrder(pairs))
+    }
+    default:
+      return kind satisfies never
+  }
 }

@@ -21,25 +21,28 @@ export interface Lead {
   decree(): Promise<void>
   /** Finishes the parser's next job. */
   parse(): void
-  /** Begins another turn of the event loop. */
+  /** Ends this turn of the event loop. */
   turn(): void
   close(): Promise<void>
 }
 
+/** Each step of work takes 1 ms, so `turnMsMax` is the number of steps in a turn. By default there is no limit. */
 export async function lead(options: Partial<ExecutorOptions> = {}): Promise<Lead> {
   const store = await openMemoryStore()
   const jobs: ParseJob[] = []
   let uuids = 0
+  let workMs = 0
   let slot = 0
   let sessions = 0
   const host: ExecutorHost = {
     clockMs: () => leader.wallClockMs,
     memberBelow: () => null,
     servedMs: () => Number.POSITIVE_INFINITY,
+    workClock: () => ++workMs,
     uuid: () => `uuid ${++uuids}`,
     parse: (job) => void jobs.push(job),
   }
-  const executor = new Executor(store.view, host, options)
+  const executor = new Executor(store.view, host, { turnMsMax: Number.POSITIVE_INFINITY, ...options })
   const leader: Lead = {
     executor,
     view: store.view,
@@ -57,6 +60,7 @@ export async function lead(options: Partial<ExecutorOptions> = {}): Promise<Lead
       if (batch !== null) {
         slot += 1
         executor.proposed(slot)
+        executor.turn(0)
         executor.chosen(slot)
         const { body, count } = batch
         const decree = { header: { config: CONFIG, collectable: 0, count }, body }

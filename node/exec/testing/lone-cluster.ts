@@ -33,20 +33,29 @@ export class LoneCluster {
   readonly #unmerged: { readonly slot: number; readonly body: Uint8Array }[] = []
   #round = 0
 
-  /** `view`: what the node has when it starts. */
+  /**
+   * `view`: what the node has when it starts. Each step of work takes 1 ms, so `turnMsMax` is the number of steps in a turn.
+   * By default there is no limit.
+   */
   constructor(options: Partial<ExecutorOptions> = {}, view = new MergedView()) {
     this.view = view
     const onRespondError = (error: unknown): void => void this.faults.push(error)
-    let uuids = 0
+    let [uuids, workMs] = [0, 0]
     const host: ExecutorHost = {
       clockMs: () => (this.knowsClocks ? this.wallClockMs : null),
       memberBelow: () => this.lagging,
       servedMs: () => this.servedMs,
       isStorageSlow: () => this.isStorageSlow,
+      workClock: () => ++workMs,
       uuid: () => `uuid ${++uuids}`,
       parse: (job) => void this.jobs.push(job),
     }
-    this.executor = new Executor(this.view, host, { onRespondError, ...options }, new Toys())
+    this.executor = new Executor(
+      this.view,
+      host,
+      { onRespondError, turnMsMax: Number.POSITIVE_INFINITY, ...options },
+      new Toys(),
+    )
   }
 
   /** Wins a ballot in which nothing is re-proposed. */
@@ -111,7 +120,23 @@ export class LoneCluster {
     this.slot += 1
     this.inFlight = batch.body
     this.executor.proposed(this.slot)
+    this.turn()
     return true
+  }
+
+  /** Ends this turn of the event loop. */
+  turn(): void {
+    this.executor.turn(this.nowMs)
+  }
+
+  /** Runs turns and decrees until nothing is left to do. Returns how many it took. */
+  finish(): number {
+    let turns = 0
+    for (; this.executor.wantsTurn || this.executor.hasBatch; turns += 1) {
+      if (this.executor.hasBatch) this.decree()
+      else this.turn()
+    }
+    return turns
   }
 
   /** Chooses the decree in flight without merging it. */

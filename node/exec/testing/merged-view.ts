@@ -39,8 +39,10 @@ export class MergedView implements ReadView {
     return this.entries.has(ACCESS_KEY)
   }
 
-  *expiring(timeMs: number): IterableIterator<string> {
-    for (const [key, { expiresMs }] of this.entries) if (expiresMs !== undefined && expiresMs <= timeMs) yield key
+  *expiring(timeMs: number, isSkipped?: (key: string) => boolean): IterableIterator<string> {
+    for (const [key, { expiresMs }] of this.entries) {
+      if (expiresMs !== undefined && expiresMs <= timeMs && isSkipped?.(key) !== true) yield key
+    }
   }
 
   owned(owner: string): Iterable<string> {

@@ -57,17 +57,19 @@ export class RivalNodes {
     this.rivals = Array.from({ length: count }, () => {
       const view = new MergedView()
       const parser = { isBusy: false }
+      let workMs = 0
       const host: ExecutorHost = {
         clockMs: () => this.wallClockMs,
         memberBelow: () => null,
         servedMs: () => Number.POSITIVE_INFINITY,
+        workClock: () => ++workMs,
         uuid: () => 'uuid',
         parse: () => {
           if (parser.isBusy) throw new Error('a parser was given a second job')
           parser.isBusy = true
         },
       }
-      const executor = new Executor(view, host, { batchBytesMax: 600, drainMax: 3, readsMax: 3 }, new Toys())
+      const executor = new Executor(view, host, { batchBytesMax: 600, turnMsMax: 3, readsMax: 3 }, new Toys())
       return { parser, executor, view, leads: false, isEstablished: false, heard: 0, flight: null, rounds: [] }
     })
   }
@@ -127,7 +129,7 @@ export class RivalNodes {
     const rival = this.#rival(node)
     if (!rival.leads || !rival.isEstablished || rival.flight !== null) return
     const batch = rival.executor.takeBatch()
-    if (batch === null) return
+    if (batch === null) return rival.executor.turn(0)
     const slot = rival.heard + 1
     rival.flight = { slot, body: batch.body, decided: false }
     if (slot === this.chosen.length + 1) this.#ghosts.push(rival.flight)
@@ -197,8 +199,9 @@ export class RivalNodes {
       this.passRounds()
       this.hearRounds(node)
       executor.expire(0)
+      executor.turn(0)
       this.parsed(node, true)
-      if (this.#rival(node).parser.isBusy) continue
+      if (this.#rival(node).parser.isBusy || executor.wantsTurn) continue
       if (!executor.hasBatch && !executor.wantsRound && this.#rival(node).flight === null) return
     }
     throw new Error('never comes to rest')

@@ -1,5 +1,5 @@
 import { type KeyChange, type WatchBatch, WatchResponse } from '../../../proto/gen/decree/v1/store.ts'
-import { decodeValue } from '../../codec/values.ts'
+import { decodeValue } from '../../codec/testing/wire-value.ts'
 import type { DecreeHeader } from '../../core/index.ts'
 import { encodePatch, openMemoryStore, type PatchEntry, type Store } from '../../store/index.ts'
 import type { WatchOptions, WatchStream } from '../index.ts'

@@ -1,4 +1,5 @@
 import { compareKeys, type Value } from '../../../lang/index.ts'
+import { opened } from '../../../lang/value.ts'
 import { isList as isListValue } from '../../../lang/values.ts'
 import { isObject, type Json } from '../json.ts'
 
@@ -16,7 +17,8 @@ export function fromJson(json: Json): Value {
 /**
  * Whether the JSON value in a history represents this value. A JSON integer also represents a float without a fraction.
  */
-export function isToldBy(value: Value, json: Json | undefined): boolean {
+export function isToldBy(given: Value, json: Json | undefined): boolean {
+  const value = opened(given)
   if (json === undefined) return false
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return value === json
   if (typeof value === 'bigint' || typeof value === 'number') {
@@ -39,7 +41,8 @@ export function isToldBy(value: Value, json: Json | undefined): boolean {
 }
 
 /** Converts a value to JSON as used in histories. */
-export function toJson(value: Value): Json {
+export function toJson(given: Value): Json {
+  const value = opened(given)
   if (typeof value === 'bigint') {
     return Number.isSafeInteger(Number(value)) ? Number(value) : { $int: String(value) }
   }

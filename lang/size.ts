@@ -1,0 +1,102 @@
+import { costs, limits } from './limits.ts'
+import { Encoded, type Value } from './value.ts'
+import { isEmpty, isList, isMap, type Spend } from './values.ts'
+
+/**
+ * Returns an upper bound for the encoded size of a value in bytes. Encoded lists and maps count with their actual size.
+ * Returns Infinity if the value is nested deeper than `valueNestingMax`.
+ *
+ * Counting stops once the size exceeds `bytesMax`: parts that occur several times count each time, so a value that is
+ * small in memory can be huge when encoded. The default exceeds every limit on the size of a value.
+ */
+export function valueBytes(value: Value, bytesMax: number = limits.resultBytesMax): number {
+  return withValue(0, value, 0, bytesMax, false)
+}
+
+/**
+ * Like `valueBytes`, but encoded lists and maps count as if they were decoded. The limit on a value uses this measure, so
+ * that a value which fits does not stop fitting when a program opens it.
+ */
+export function decodedBytes(value: Value, bytesMax: number): number {
+  return withValue(0, value, 0, bytesMax, true)
+}
+
+/** An upper bound for the ratio of `decodedBytes` to `valueBytes`. A small int under an empty key has 29 and 6 bytes. */
+export const DECODED_RATIO_MAX = 5
+
+/**
+ * Each of these functions adds to the bytes counted so far. Lists and maps have a function each, because V8 discards the
+ * optimized code of a loop that meets new types, and takes long to optimize it again.
+ */
+function withValue(bytes: number, value: Value, depth: number, bytesMax: number, asDecoded: boolean): number {
+  if (value === null) return bytes + 2
+  switch (typeof value) {
+    case 'boolean':
+      return bytes + 2
+    case 'number':
+      return bytes + 9
+    case 'bigint':
+      return bytes + 11
+    case 'string':
+      return bytes + FIELD_BYTES + Buffer.byteLength(value)
+    default:
+      if (value instanceof Encoded) {
+        if (!value.fitsAt(depth)) return Number.POSITIVE_INFINITY
+        return bytes + (asDecoded ? value.decodedBytes() : value.bytes.length)
+      }
+      if (value instanceof Uint8Array) return bytes + FIELD_BYTES + value.byteLength
+      if (depth >= limits.valueNestingMax && !isEmpty(value)) return Number.POSITIVE_INFINITY
+      if (isList(value)) return withElements(bytes + FIELD_BYTES, value, depth + 1, bytesMax, asDecoded)
+      // Parameters are measured before their types are checked.
+      return isMap(value) ? withEntries(bytes + FIELD_BYTES, value, depth + 1, bytesMax, asDecoded) : bytes
+  }
+}
+
+function withElements(
+  before: number,
+  list: readonly Value[],
+  depth: number,
+  bytesMax: number,
+  asDecoded: boolean,
+): number {
+  let bytes = before
+  for (let index = 0; index < list.length && bytes <= bytesMax; index++) {
+    bytes = withValue(bytes + FIELD_BYTES, list[index] ?? null, depth, bytesMax, asDecoded)
+  }
+  return bytes
+}
+
+function withEntries(
+  before: number,
+  map: ReadonlyMap<string, Value>,
+  depth: number,
+  bytesMax: number,
+  asDecoded: boolean,
+): number {
+  let bytes = before
+  for (const [key, item] of map) {
+    bytes = withValue(bytes + 3 * FIELD_BYTES + Buffer.byteLength(key), item, depth, bytesMax, asDecoded)
+    if (bytes > bytesMax) break
+  }
+  return bytes
+}
+
+/**
+ * Reports the cost of reading a value from the store, and returns the value for the program. An encoded list or map costs
+ * as much as a string of its size. Each of its levels costs more when the program opens it.
+ */
+export function spendRead(value: Value, spend: Spend): Value {
+  if (value instanceof Encoded) {
+    spendReadBytes(value.bytes.length, spend)
+    return value.metered((bytes) => spendReadBytes(bytes * costs.openedWeight, spend))
+  }
+  spendReadBytes(valueBytes(value) * (isList(value) || isMap(value) ? 1 + costs.openedWeight : 1), spend)
+  return value
+}
+
+function spendReadBytes(bytes: number, spend: Spend): void {
+  if (bytes >= costs.bytesReadPerUnit) spend(Math.floor(bytes / costs.bytesReadPerUnit))
+}
+
+/** The maximum size of a field's tag and length. */
+export const FIELD_BYTES = 6

@@ -1,0 +1,147 @@
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { limits, type Value, valueBytes } from '../../lang/index.ts'
+import { DECODED_RATIO_MAX } from '../../lang/size.ts'
+import { Encoded } from '../../lang/value.ts'
+import { WireReader } from '../../proto/reader.ts'
+import { canonicalSize, isDeeperThan } from './canonical.ts'
+import { readUntrusted, toEncoded, trustedValue } from './encoded-value.ts'
+import { anyValue } from './testing/any-value.ts'
+import { decodeValue, encodeValue } from './testing/wire-value.ts'
+import { ValueReader } from './value-reader.ts'
+
+const longText = fc.string({ unit: 'binary', minLength: 130, maxLength: 200 })
+const anyBytes = anyValue(longText, fc.bigInt({ min: -200n, max: 200n })).map(encodeValue)
+
+/** An encoded value in which some bytes are replaced. */
+const damagedBytes = fc
+  .tuple(
+    anyBytes,
+    fc.array(fc.tuple(fc.nat(), fc.oneof(fc.nat(255), fc.constantFrom(0, 1, 0x80, 0xff))), {
+      minLength: 1,
+      maxLength: 2,
+    }),
+  )
+  .map(([bytes, changes]) => {
+    const damaged = Uint8Array.from(bytes)
+    for (const [at, byte] of changes) damaged[at % damaged.length] = byte
+    return damaged
+  })
+
+const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
+
+/** The canonical form of the bytes according to the decoder and the writer; null if they are invalid. */
+function rewritten(
+  bytes: Uint8Array,
+  read = (reader: WireReader) => new ValueReader(reader).value(bytes.length),
+): string | null {
+  try {
+    return hex(encodeValue(read(new WireReader(bytes))))
+  } catch {
+    return null
+  }
+}
+
+function levelsOf(value: Value): number {
+  const parts = value instanceof Map ? [...value.values()] : Array.isArray(value) ? value : []
+  return parts.length === 0 ? 0 : 1 + Math.max(...parts.map(levelsOf))
+}
+
+const nested = (levels: number, inner: Value = 1n): Value => (levels === 0 ? inner : [nested(levels - 1, inner)])
+
+describe('the size of a canonical value', () => {
+  it('is that of the decoded value, and at most a few times the encoded size', () => {
+    fc.assert(
+      fc.property(anyBytes, (bytes) => {
+        expect(canonicalSize(bytes)).toBe(valueBytes(decodeValue(bytes)))
+        if (trustedValue(bytes) instanceof Encoded)
+          expect(canonicalSize(bytes)).toBeLessThanOrEqual(DECODED_RATIO_MAX * bytes.length)
+      }),
+      { numRuns: 1_000, examples: [[encodeValue(new Map([['', 1n]]))], [encodeValue(new Array(100).fill(1n))]] },
+    )
+  })
+
+  it('exists exactly for the bytes that the writer produces', () => {
+    let canonical = 0
+    fc.assert(
+      fc.property(damagedBytes, (bytes) => {
+        const isCanonical = rewritten(bytes) === hex(bytes)
+        expect(!Number.isNaN(canonicalSize(bytes))).toBe(isCanonical)
+        if (isCanonical) canonical += 1
+      }),
+      { numRuns: 10_000 },
+    )
+    expect(canonical).toBeGreaterThan(500)
+    expect(canonical).toBeLessThan(9_000)
+  })
+
+  it.each([
+    ['negative zero', '3a0b0a09210000000000000080'],
+    ['an int with a redundant byte', '3a050a03188200'],
+    ['a length with a redundant byte', '3a050a82001802'],
+    ['an unknown field', '3a060a0418024801'],
+    ['a field for the empty key', '42080a060a0012021802'],
+    ['keys out of order', '42120a070a0162120218020a070a016112021802'],
+    ['invalid UTF-8', '3a050a032a01ff'],
+  ])('does not exist with %s, and the value is stored in its canonical form', (_, text) => {
+    const bytes = Buffer.from(text, 'hex')
+    expect(canonicalSize(bytes)).toBeNaN()
+    const stored = encodeValue(readUntrusted(new WireReader(bytes), bytes.length))
+    expect(hex(stored)).toBe(hex(encodeValue(decodeValue(bytes))))
+    expect(canonicalSize(stored)).toBeGreaterThan(0)
+  })
+
+  it('does not exist beyond the limits', () => {
+    const wrapped = (bytes: Uint8Array) => Buffer.from([58, bytes.length + 2, 10, bytes.length, ...bytes])
+    const deepest = encodeValue(nested(limits.valueNestingMax, 1n))
+    expect(canonicalSize(deepest)).toBeGreaterThan(0)
+    expect(deepest.length + 2).toBeLessThan(0x81)
+    expect(canonicalSize(wrapped(encodeValue(nested(3))))).toBeGreaterThan(0)
+    expect(canonicalSize(Buffer.from([58, 0x80, 1, 10, deepest.length, ...deepest]))).toBeNaN()
+    expect(canonicalSize(encodeValue(new Array(limits.elementsMax).fill(null)))).toBeGreaterThan(0)
+    expect(canonicalSize(encodeValue(new Array(limits.elementsMax + 1).fill(null)))).toBeNaN()
+  })
+})
+
+describe('an encoded value', () => {
+  it('from a client is accepted and rejected exactly as by the decoder', () => {
+    fc.assert(
+      fc.property(damagedBytes, (bytes) => {
+        expect(rewritten(bytes, (reader) => readUntrusted(reader, bytes.length))).toBe(rewritten(bytes))
+      }),
+      { numRuns: 3_000 },
+    )
+  })
+
+  it('opens to the value that was encoded', () => {
+    fc.assert(
+      fc.property(anyBytes, (bytes) => {
+        expect(trustedValue(bytes)).toEqual(decodeValue(bytes))
+      }),
+      { numRuns: 1_000 },
+    )
+  })
+
+  it('knows whether it is deeper than a number of levels', () => {
+    fc.assert(
+      fc.property(anyValue(), fc.nat(4), fc.nat(9), (inner, around, levels) => {
+        const value = nested(around, inner)
+        expect(isDeeperThan(levels, encodeValue(value))).toBe(levelsOf(value) > levels)
+      }),
+      { numRuns: 2_000 },
+    )
+  })
+
+  it('is stored and copied without looking inside', () => {
+    const garbage = Uint8Array.of(58, 3, 0xff, 0xff, 0xff)
+    const value = toEncoded(trustedValue(garbage))
+    expect(hex(encodeValue(value))).toBe(hex(garbage))
+    expect(() => (value as Encoded).open()).toThrow()
+  })
+
+  it('does not keep the larger value that it was taken from in memory', () => {
+    const whole = trustedValue(encodeValue([[1n], 'x'.repeat(100_000)])) as Encoded
+    const [part = null] = whole.open() as readonly Value[]
+    expect((toEncoded(part) as Encoded).bytes.buffer.byteLength).toBeLessThan(20_000)
+  })
+})

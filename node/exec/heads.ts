@@ -1,0 +1,56 @@
+import { valueBytes } from '../../lang/index.ts'
+import type { PatchEntry, ReadView } from '../store/index.ts'
+
+/** Thrown by `Heads.get`. The work has had no effect, and must be repeated in a later turn of the event loop. */
+export class Interrupted extends Error {
+  override readonly name = 'Interrupted'
+}
+
+/** An entry is neither counted nor cached if this many of its size fit into one attempt. */
+const SMALL_ENTRIES = 4_096
+/** The cache is cleared at this size. Only work that was abandoned leaves entries in it. */
+const CACHED_MAX = 50_000
+
+/**
+ * Reads stored entries for work that does not need their values and does not pay for their size: expiry of owned keys, and
+ * programs that replace keys which their token may not read.
+ *
+ * The store verifies the checksum of a whole row, so thousands of large rows can take seconds. The work is therefore
+ * interrupted after a number of bytes. When it is repeated, the entries that it has already read come from a cache.
+ */
+export class Heads {
+  readonly #view: ReadView
+  readonly #cached = new Map<string, PatchEntry>()
+  #bytesLeft = 0
+  #smallBytes = 0
+
+  constructor(view: ReadView) {
+    this.#view = view
+  }
+
+  /** Begins an attempt that may read this many bytes, and at least one entry. */
+  allow(bytes: number): void {
+    this.#bytesLeft = bytes
+    this.#smallBytes = bytes / SMALL_ENTRIES
+    if (this.#cached.size > CACHED_MAX) this.#cached.clear()
+  }
+
+  /** The stored entry of a key. Its value may be a placeholder. Throws `Interrupted` when the attempt has read enough. */
+  get(key: string): PatchEntry | undefined {
+    const cached = this.#cached.get(key)
+    if (cached !== undefined) return cached
+    if (this.#bytesLeft <= 0) throw new Interrupted()
+    const entry = this.#view.get(key)
+    const bytes = valueBytes(entry?.value ?? null)
+    if (entry === undefined || bytes < this.#smallBytes) return entry
+    this.#bytesLeft -= bytes
+    const head = { ...entry, value: true }
+    this.#cached.set(key, head)
+    return head
+  }
+
+  /** Must be called for every key that is written. */
+  invalidate(key: string): void {
+    if (this.#cached.size > 0) this.#cached.delete(key)
+  }
+}

@@ -1,0 +1,100 @@
+import type { TimeBudget } from '../../proto/time-budget.ts'
+import type { Patch, PatchEntry, SessionUpdate } from './patch.ts'
+
+/** Merges the rows of a patch into the tables. Merging a row twice must be harmless. */
+export interface RowMerger {
+  entry(slot: number, key: string, entry: PatchEntry): void
+  session(slot: number, timeMs: number, id: string, update: SessionUpdate): void
+}
+
+interface Pending {
+  readonly slot: number
+  readonly patch: Patch
+  /** The rows that the background merge has not reached. */
+  entries: Iterator<[string, PatchEntry]>
+  sessions: Iterator<[string, SessionUpdate]>
+  /** The sessions that were merged ahead of it. Merging a session is expensive, and each request reads its own. */
+  readonly mergedSessions: Set<string>
+}
+
+/**
+ * The patches of chosen decrees that are not merged into the tables yet. Merging reads every row that it replaces, so a large
+ * patch takes several turns of the event loop. A read of a single row merges only that row. The order does not matter,
+ * because the row of the higher slot wins.
+ */
+export class PendingPatches {
+  readonly #merger: RowMerger
+  readonly #pending: Pending[] = []
+
+  constructor(merger: RowMerger) {
+    this.#merger = merger
+  }
+
+  get isEmpty(): boolean {
+    return this.#pending.length === 0
+  }
+
+  add(slot: number, patch: Patch): void {
+    const { entries, sessions } = patch
+    this.#pending.push({
+      slot,
+      patch,
+      entries: entries.entries(),
+      sessions: sessions.entries(),
+      mergedSessions: new Set(),
+    })
+  }
+
+  /** Merges all changes to one key. */
+  mergeEntry(key: string): void {
+    for (const { slot, patch } of this.#pending) {
+      const entry = patch.entries.get(key)
+      if (entry !== undefined) this.#merger.entry(slot, key, entry)
+    }
+  }
+
+  /** Merges all changes to one session. */
+  mergeSession(id: string): void {
+    for (const pending of this.#pending) {
+      const update = pending.patch.sessions.get(id)
+      if (update !== undefined) this.#mergeSession(pending, id, update)
+    }
+  }
+
+  /** Merges rows until `budget` is spent; without a budget, all of them. */
+  merge(budget?: Pick<TimeBudget, 'isSpent' | 'charge'>): void {
+    for (
+      let pending = this.#pending[0];
+      pending !== undefined && budget?.isSpent !== true;
+      pending = this.#pending[0]
+    ) {
+      try {
+        if (this.#mergeNext(pending)) budget?.charge()
+        else this.#pending.shift()
+      } catch (error) {
+        // Later reads must fail too, and not see a part of the patch.
+        pending.entries = pending.patch.entries.entries()
+        pending.sessions = pending.patch.sessions.entries()
+        throw error
+      }
+    }
+  }
+
+  /** Returns false if the patch has no more rows. */
+  #mergeNext(pending: Pending): boolean {
+    const entry = pending.entries.next()
+    if (entry.done !== true) {
+      this.#merger.entry(pending.slot, entry.value[0], entry.value[1])
+      return true
+    }
+    const session = pending.sessions.next()
+    if (session.done !== true) this.#mergeSession(pending, session.value[0], session.value[1])
+    return session.done !== true
+  }
+
+  #mergeSession({ slot, patch, mergedSessions }: Pending, id: string, update: SessionUpdate): void {
+    if (mergedSessions.has(id)) return
+    this.#merger.session(slot, patch.timeMs, id, update)
+    mergedSessions.add(id)
+  }
+}

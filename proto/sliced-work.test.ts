@@ -1,0 +1,40 @@
+import { expect, test } from 'vitest'
+import { SlicedWork } from './sliced-work.ts'
+
+/** Work in which every slice takes 2 ms and hardly any units. */
+function slowWork() {
+  const turns: (() => void)[] = []
+  const done: number[] = []
+  let nowMs = 0
+  const work = new SlicedWork(
+    undefined,
+    undefined,
+    (run) => turns.push(run),
+    () => nowMs,
+  )
+  const slice = (id: number) => (): number => {
+    nowMs += 2
+    done.push(id)
+    return 1
+  }
+  return { work, slice, done, turn: () => turns.shift()?.() }
+}
+
+test('a turn ends by the clock, however few units its slices cost', () => {
+  const { work, slice, done, turn } = slowWork()
+  for (let id = 0; id < 5; id++) work.add(slice(id))
+  turn()
+  expect(done).toEqual([0, 1, 2])
+  turn()
+  expect(done).toEqual([0, 1, 2, 3, 4])
+})
+
+test('slices run immediately only until the time of the turn is used up', () => {
+  const { work, slice, done, turn } = slowWork()
+  for (let id = 0; id < 5; id++) work.tryNow(slice(id))
+  expect(done).toEqual([0, 1, 2])
+  work.add(slice(5))
+  turn()
+  work.tryNow(slice(6))
+  expect(done).toEqual([0, 1, 2, 5, 6])
+})

@@ -1,0 +1,52 @@
+/** A monotonic clock that measures how long work takes, in ms. The simulator supplies a deterministic one. */
+export type WorkClock = () => number
+
+/** The clock of this process, even if a test fakes `performance`. */
+export const WORK_CLOCK: WorkClock = performance.now.bind(performance)
+
+/**
+ * Limits the time that one kind of work takes in a turn of the event loop, so that heartbeats and votes are handled in
+ * between. The owner does the work in small steps and calls `charge` after each. A step is never interrupted, so the last
+ * one may exceed the budget, and a fresh budget always allows one step.
+ */
+export class TimeBudget {
+  readonly #msMax: number
+  readonly #clock: WorkClock
+  #spentMs = 0
+  #sinceMs = 0
+
+  constructor(msMax: number, clock: WorkClock = WORK_CLOCK) {
+    this.#msMax = msMax
+    this.#clock = clock
+  }
+
+  /** Whether the remaining work must wait for the next turn. */
+  get isSpent(): boolean {
+    return this.#spentMs >= this.#msMax
+  }
+
+  /** Makes the whole budget available again, and starts measuring. */
+  renew(): this {
+    this.#spentMs = 0
+    this.resume()
+    return this
+  }
+
+  /** Starts measuring again after a pause. The time since the last `charge` does not count. */
+  resume(): void {
+    this.#sinceMs = this.#clock()
+  }
+
+  /** Counts the time of the step that has just finished. Returns `isSpent`. */
+  charge(): boolean {
+    const nowMs = this.#clock()
+    this.#spentMs += nowMs - this.#sinceMs
+    this.#sinceMs = nowMs
+    return this.isSpent
+  }
+
+  /** Gives up the rest of the budget. */
+  exhaust(): void {
+    this.#spentMs = this.#msMax
+  }
+}
