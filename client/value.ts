@@ -5,6 +5,7 @@ import { compareKeys } from '../lang/values.ts'
 import { BOOL, BYTES, FLOAT, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from '../proto/value-tags.ts'
 import type { WireValue } from '../proto/wire-value.ts'
 import { DecreeError } from './errors.ts'
+import { EncodedValue } from './wire/encoded-value.ts'
 import { type Floats, findFloats } from './wire/floats.ts'
 import { ValueReader } from './wire/reader.ts'
 import { sortInPlace } from './wire/sort.ts'
@@ -72,6 +73,7 @@ export function float(value: number): Float {
  * `limits.valueNestingMax` nested lists and maps.
  */
 export function encodeValue(value: unknown, path: string): WireValue {
+  if (value instanceof EncodedValue) return value.wire
   return writeValue((writer) => new Encoder(writer, path).value(value, 0, undefined))
 }
 

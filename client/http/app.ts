@@ -98,7 +98,7 @@ export async function createApp(
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', { parseAs: 'buffer' }, async (request: FastifyRequest, body: string | Buffer) => {
     if (!mayBeJson(bodyType(request))) throw new HttpError('invalid_argument', 415, JSON_WANTED)
-    return parseBody(Buffer.from(body))
+    return parseBody(Buffer.from(body), request.routeOptions.config.valueDepth)
   })
   app.setErrorHandler((error, { method, headers }, reply) => {
     const problem = describe(error)

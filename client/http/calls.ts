@@ -1,7 +1,8 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { FastifyReply } from 'fastify'
 import { DecreeError } from '../errors.ts'
-import { encodeProgram, mayWrite, type Program } from '../program/program.ts'
+import type { Parsed } from '../json/value.ts'
+import { encodeProgram, mayWrite } from '../program/program.ts'
 import type { SessionPool } from '../serving/session-pool.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { goneSignal } from './connections.ts'
@@ -32,7 +33,9 @@ function idempotencyKeyOf({ headers }: Asked): string | undefined {
 }
 
 /** The program that an HTTP request stands for. */
-export interface HttpProgram extends Program {
+export interface HttpProgram {
+  readonly text: string
+  readonly parameters: { readonly [name: string]: Parsed }
   /**
    * Names a program that is part of this API, and not of the request. By this name and the parameters, all nodes recognize a
    * repeat, even if their versions of the program differ.

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { FastifyInstance } from 'fastify'
+import type { Parsed } from '../json/value.ts'
 import type { SessionPool } from '../serving/session-pool.ts'
-import type { Input } from '../value.ts'
 import { tokenOf } from './calls.ts'
 import { parseEntry, readEntry, writeEntry } from './entries.ts'
 import type { HttpLimits } from './limits.ts'
@@ -59,7 +59,7 @@ export function serveDirectly(app: FastifyInstance, context: DirectContext): voi
     const chunks: Buffer[] = []
     request.on('data', (chunk: Buffer) => chunks.push(chunk))
     request.on('end', () => {
-      let body: Input | undefined
+      let body: Parsed | undefined
       try {
         body = parseEntry({ headers, query: NO_QUERY }, Buffer.concat(chunks))
       } catch (error) {

@@ -2,15 +2,13 @@ import { isUtf8 } from 'node:buffer'
 import type { FastifyRequest } from 'fastify'
 import { TTL_MS_MAX } from '../../lang/ttl.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
-import { formatValue } from '../json/value.ts'
-import type { Parameters } from '../program/program.ts'
+import { formatValue, type Parsed } from '../json/value.ts'
 import { listOf, unexpected } from '../program/requests.ts'
 import { needingTtl, ttlFor } from '../program/ttl.ts'
 import type { SessionPool } from '../serving/session-pool.ts'
 import type { ProgramResult } from '../session/call.ts'
-import type { Input } from '../value.ts'
 import { asBool, asBytes, asInt, asString } from '../wire/parts.ts'
-import { type Asked, runCall } from './calls.ts'
+import { type Asked, type HttpProgram, runCall } from './calls.ts'
 import { bodyType, decodeText, mayBeJson, parseBody } from './json-body.ts'
 import { CHECK, etagOf, isCurrent, preconditionOf } from './preconditions.ts'
 import { HttpError, invalid } from './problem.ts'
@@ -54,7 +52,7 @@ interface ReadRequest extends Asked {
 
 interface WriteRequest extends Asked {
   readonly query: Asked['query'] & { readonly ttlMs?: number; readonly owner?: string }
-  readonly body: Input | undefined
+  readonly body: Parsed | undefined
 }
 
 /** Proxies may decode and shorten a path, but leave the query as it is. */
@@ -77,7 +75,7 @@ function runWrite(
   request: Asked,
   reply: Reply,
   name: keyof typeof WRITES,
-  parameters: Parameters,
+  parameters: HttpProgram['parameters'],
 ): Promise<ProgramResult> {
   const { headers } = request
   const { checked, plain } = WRITES[name]
@@ -127,10 +125,10 @@ function sendRaw(reply: Reply, value: WireValue): Reply {
 }
 
 /** Reads the value that a body stands for: with `raw` the text or the bytes that it has, otherwise what its type says. */
-export function parseEntry(request: Pick<FastifyRequest, 'headers' | 'query'>, body: Buffer): Input | undefined {
+export function parseEntry(request: Pick<FastifyRequest, 'headers' | 'query'>, body: Buffer): Parsed | undefined {
   const type = bodyType(request)
   const isRaw = (request.query as ReadRequest['query']).raw !== undefined
-  if (!isRaw && mayBeJson(type)) return parseBody(body, '; add ?raw to write the body as it is')
+  if (!isRaw && mayBeJson(type)) return parseBody(body, 0, '; add ?raw to write the body as it is')
   const isText = isRaw && !type.startsWith('text/') ? isUtf8(body) : type.startsWith('text/')
   return isText ? decodeText(body) : body
 }

@@ -1,8 +1,14 @@
 import type { IncomingHttpHeaders } from 'node:http'
-import { parseValue } from '../json/value.ts'
-import type { Input } from '../value.ts'
+import { type Parsed, parseEncoding } from '../json/value.ts'
 import { LIMITS } from './limits.ts'
 import { HttpError, invalid } from './problem.ts'
+
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    /** Where the route's JSON body has values for the store; see `parseEncoding`. Default: it has none. */
+    readonly valueDepth?: number
+  }
+}
 
 /** Keeps a byte order mark, because it belongs to the text. */
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
@@ -20,14 +26,15 @@ export function mayBeJson(type: string): boolean {
 /**
  * Parses the body of a request; undefined: it is empty. Ints keep all their digits, which `JSON.parse` would lose. Text that is not
  * UTF-8 is refused, because a replacement character would change it silently. `advice` ends the error of a text that is no JSON.
+ * `valueDepth` is where the body has values for the store; see `parseEncoding`.
  */
-export function parseBody(body: Uint8Array, advice = ''): Input | undefined {
+export function parseBody(body: Uint8Array, valueDepth = Number.POSITIVE_INFINITY, advice = ''): Parsed | undefined {
   if (body.length === 0) return undefined
   const problem = shapeProblem(body)
   if (problem !== undefined) throw new HttpError('limit_exceeded', 413, `The body ${problem}.`)
   const text = decodeText(body).replace(/^\ufeff/, '')
   try {
-    return parseValue(text)
+    return parseEncoding(text, valueDepth)
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error
     throw invalid(`The body is not valid JSON: ${error.message}${advice}.`)
@@ -44,8 +51,8 @@ export function decodeText(body: Uint8Array): string {
 
 const QUOTE = 0x22
 const BACKSLASH = 0x5c
-const OPENING = new Set([...'[{'].map((sign) => sign.charCodeAt(0)))
-const CLOSING = new Set([...']}'].map((sign) => sign.charCodeAt(0)))
+const isOpening = (sign: number | undefined) => sign === 0x5b || sign === 0x7b
+const isClosing = (sign: number | undefined) => sign === 0x5d || sign === 0x7d
 const COMMA = 0x2c
 const COLON = 0x3a
 
@@ -58,20 +65,20 @@ export function shapeProblem(text: Uint8Array): string | undefined {
   /** The elements of lists, and the keys and values of objects. */
   let parts = 0
   for (let at = 0; at < text.length; at += 1) {
-    const sign = text[at] ?? 0
+    const sign = text[at]
     if (sign === QUOTE) {
       for (at += 1; at < text.length && text[at] !== QUOTE; at += 1) if (text[at] === BACKSLASH) at += 1
     } else if (sign === COMMA || sign === COLON) parts += 1
-    else if (OPENING.has(sign)) {
+    else if (isOpening(sign)) {
       depth += 1
-      if (!CLOSING.has(text[at + 1] ?? 0)) parts += 1
+      if (!isClosing(text[at + 1])) parts += 1
       if (depth > LIMITS.bodyNestingMax) return `is nested deeper than ${LIMITS.bodyNestingMax} lists and objects`
-    } else if (CLOSING.has(sign)) depth -= 1
+    } else if (isClosing(sign)) depth -= 1
   }
   return parts > LIMITS.bodyPartsMax ? `has more than ${LIMITS.bodyPartsMax} elements` : undefined
 }
 
 /** The fields of a JSON body; of one that is no object, none. */
-export function fieldsOf(body: unknown): { readonly [name: string]: Input | undefined } {
-  return typeof body === 'object' && body !== null ? (body as { readonly [name: string]: Input }) : {}
+export function fieldsOf(body: unknown): { readonly [name: string]: Parsed | undefined } {
+  return typeof body === 'object' && body !== null ? (body as { readonly [name: string]: Parsed }) : {}
 }

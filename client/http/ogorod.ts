@@ -1,13 +1,12 @@
 import type { FastifyReply } from 'fastify'
 import type { WireValue } from '../../proto/wire-value.ts'
-import { formatValue } from '../json/value.ts'
-import type { Parameters } from '../program/program.ts'
+import { formatValue, type Parsed } from '../json/value.ts'
 import { unexpected } from '../program/requests.ts'
 import type { SessionPool } from '../serving/session-pool.ts'
 import type { ProgramResult } from '../session/call.ts'
-import { encodeValue, type Input } from '../value.ts'
+import { encodeValue } from '../value.ts'
 import { asInt, isNull, NULL_VALUE } from '../wire/parts.ts'
-import { type Asked, runCall } from './calls.ts'
+import { type Asked, type HttpProgram, runCall } from './calls.ts'
 import { fieldsOf } from './json-body.ts'
 import { HttpError, invalid } from './problem.ts'
 import type { Api } from './schema-types.ts'
@@ -36,7 +35,7 @@ interface KeyRequest extends Asked {
 
 /** Adds the API of Ogorod, for programs that were written for it. docs/reference/compatibility.md describes it. */
 export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
-  const run = (request: KeyRequest, reply: FastifyReply, text: string, parameters: Parameters) => {
+  const run = (request: KeyRequest, reply: FastifyReply, text: string, parameters: HttpProgram['parameters']) => {
     const program = { text, parameters: { key: request.params.key, ...parameters }, isRepeatable: false }
     return runCall(sessions, request, reply, program)
   }
@@ -58,7 +57,7 @@ export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
 
   app.put(
     '/api/:key',
-    { schema: { ...schemaOf('putOgorodKey', 'Write a key as with Ogorod'), body: VALUE } },
+    { schema: { ...schemaOf('putOgorodKey', 'Write a key as with Ogorod'), body: VALUE }, config: { valueDepth: 0 } },
     async (request, reply) => {
       const value = storable(request.body)
       const version = versionIn(await run(request, reply, PUT, { value }))
@@ -68,7 +67,10 @@ export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
 
   app.post(
     '/api/:key/cas',
-    { schema: { ...schemaOf('casOgorodKey', 'Replace a version of a key as with Ogorod'), body: CHANGE } },
+    {
+      schema: { ...schemaOf('casOgorodKey', 'Replace a version of a key as with Ogorod'), body: CHANGE },
+      config: { valueDepth: 1 },
+    },
     async (request, reply) => {
       const { version: expected, value: next } = fieldsOf(request.body)
       if (expected !== null && typeof expected !== 'bigint') {
@@ -107,7 +109,7 @@ function valueIn({ value: { reads } }: ProgramResult): WireValue {
   return reads[0]?.value ?? NULL_VALUE
 }
 
-function storable(value: Input | undefined): Input {
+function storable(value: Parsed | undefined): Parsed {
   if (value === undefined || value === null) throw invalid('The value is missing. It can be any JSON but null.')
   return value
 }

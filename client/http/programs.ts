@@ -23,7 +23,7 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
     body: BODY,
     response: responses({ 200: result }, ['422']),
   }
-  app.post('/v1/run', { schema }, async (request, reply) => {
+  app.post('/v1/run', { schema, config: { valueDepth: 2 } }, async (request, reply) => {
     const { program: text, parameters = {} } = request.body
     const answer = await runCall(sessions, request, reply, { text, parameters, isOfClient: true })
     return reply.type('application/json').send(answerJson(answer))

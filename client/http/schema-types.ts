@@ -6,9 +6,9 @@ import type {
   RawRequestDefaultExpression,
   RawServerDefault,
 } from 'fastify'
+import type { Parsed } from '../json/value.ts'
 import type { ServingLog } from '../serving/options.ts'
 import type { SessionPool } from '../serving/session-pool.ts'
-import type { Input } from '../value.ts'
 import type { HttpLimits } from './limits.ts'
 
 /** What a route is added to. The types of its requests are those of their schemas. */
@@ -31,14 +31,14 @@ export type Fitting<Schema> = Schema extends { readonly properties: infer Proper
     ? readonly Fitting<Items>[]
     : Schema extends { readonly type: readonly (infer Name)[] | infer Name }
       ? Simple[Name & keyof Simple]
-      : Input | undefined
+      : Parsed | undefined
 
 interface Simple {
   readonly string: string
   readonly integer: number
   readonly boolean: boolean
   readonly null: null
-  readonly object: { readonly [name: string]: Input }
+  readonly object: { readonly [name: string]: Parsed }
 }
 
 type Members<Properties, Schema> = {

@@ -1,10 +1,12 @@
-import { readJson } from '../../lang/json/read.ts'
+import { type Reading, readJson } from '../../lang/json/read.ts'
 import { shown } from '../../lang/shown.ts'
 import type { Entry } from '../../proto/gen/decree/v1/store.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
 import { invalid } from '../arguments.ts'
 import { Float, type Input } from '../value.ts'
+import { EncodedValue } from '../wire/encoded-value.ts'
 import { mapValue } from '../wire/parts.ts'
+import { encodeJson } from './encoder.ts'
 import { JsonWriter } from './writer.ts'
 
 /** The format of JSON text: `compact` for machines, `spaced` for people. */
@@ -36,13 +38,39 @@ export type ReadNumber = (digits: string, field: string) => Input
 export function parseValue(text: string, readNumber: ReadNumber = exactNumber): Input {
   // Its errors are known to users, and it is fast.
   JSON.parse(text)
-  return readJson<Input>(text, {
+  return readJson(text, readingOf(readNumber))
+}
+
+/** The result of `parseEncoding`. Its lists and objects can contain an `EncodedValue` in place of an element. */
+export type Parsed = Input | EncodedValue
+
+/**
+ * Like `parseValue`, for a text whose values are only passed on to `encodeValue`. Lists and objects that have `valueDepth`
+ * others around them are encoded directly. For example, 0 stands for the whole text, and 1 for the members of an object.
+ */
+export function parseEncoding(text: string, valueDepth: number): Parsed {
+  const reading: Reading<Parsed> = readingOf(exactNumber)
+  reading.container = (scanner, depth) => {
+    const wire = depth === valueDepth ? encodeJson(scanner) : undefined
+    return wire && new EncodedValue(wire)
+  }
+  try {
+    return readJson(text, reading) as Parsed
+  } catch (error) {
+    // A syntax error takes precedence, with the message that users know.
+    JSON.parse(text)
+    throw error
+  }
+}
+
+function readingOf(readNumber: ReadNumber): Reading<Input> {
+  return {
     number: (digits, _isFloat, _at, field) => readNumber(digits, field),
     map: (entries) => Object.fromEntries(entries),
     fault: invalid,
     // The error for these tells which value has them.
     allowsHalfPairs: true,
-  })
+  }
 }
 
 function exactNumber(digits: string): Input {

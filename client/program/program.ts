@@ -3,6 +3,7 @@ import type { Program as WireProgram } from '../../proto/gen/decree/v1/store.ts'
 import { checkObject, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { checkText, encodeValue, type Input, type Storable } from '../value.ts'
+import type { EncodedValue } from '../wire/encoded-value.ts'
 
 /** The values of a program's parameters, by name: `$name` in the text refers to `name`. */
 export type Parameters = { readonly [name: string]: Input }
@@ -35,7 +36,10 @@ export function program(strings: TemplateStringsArray, ...values: readonly Input
 }
 
 /** Encodes a program for the wire. Throws `invalid_argument` for an invalid text, parameter name or value. */
-export function encodeProgram(text: string, parameters: Parameters = {}): WireProgram {
+export function encodeProgram(
+  text: string,
+  parameters: { readonly [name: string]: Input | EncodedValue } = {},
+): WireProgram {
   if (typeof text !== 'string') throw invalid('a program must be a string')
   checkObject(parameters, 'the parameters')
   return {

@@ -3,7 +3,7 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import { compareKeys } from '../../../lang/values.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { BackupEntry, BackupState } from '../../../proto/gen/decree/v1/store.ts'
-import { formatValue, parseValue } from '../../json/value.ts'
+import { formatValue, parseEncoding } from '../../json/value.ts'
 import { encodeValue } from '../../value.ts'
 
 // A backup is a gzip file of JSON lines: the head, the entries in key order, and the trailer.
@@ -107,7 +107,7 @@ function problemOf(key: string): string | undefined {
 
 function parsedEntry(line: string): Readonly<Record<string, unknown>> {
   try {
-    const parsed = parseValue(line)
+    const parsed = parseEncoding(line, 1)
     if (typeof parsed === 'object' && parsed !== null) return parsed as Readonly<Record<string, unknown>>
   } catch {
     // What is wrong with the JSON is of no use to the reader of the message.

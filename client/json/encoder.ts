@@ -1,0 +1,161 @@
+import { floatOf, intOf } from '../../lang/builtins/number-text.ts'
+import {
+  decodeBase64,
+  FALSE_START,
+  type JsonScanner,
+  LIST_END,
+  LIST_START,
+  NULL_START,
+  OBJECT_END,
+  OBJECT_START,
+  QUOTE,
+  TRUE_START,
+} from '../../lang/json/scanner.ts'
+import { limits } from '../../lang/limits.ts'
+import { BYTES, ITEM, KEY, LIST, MAP, STRING, VALUE } from '../../proto/value-tags.ts'
+import type { WireValue } from '../../proto/wire-value.ts'
+import { PairSorter } from '../wire/pair-sorter.ts'
+import { type ValueWriter, writeValue } from '../wire/writer.ts'
+
+/**
+ * Encodes the JSON value at the scanner's position, without building it in memory, and moves the scanner past it. Throws
+ * the scanner's error for invalid syntax.
+ *
+ * Returns undefined, and leaves the scanner where it was, if the store cannot hold the value: it has a duplicate key,
+ * invalid base64, a lone surrogate or a number out of range, or is nested too deeply. `readJson` and `encodeValue`
+ * report those errors.
+ */
+export function encodeJson(scanner: JsonScanner): WireValue | undefined {
+  const start = scanner.at
+  try {
+    return writeValue((writer) => new JsonEncoder(scanner, writer).value(0))
+  } catch (error) {
+    if (!(error instanceof Unstorable)) throw error
+    scanner.at = start
+    return undefined
+  }
+}
+
+class Unstorable extends Error {}
+
+class JsonEncoder {
+  readonly #scanner: JsonScanner
+  readonly #writer: ValueWriter
+  readonly #pairs: PairSorter
+
+  constructor(scanner: JsonScanner, writer: ValueWriter) {
+    this.#scanner = scanner
+    this.#writer = writer
+    this.#pairs = new PairSorter(writer)
+  }
+
+  /** `depth` is the number of enclosing lists and objects. */
+  value(depth: number): void {
+    if (depth > limits.valueNestingMax) throw new Unstorable()
+    const unit = this.#scanner.next()
+    if (unit === QUOTE) this.#string(STRING)
+    else if (unit === OBJECT_START) this.#object(depth)
+    else if (unit === LIST_START) this.#list(depth)
+    else if (unit === TRUE_START || unit === FALSE_START) {
+      this.#scanner.word(unit === TRUE_START ? 'true' : 'false')
+      this.#writer.bool(unit === TRUE_START)
+    } else if (unit === NULL_START) {
+      this.#scanner.word('null')
+      this.#writer.null()
+    } else this.#number()
+  }
+
+  #list(depth: number): void {
+    const scanner = this.#scanner
+    const writer = this.#writer
+    const list = writer.open(LIST)
+    scanner.at += 1
+    for (let hasMore = !scanner.skip(LIST_END); hasMore; hasMore = scanner.hasMore(LIST_END)) {
+      const item = writer.open(ITEM)
+      this.value(depth + 1)
+      writer.close(item)
+    }
+    writer.close(list)
+  }
+
+  #object(depth: number): void {
+    const scanner = this.#scanner
+    const writer = this.#writer
+    scanner.at += 1
+    let hasMore = !scanner.skip(OBJECT_END)
+    if (hasMore && scanner.isAtBytesKey() && this.#bytes()) return
+    const map = writer.open(MAP)
+    const first = this.#pairs.count
+    for (; hasMore; hasMore = scanner.hasMore(OBJECT_END)) {
+      this.#pairs.add()
+      const pair = writer.open(ITEM)
+      scanner.beforeKey()
+      this.#string(KEY)
+      // Protocol Buffers leave out an empty key.
+      if (writer.length === pair + EMPTY_FIELD_BYTES) writer.length = pair
+      scanner.colon()
+      const value = writer.open(VALUE)
+      this.value(depth + 1)
+      writer.close(value)
+      writer.close(pair)
+    }
+    if (!this.#pairs.sortFrom(first)) throw new Unstorable()
+    writer.close(map)
+  }
+
+  /** Encodes the rest of `{"$bytes":"<base64>"}`. Returns false, and consumes nothing, if the object is a map. */
+  #bytes(): boolean {
+    const scanner = this.#scanner
+    const start = scanner.at
+    scanner.string()
+    scanner.colon()
+    const base64 = scanner.next() === QUOTE ? scanner.stringFrom(scanner.at, scanner.string()) : undefined
+    if (base64 === undefined || !scanner.skip(OBJECT_END)) {
+      scanner.at = start
+      return false
+    }
+    const bytes = decodeBase64(base64)
+    if (bytes === undefined) throw new Unstorable()
+    this.#writer.field(BYTES, bytes)
+    return true
+  }
+
+  #string(tag: number): void {
+    const scanner = this.#scanner
+    const start = scanner.at
+    const isWellFormed = scanner.string()
+      ? this.#writer.string(tag, scanner.stringFrom(start, true))
+      : this.#writer.string(tag, scanner.text, start + 1, scanner.at - 1)
+    if (!isWellFormed) throw new Unstorable()
+  }
+
+  #number(): void {
+    const scanner = this.#scanner
+    const start = scanner.at
+    const isFloat = scanner.number()
+    if (!isFloat && scanner.at - start <= SAFE_DIGITS) {
+      this.#writer.int(shortInt(scanner.units, start, scanner.at))
+      return
+    }
+    const digits = scanner.text.slice(start, scanner.at)
+    const number = isFloat ? floatOf(digits) : intOf(digits)
+    if (number === 'overflow') throw new Unstorable()
+    if (typeof number === 'bigint') this.#writer.bigint(number)
+    else this.#writer.float(number)
+  }
+}
+
+/** The value of an int with at most `SAFE_DIGITS` digits. */
+function shortInt(units: Uint16Array, start: number, end: number): number {
+  if (units[start] === MINUS) return 0 - shortInt(units, start + 1, end)
+  let int = 0
+  for (let at = start; at < end; at++) int = 10 * int + (units[at] ?? 0) - ZERO
+  return int
+}
+
+/** An int with this many digits is always a safe integer. */
+const SAFE_DIGITS = 15
+/** A tag, and the length 0. */
+const EMPTY_FIELD_BYTES = 2
+const MINUS = 0x2d
+const ZERO = 0x30

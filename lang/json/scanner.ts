@@ -1,0 +1,152 @@
+import { unitsOf } from '../builtins/characters.ts'
+import { scanNumber } from '../builtins/number-text.ts'
+
+/** Creates the error for what is wrong at a position, in UTF-16 units. */
+export interface Faults {
+  fault(sentence: string, at: number): Error
+}
+
+/** Steps through the tokens of a JSON text, and throws for syntax errors. The caller builds the values. */
+export class JsonScanner {
+  readonly text: string
+  readonly units: Uint16Array
+  /** The current position, in UTF-16 units. */
+  at = 0
+  readonly #faults: Faults
+
+  constructor(text: string, faults: Faults) {
+    this.text = text
+    this.units = unitsOf(text)
+    this.#faults = faults
+  }
+
+  /** Skips white space and returns the next unit; undefined at the end. */
+  next(): number | undefined {
+    for (;;) {
+      const unit = this.units[this.at]
+      if (unit !== SPACE && unit !== LINE_FEED && unit !== RETURN && unit !== TAB) return unit
+      this.at += 1
+    }
+  }
+
+  /** Skips white space, and then `sign` if it is next. Returns whether it was. */
+  skip(sign: number): boolean {
+    if (this.next() !== sign) return false
+    this.at += 1
+    return true
+  }
+
+  /** Skips the comma or the closing bracket `end` after an element. Returns whether another element follows. */
+  hasMore(end: typeof LIST_END | typeof OBJECT_END): boolean {
+    const sign = this.next()
+    if (sign !== COMMA && sign !== end) throw this.unexpected(`"," or "${String.fromCharCode(end)}"`)
+    this.at += 1
+    return sign === COMMA
+  }
+
+  /** Skips the white space before the key of a member. */
+  beforeKey(): void {
+    if (this.next() !== QUOTE) throw this.unexpected('a key in quotes')
+  }
+
+  colon(): void {
+    if (!this.skip(COLON)) throw this.unexpected('":"')
+  }
+
+  /** Whether the key `"$bytes"` is at the current position. With any other spelling, it is an ordinary key. */
+  isAtBytesKey(): boolean {
+    return this.units[this.at + 1] === DOLLAR && this.text.startsWith('"$bytes"', this.at)
+  }
+
+  /** Skips `true`, `false` or `null`. */
+  word(word: string): void {
+    for (let index = 0; index < word.length; index++) {
+      if (this.units[this.at + index] !== word.charCodeAt(index)) throw this.unexpected('a value')
+    }
+    this.at += word.length
+  }
+
+  /** Skips a number, and returns whether it has a fraction or an exponent. */
+  number(): boolean {
+    const scanned = scanNumber(this.text, this.at)
+    if (scanned === undefined) throw this.unexpected('a value')
+    this.at = scanned.end
+    return scanned.isFloat
+  }
+
+  /** Skips the string that begins at the current quote, and returns whether it has escapes. */
+  string(): boolean {
+    const { units } = this
+    let hasEscapes = false
+    let at = this.at + 1
+    for (;;) {
+      const unit = units[at]
+      if (unit === QUOTE) break
+      if (unit === BACKSLASH) {
+        hasEscapes = true
+        at += this.#escapeLength(at)
+      } else if (unit === undefined || unit < SPACE) {
+        this.at = at
+        throw this.unexpected(unit === undefined ? 'a closing quote' : 'an escape')
+      } else at += 1
+    }
+    this.at = at + 1
+    return hasEscapes
+  }
+
+  /** The value of the string that `string` has just skipped. `start` is the position of its opening quote. */
+  stringFrom(start: number, hasEscapes: boolean): string {
+    return hasEscapes ? JSON.parse(this.text.slice(start, this.at)) : this.text.slice(start + 1, this.at - 1)
+  }
+
+  unexpected(expected: string): Error {
+    const code = this.text.codePointAt(this.at)
+    const found = code === undefined ? 'the end of the text' : JSON.stringify(String.fromCodePoint(code))
+    return this.#faults.fault(`expected ${expected}, found ${found}`, this.at)
+  }
+
+  #escapeLength(at: number): number {
+    const unit = this.units[at + 1]
+    if (unit !== undefined && SHORT_ESCAPES.has(unit)) return 2
+    if (unit === U && this.#areHexDigits(at + 2, at + 6)) return 6
+    throw this.#faults.fault('this is no escape of JSON', at)
+  }
+
+  #areHexDigits(start: number, end: number): boolean {
+    for (let at = start; at < end; at++) {
+      const unit = this.units[at] ?? 0
+      const isDigit = unit >= 0x30 && unit <= 0x39
+      // This bit is the only difference between upper and lower case.
+      const letter = unit | 0x20
+      if (!isDigit && !(letter >= 0x61 && letter <= 0x66)) return false
+    }
+    return true
+  }
+}
+
+/** Accepts only base64 as `writeJson` writes it. Node would skip invalid characters and padding silently. */
+export function decodeBase64(base64: string): Uint8Array | undefined {
+  const bytes = Buffer.from(base64, 'base64')
+  return bytes.toString('base64') === base64 ? bytes : undefined
+}
+
+// The units with which values begin and end.
+export const QUOTE = 0x22
+export const LIST_START = 0x5b
+export const LIST_END = 0x5d
+export const OBJECT_START = 0x7b
+export const OBJECT_END = 0x7d
+export const FALSE_START = 0x66
+export const NULL_START = 0x6e
+export const TRUE_START = 0x74
+
+const TAB = 0x09
+const LINE_FEED = 0x0a
+const RETURN = 0x0d
+const SPACE = 0x20
+const DOLLAR = 0x24
+const COMMA = 0x2c
+const COLON = 0x3a
+const BACKSLASH = 0x5c
+const U = 0x75
+const SHORT_ESCAPES: ReadonlySet<number> = new Set(Array.from('"\\/bfnrt', (letter) => letter.charCodeAt(0)))
