@@ -4,8 +4,8 @@ import { decodeValue, encodeValue } from '../client/value.ts'
 import { machineLine } from '../test/harness/page.ts'
 import { spreadOf } from '../test/harness/statistics.ts'
 
-const ROUNDS = 9
-const ROUND_MS = 40
+const ROUNDS = 21
+const ROUND_MS = 20
 const BATCH = 5
 
 const list = <T>(length: number, make: (index: number) => T): T[] => Array.from({ length }, (_, index) => make(index))

@@ -1,14 +1,13 @@
 import { isUint8Array } from 'node:util/types'
 import { limits } from '../lang/limits.ts'
 import { shown } from '../lang/shown.ts'
-import { compareKeys } from '../lang/values.ts'
 import { BOOL, BYTES, FLOAT, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from '../proto/value-tags.ts'
 import type { WireValue } from '../proto/wire-value.ts'
 import { DecreeError } from './errors.ts'
 import { EncodedValue } from './wire/encoded-value.ts'
 import { type Floats, findFloats } from './wire/floats.ts'
+import { sortedKeys } from './wire/key-order.ts'
 import { ValueReader } from './wire/reader.ts'
-import { sortInPlace } from './wire/sort.ts'
 import { decodeKey, decodeString } from './wire/text.ts'
 import { type ValueWriter, writeValue } from './wire/writer.ts'
 
@@ -123,23 +122,27 @@ function decode(reader: ValueReader, depth: number): Value {
 
 function decodeList(reader: ValueReader, depth: number): Value {
   const list: Value[] = []
-  reader.forEachItem(() => list.push(decode(reader, depth + 1)))
+  const { start, end } = reader
+  for (let at = reader.item(start, end); at > 0; at = reader.item(at, end)) list.push(decode(reader, depth + 1))
   return list
 }
 
 function decodeMap(reader: ValueReader, depth: number): Value {
   const map: Record<string, Value> = {}
-  reader.forEachItem(() => {
+  const { start, end } = reader
+  for (let at = reader.item(start, end); at > 0; at = reader.item(at, end)) {
     reader.pair()
     const key = decodeKey(reader.bytes, reader.keyStart, reader.keyEnd)
     const value = decode(reader, depth + 1)
     // An assignment would call the setter of `__proto__`, and fail for a member of a frozen `Object.prototype`.
-    if (key in Object.prototype)
+    if (INHERITED.has(key))
       Object.defineProperty(map, key, { value, writable: true, enumerable: true, configurable: true })
     else map[key] = value
-  })
+  }
   return map
 }
+
+const INHERITED: ReadonlySet<string> = new Set(Object.getOwnPropertyNames(Object.prototype))
 
 /** Writes one value. In all methods, `depth` is the number of lists and maps around the current part of the value. */
 class Encoder {
@@ -194,7 +197,7 @@ class Encoder {
   #map(map: object, depth: number, floats: Exclude<Floats, true>): void {
     const writer = this.#writer
     const start = writer.open(MAP)
-    for (const key of sortInPlace(Object.keys(map), compareKeys)) {
+    for (const key of sortedKeys(map)) {
       const member = (map as Readonly<Record<string, unknown>>)[key]
       if (member === undefined) continue
       this.#steps[depth] = key

@@ -30,15 +30,21 @@ export function mayBeJson(type: string): boolean {
  */
 export function parseBody(body: Uint8Array, valueDepth = Number.POSITIVE_INFINITY, advice = ''): Parsed | undefined {
   if (body.length === 0) return undefined
-  const problem = shapeProblem(body)
-  if (problem !== undefined) throw new HttpError('limit_exceeded', 413, `The body ${problem}.`)
-  const text = decodeText(body).replace(/^\ufeff/, '')
+  // Checking the shape takes a pass over the body. A short body cannot have too many parts, and the parser stops at one that
+  // is nested too deeply, so the check can wait until parsing has failed.
+  if (body.length > LIMITS.bodyPartsMax) checkShape(body)
   try {
-    return parseEncoding(text, valueDepth)
+    return parseEncoding(decodeText(body).replace(/^\ufeff/, ''), valueDepth, LIMITS.bodyNestingMax)
   } catch (error) {
+    checkShape(body)
     if (!(error instanceof SyntaxError)) throw error
     throw invalid(`The body is not valid JSON: ${error.message}${advice}.`)
   }
+}
+
+function checkShape(body: Uint8Array): void {
+  const problem = shapeProblem(body)
+  if (problem !== undefined) throw new HttpError('limit_exceeded', 413, `The body ${problem}.`)
 }
 
 export function decodeText(body: Uint8Array): string {

@@ -12,9 +12,10 @@ import {
   TRUE_START,
 } from '../../lang/json/scanner.ts'
 import { limits } from '../../lang/limits.ts'
+import { isDigit } from '../../lang/literal-text.ts'
 import { BYTES, ITEM, KEY, LIST, MAP, STRING, VALUE } from '../../proto/value-tags.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
-import { PairSorter } from '../wire/pair-sorter.ts'
+import { PairSorter } from '../wire/key-order.ts'
 import { type ValueWriter, writeValue } from '../wire/writer.ts'
 
 /**
@@ -121,6 +122,7 @@ class JsonEncoder {
   }
 
   #string(tag: number): void {
+    if (this.#asciiString(tag)) return
     const scanner = this.#scanner
     const start = scanner.at
     const isWellFormed = scanner.string()
@@ -129,33 +131,68 @@ class JsonEncoder {
     if (!isWellFormed) throw new Unstorable()
   }
 
+  /** Scans and copies a string in one pass. Returns false, and consumes nothing, unless it is short, plain ASCII. */
+  #asciiString(tag: number): boolean {
+    const { units, at: quote } = this.#scanner
+    const writer = this.#writer
+    const before = writer.length
+    const field = writer.open(tag)
+    const bytes = writer.reserve(ASCII_UNITS_MAX)
+    const limit = Math.min(units.length, quote + ASCII_UNITS_MAX)
+    for (let from = quote + 1, to = field; from < limit; from++, to++) {
+      const unit = units[from] ?? 0
+      if (unit === QUOTE) {
+        this.#scanner.at = from + 1
+        writer.length = to
+        writer.close(field)
+        return true
+      }
+      if (unit < SPACE || unit >= 0x80 || unit === BACKSLASH) break
+      bytes[to] = unit
+    }
+    writer.length = before
+    return false
+  }
+
   #number(): void {
+    if (this.#smallInt()) return
     const scanner = this.#scanner
     const start = scanner.at
     const isFloat = scanner.number()
-    if (!isFloat && scanner.at - start <= SAFE_DIGITS) {
-      this.#writer.int(shortInt(scanner.units, start, scanner.at))
-      return
-    }
     const digits = scanner.text.slice(start, scanner.at)
     const number = isFloat ? floatOf(digits) : intOf(digits)
     if (number === 'overflow') throw new Unstorable()
     if (typeof number === 'bigint') this.#writer.bigint(number)
     else this.#writer.float(number)
   }
-}
 
-/** The value of an int with at most `SAFE_DIGITS` digits. */
-function shortInt(units: Uint16Array, start: number, end: number): number {
-  if (units[start] === MINUS) return 0 - shortInt(units, start + 1, end)
-  let int = 0
-  for (let at = start; at < end; at++) int = 10 * int + (units[at] ?? 0) - ZERO
-  return int
+  /** Scans and converts a number in one pass. Returns false, and consumes nothing, unless it is a safe integer. */
+  #smallInt(): boolean {
+    const { units, at: start } = this.#scanner
+    const digits = units[start] === MINUS ? start + 1 : start
+    let int = 0
+    let at = digits
+    for (; isDigit(units[at] ?? 0); at++) int = 10 * int + ((units[at] ?? 0) - ZERO)
+    const next = units[at]
+    if (next === POINT || next === LOWER_E || next === UPPER_E) return false
+    if (at === digits || at - digits > SAFE_DIGITS || (units[digits] === ZERO && at - digits > 1)) return false
+    this.#writer.int(digits === start ? int : 0 - int)
+    this.#scanner.at = at
+    return true
+  }
 }
 
 /** An int with this many digits is always a safe integer. */
 const SAFE_DIGITS = 15
+/** Longer strings are left to Node's encoder. */
+const ASCII_UNITS_MAX = 1024
 /** A tag, and the length 0. */
 const EMPTY_FIELD_BYTES = 2
+
+const SPACE = 0x20
 const MINUS = 0x2d
+const POINT = 0x2e
 const ZERO = 0x30
+const UPPER_E = 0x45
+const BACKSLASH = 0x5c
+const LOWER_E = 0x65

@@ -47,10 +47,12 @@ export type Parsed = Input | EncodedValue
 /**
  * Like `parseValue`, for a text whose values are only passed on to `encodeValue`. Lists and objects that have `valueDepth`
  * others around them are encoded directly. For example, 0 stands for the whole text, and 1 for the members of an object.
+ * Also throws `invalid_argument` if more than `nestingMax` of the other lists and objects are nested.
  */
-export function parseEncoding(text: string, valueDepth: number): Parsed {
+export function parseEncoding(text: string, valueDepth: number, nestingMax = Number.POSITIVE_INFINITY): Parsed {
   const reading: Reading<Parsed> = readingOf(exactNumber)
   reading.container = (scanner, depth) => {
+    if (depth >= nestingMax) throw invalid(`the text is nested deeper than ${nestingMax} lists and objects`)
     const wire = depth === valueDepth ? encodeJson(scanner) : undefined
     return wire && new EncodedValue(wire)
   }

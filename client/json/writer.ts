@@ -34,7 +34,7 @@ export class JsonWriter extends Output {
         this.#ascii(reader.bool() ? 'true' : 'false')
         break
       case INT:
-        this.#ascii(String(reader.int()))
+        this.#int(reader.int())
         break
       case FLOAT:
         this.#ascii(formatFloat(reader.float()))
@@ -59,55 +59,73 @@ export class JsonWriter extends Output {
 
   #list(reader: ValueReader, depth: number): void {
     this.byte(LIST_START)
-    reader.forEachItem((index) => {
+    const { start, end } = reader
+    for (let at = reader.item(start, end), index = 0; at > 0; at = reader.item(at, end), index++) {
       if (index > 0) this.#separator(COMMA)
       this.#value(reader, depth + 1)
-    })
+    }
     this.byte(LIST_END)
   }
 
   #map(reader: ValueReader, depth: number): void {
     this.byte(OBJECT_START)
-    const start = this.length
-    let looksLikeBytes = false
-    reader.forEachItem((index) => {
+    const firstKey = this.length
+    let isOneString = false
+    const { start, end } = reader
+    for (let at = reader.item(start, end), index = 0; at > 0; at = reader.item(at, end), index++) {
       if (index > 0) this.#separator(COMMA)
       reader.pair()
       this.#string(reader.bytes, reader.keyStart, reader.keyEnd)
       this.#separator(COLON)
-      looksLikeBytes = this.#value(reader, depth + 1) === STRING && index === 0
-    })
-    if (looksLikeBytes && BYTES_KEY.every((byte, index) => byte === this.bytes[start + index]))
-      this.#escapeDollar(start + 1)
+      isOneString = this.#value(reader, depth + 1) === STRING && index === 0
+    }
+    if (isOneString) this.#escapeBytesKey(firstKey)
     this.byte(OBJECT_END)
   }
 
-  /** Replaces the `$` at `at` with its escape, which tells a map with the only key `$bytes` from bytes. */
-  #escapeDollar(at: number): void {
+  /** If the key at `key` is `"$bytes"`, replaces its `$` with an escape, so that the map does not look like bytes. */
+  #escapeBytesKey(key: number): void {
+    if (!BYTES_KEY.every((byte, index) => byte === this.bytes[key + index])) return
+    const dollar = key + 1
     const extra = ESCAPED_DOLLAR.length - 1
     this.reserve(extra)
-      .copyWithin(at + extra, at, this.length)
-      .write(ESCAPED_DOLLAR, at)
+      .copyWithin(dollar + extra, dollar, this.length)
+      .write(ESCAPED_DOLLAR, dollar)
     this.length += extra
   }
 
   #string(source: Buffer, start: number, end: number): void {
-    let bytes = this.reserve(end - start + 2)
-    let at = this.length
-    bytes[at++] = QUOTE
-    for (let from = start; from < end; from++) {
-      const byte = source[from] ?? 0
-      if (byte >= DELETE) this.#mayHide = true
-      if (byte >= SPACE && byte !== QUOTE && byte !== BACKSLASH) bytes[at++] = byte
-      else {
-        this.length = at
-        this.#ascii(ESCAPES[byte] ?? '')
-        bytes = this.reserve(end - from)
-        at = this.length
-      }
+    this.byte(QUOTE)
+    for (let at = this.#copyPlain(source, start, end); at < end; at = this.#copyPlain(source, at + 1, end)) {
+      this.#ascii(ESCAPES[source[at] ?? 0] ?? '')
     }
-    bytes[at++] = QUOTE
-    this.length = at
+    this.byte(QUOTE)
+  }
+
+  /** Copies bytes up to the first one that needs an escape, and returns its position. */
+  #copyPlain(source: Buffer, start: number, end: number): number {
+    const bytes = this.reserve(end - start)
+    const shift = this.length - start
+    let at = start
+    for (; at < end; at++) {
+      const byte = source[at] ?? 0
+      if (byte < SPACE || byte === QUOTE || byte === BACKSLASH) break
+      if (byte >= DELETE) this.#mayHide = true
+      bytes[at + shift] = byte
+    }
+    this.length = at + shift
+    return at
+  }
+
+  #int(int: number | bigint): void {
+    if (typeof int === 'bigint' || int < 0 || int >= 1e9) return this.#ascii(String(int))
+    let digits = 1
+    for (let power = 10; power <= int; power *= 10) digits++
+    const bytes = this.reserve(digits)
+    for (let at = this.length + digits - 1, rest = int | 0; at >= this.length; at--, rest = (rest / 10) | 0) {
+      bytes[at] = ZERO + (rest % 10)
+    }
+    this.length += digits
   }
 
   #base64(base64: string): void {
@@ -135,6 +153,7 @@ export class JsonWriter extends Output {
 const SPACE = 0x20
 const QUOTE = 0x22
 const COMMA = 0x2c
+const ZERO = 0x30
 const COLON = 0x3a
 const LIST_START = 0x5b
 const BACKSLASH = 0x5c

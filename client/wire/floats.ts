@@ -19,13 +19,14 @@ function find(reader: ValueReader, depth: number): Floats {
   if (kind === FLOAT) return true
   if (kind !== LIST && kind !== MAP) return undefined
   let found: Map<number | string, Floats> | undefined
-  reader.forEachItem((index) => {
+  const { start, end } = reader
+  for (let at = reader.item(start, end), index = 0; at > 0; at = reader.item(at, end), index++) {
     if (kind === MAP) reader.pair()
     const { keyStart, keyEnd } = reader
     const floats = find(reader, depth + 1)
-    if (floats === undefined) return
+    if (floats === undefined) continue
     found ??= new Map()
     found.set(kind === MAP ? decodeKey(reader.bytes, keyStart, keyEnd) : index, floats)
-  })
+  }
   return found
 }

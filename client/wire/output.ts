@@ -1,12 +1,13 @@
 /** A growing buffer that is reused for one result after the other. */
 export class Output {
   bytes = Buffer.allocUnsafeSlow(INITIAL_BYTES)
+  #words = new DataView(this.bytes.buffer)
   /** The number of bytes written. */
   length = 0
 
   /** Makes room for `count` more bytes, and returns the buffer, which may be a new one. */
   reserve(count: number): Buffer {
-    if (this.length + count > this.bytes.length) this.#grow(count)
+    if (this.length + count > this.bytes.length) this.#replace(2 * this.length + count)
     return this.bytes
   }
 
@@ -14,33 +15,48 @@ export class Output {
     this.reserve(1)[this.length++] = byte
   }
 
-  /** Appends a range of `source`, which may be this buffer. */
-  append(source: Uint8Array, start: number, end: number): void {
-    copyBytes(source, start, end, this.reserve(end - start), this.length)
-    this.length += end - start
+  append(source: Uint8Array): void {
+    this.reserve(source.length).set(source, this.length)
+    this.length += source.length
+  }
+
+  /** Copies a range within the buffer. `to` must not be inside the range. */
+  move(start: number, end: number, to: number): void {
+    if (end - start > LOOP_BYTES_MAX) {
+      this.bytes.copyWithin(to, start, end)
+      return
+    }
+    const { bytes } = this
+    const words = this.#words
+    let at = start
+    for (; at + 4 <= end; at += 4) words.setInt32(at - start + to, words.getInt32(at, true), true)
+    for (; at < end; at++) bytes[at - start + to] = bytes[at] ?? 0
+  }
+
+  /** Returns a copy of the contents. A short one shares its memory with other buffers, as with `Buffer.from`. */
+  copy(): Buffer {
+    const { bytes, length } = this
+    const copy = Buffer.allocUnsafe(length)
+    if (length > LOOP_BYTES_MAX) bytes.copy(copy, 0, 0, length)
+    else for (let at = 0; at < length; at++) copy[at] = bytes[at] ?? 0
+    return copy
   }
 
   /** Discards the contents. An unusually large buffer is freed. */
   clear(): void {
     this.length = 0
-    if (this.bytes.length > KEPT_BYTES_MAX) this.bytes = Buffer.allocUnsafeSlow(INITIAL_BYTES)
+    if (this.bytes.length > KEPT_BYTES_MAX) this.#replace(INITIAL_BYTES)
   }
 
-  #grow(count: number): void {
-    const larger = Buffer.allocUnsafeSlow(2 * this.length + count)
-    this.bytes.copy(larger, 0, 0, this.length)
-    this.bytes = larger
+  #replace(size: number): void {
+    const bytes = Buffer.allocUnsafeSlow(size)
+    this.bytes.copy(bytes, 0, 0, this.length)
+    this.bytes = bytes
+    this.#words = new DataView(bytes.buffer)
   }
-}
-
-/** Copies a range of `source` to `at` in `target`. If both are the same buffer, `at` must not be inside the range. */
-export function copyBytes(source: Uint8Array, start: number, end: number, target: Uint8Array, at: number): void {
-  if (end - start <= LOOP_BYTES_MAX) for (let from = start, to = at; from < end; ) target[to++] = source[from++] ?? 0
-  else if (source === target) target.copyWithin(at, start, end)
-  else target.set(source.subarray(start, end), at)
 }
 
 const INITIAL_BYTES = 16 * 1024
 const KEPT_BYTES_MAX = 1024 * 1024
 /** Up to this length, a loop is faster than a call of native code. */
-const LOOP_BYTES_MAX = 32
+const LOOP_BYTES_MAX = 64

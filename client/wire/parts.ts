@@ -84,6 +84,7 @@ function contentsOf(wire: WireValue | undefined, kind: Kind): ValueReader | unde
 
 function mapItems<T>(reader: ValueReader, read: () => T): T[] {
   const items: T[] = []
-  reader.forEachItem(() => items.push(read()))
+  const { start, end } = reader
+  for (let at = reader.item(start, end); at > 0; at = reader.item(at, end)) items.push(read())
   return items
 }

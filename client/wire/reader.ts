@@ -14,7 +14,7 @@ export type Kind =
   | typeof MAP
 
 /**
- * Navigates an encoded value without allocating anything. `field`, `kind` and `pair` each select a range of the bytes,
+ * Navigates an encoded value without allocating anything. `kind`, `item` and `pair` each select a range of the bytes,
  * from `start` to `end`; the other methods decode the selected range.
  *
  * As Protocol Buffers require, unknown fields are skipped, and the last of several equal fields counts. Methods throw
@@ -34,65 +34,40 @@ export class ValueReader {
     this.end = wire.length
   }
 
-  /** Selects the contents of the field at `at`, in a message that ends at `limit`. Returns the field's tag. */
-  field(at: number, limit: number): number {
-    const tag = this.bytes[at] ?? 0
-    const length = this.bytes[at + 1] ?? 0
-    // Most fields have a tag and a length of one byte each.
-    if ((tag & 0x87) !== LENGTH_DELIMITED || length >= 0x80) return this.#anyField(at, limit)
-    this.#select(at + 2, at + 2 + length, limit)
-    return tag
-  }
-
   /** Narrows the selection from a value to its contents, and returns its kind. `depth`: the lists and maps around it. */
   kind(depth = 0): Kind {
     if (depth > DEPTH_MAX) throw malformed()
-    const limit = this.end
-    let kind: Kind | undefined
-    let start = 0
-    let end = 0
-    for (let at = this.start; at < limit; at = this.end) {
-      const tag = this.field(at, limit)
-      if (!isKind(tag)) continue
-      kind = tag
-      start = this.start
-      end = this.end
-    }
-    if (kind === undefined) throw missingKind()
-    this.start = start
-    this.end = end
+    const { start, end } = this
+    const tag = start < end ? this.#field(start, end) : 0
+    // The contents are nearly always the only field.
+    if (this.end === end && isKind(tag)) return tag
+    const kind = this.#last(start, end, isKind)
+    if (!isKind(kind)) throw missingKind()
     return kind
   }
 
   /** Narrows the selection from a pair of a map to its value, and sets the range of the key. */
   pair(): void {
-    const limit = this.end
-    let start = 0
-    let end = 0
-    this.keyStart = 0
-    this.keyEnd = 0
-    for (let at = this.start; at < limit; at = this.end) {
-      const tag = this.field(at, limit)
-      if (tag === KEY) {
-        this.keyStart = this.start
-        this.keyEnd = this.end
-      } else if (tag === VALUE) {
-        start = this.start
-        end = this.end
-      }
+    const { start, end } = this
+    // The key and the value are nearly always the only fields, in this order.
+    if (start < end && this.#field(start, end) === KEY && this.end < end) {
+      this.keyStart = this.start
+      this.keyEnd = this.end
+      if (this.#field(this.end, end) === VALUE && this.end === end) return
     }
-    this.start = start
-    this.end = end
+    this.#last(start, end, isKey)
+    this.keyStart = this.start
+    this.keyEnd = this.end
+    this.#last(start, end, isValue)
   }
 
-  /** Selects each item of the selected list, or each pair of the selected map, and calls `visit`. */
-  forEachItem(visit: (index: number) => void): void {
-    const limit = this.end
-    for (let at = this.start, index = 0; at < limit; ) {
-      const tag = this.field(at, limit)
-      at = this.end
-      if (tag === ITEM) visit(index++)
-    }
+  /**
+   * Selects the first item from `from` on, in a list or map that ends at `limit`. The items of a map are its pairs. Returns
+   * the position after the item, or 0 if there is none.
+   */
+  item(from: number, limit: number): number {
+    for (let at = from; at < limit; at = this.end) if (this.#field(at, limit) === ITEM) return this.end
+    return 0
   }
 
   bool(): boolean {
@@ -116,9 +91,29 @@ export class ValueReader {
     return this.bytes.subarray(this.start, this.end)
   }
 
+  /** Selects the last wanted field of a message and returns its tag. Without one, selects nothing and returns 0. */
+  #last(from: number, limit: number, isWanted: (tag: number) => boolean): number {
+    let found: number | undefined
+    for (let at = from; at < limit; at = this.end) if (isWanted(this.#field(at, limit))) found = at
+    if (found !== undefined) return this.#field(found, limit)
+    this.#select(0, 0, limit)
+    return 0
+  }
+
+  /** Selects the contents of the field at `at`, in a message that ends at `limit`. Returns the field's tag. */
+  #field(at: number, limit: number): number {
+    const tag = this.bytes[at] ?? 0
+    const length = this.bytes[at + 1] ?? 0
+    // Most fields have a tag and a length of one byte each.
+    if ((tag & 0x87) !== LENGTH_DELIMITED || length >= 0x80) return this.#anyField(at, limit)
+    this.#select(at + 2, at + 2 + length, limit)
+    return tag
+  }
+
   #anyField(at: number, limit: number): number {
-    const tag = this.#varint(at)
-    const start = this.#varintEnd(at)
+    const first = this.bytes[at] ?? 0
+    const tag = first < 0x80 ? first : this.#varint(at)
+    const start = first < 0x80 ? at + 1 : this.#varintEnd(at)
     switch (tag & 7) {
       case VARINT:
         this.#select(start, this.#varintEnd(start), limit)
@@ -172,6 +167,9 @@ export class ValueReader {
     return Number.isSafeInteger(Number(int)) ? Number(int) : int
   }
 }
+
+const isKey = (tag: number) => tag === KEY
+const isValue = (tag: number) => tag === VALUE
 
 function isKind(tag: number): tag is Kind {
   return (

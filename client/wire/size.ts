@@ -15,11 +15,12 @@ function count(reader: ValueReader, depth: number): number {
   if (kind === STRING || kind === BYTES) return HEADER_BYTES + reader.end - reader.start
   if (kind !== LIST && kind !== MAP) return SCALAR_BYTES
   let bytes = HEADER_BYTES
-  reader.forEachItem(() => {
+  const { start, end } = reader
+  for (let at = reader.item(start, end); at > 0; at = reader.item(at, end)) {
     if (kind === MAP) reader.pair()
     bytes += kind === MAP ? PAIR_BYTES + reader.keyEnd - reader.keyStart : ITEM_BYTES
     bytes += count(reader, depth + 1)
-  })
+  }
   return bytes
 }
 

@@ -1,6 +1,6 @@
 import { BOOL, FLOAT, INT, NULL } from '../../proto/value-tags.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
-import { copyBytes, Output } from './output.ts'
+import { Output } from './output.ts'
 
 /** Returns the value that `write` writes. A small value shares its memory with other buffers, as with `Buffer.from`. */
 export function writeValue(write: (writer: ValueWriter) => void): WireValue {
@@ -9,9 +9,7 @@ export function writeValue(write: (writer: ValueWriter) => void): WireValue {
   idle = undefined
   try {
     write(writer)
-    const value = Buffer.allocUnsafe(writer.length)
-    copyBytes(writer.bytes, 0, writer.length, value, 0)
-    return value
+    return writer.copy()
   } finally {
     writer.clear()
     idle = writer
@@ -66,7 +64,7 @@ export class ValueWriter extends Output {
   /** Writes a length-delimited field with these contents. */
   field(tag: number, contents: Uint8Array): void {
     this.#tagged(tag, contents.length)
-    this.append(contents, 0, contents.length)
+    this.append(contents)
   }
 
   /** Writes a range of `text` as a field in UTF-8. Returns false, and writes nothing, if it has a lone surrogate. */

@@ -5,6 +5,7 @@ import { isWellFormed } from '../text.ts'
 import { compareKeys } from '../values.ts'
 import {
   decodeBase64,
+  END,
   FALSE_START,
   type Faults,
   JsonScanner,
@@ -62,7 +63,7 @@ class JsonReader<Made> {
 
   document(): Read<Made> {
     const value = this.#value(0, '')
-    if (this.#scanner.next() !== undefined) throw this.#scanner.unexpected('the end of the text')
+    if (this.#scanner.next() !== END) throw this.#scanner.unexpected('the end of the text')
     return value
   }
 

@@ -20,13 +20,14 @@ export class JsonScanner {
     this.#faults = faults
   }
 
-  /** Skips white space and returns the next unit; undefined at the end. */
-  next(): number | undefined {
-    for (;;) {
-      const unit = this.units[this.at]
-      if (unit !== SPACE && unit !== LINE_FEED && unit !== RETURN && unit !== TAB) return unit
-      this.at += 1
+  /** Skips white space and returns the next unit; `END` at the end. */
+  next(): number {
+    const { units } = this
+    for (; this.at < units.length; this.at++) {
+      const unit = units[this.at] ?? 0
+      if (unit > SPACE || (unit !== SPACE && unit !== LINE_FEED && unit !== RETURN && unit !== TAB)) return unit
     }
+    return END
   }
 
   /** Skips white space, and then `sign` if it is next. Returns whether it was. */
@@ -129,6 +130,9 @@ export function decodeBase64(base64: string): Uint8Array | undefined {
   const bytes = Buffer.from(base64, 'base64')
   return bytes.toString('base64') === base64 ? bytes : undefined
 }
+
+/** Stands for the end of the text. */
+export const END = -1
 
 // The units with which values begin and end.
 export const QUOTE = 0x22

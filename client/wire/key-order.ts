@@ -1,0 +1,125 @@
+import { compareKeys } from '../../lang/values.ts'
+import { KEY } from '../../proto/value-tags.ts'
+import type { Output } from './output.ts'
+
+// Maps travel in key order. Most maps are small, and for those an insertion sort is several times faster than
+// `Array.prototype.sort`.
+
+const INSERTION_SORT_MAX = 16
+
+/** The object's own enumerable keys, in key order. */
+export function sortedKeys(map: object): readonly string[] {
+  const keys = Object.keys(map)
+  // The default order is much faster to sort by, and differs only for surrogates. That leaves little for the second sort.
+  if (keys.length > INSERTION_SORT_MAX) return keys.sort().sort(compareKeys)
+  for (let next = 1; next < keys.length; next++) {
+    const key = keys[next] ?? ''
+    let at = next
+    for (; at > 0 && compareKeys(keys[at - 1] ?? '', key) > 0; at--) keys[at] = keys[at - 1] ?? ''
+    keys[at] = key
+  }
+  return keys
+}
+
+/**
+ * Sorts the pairs of maps after they have been written, for a writer that meets the keys in any order. Key order is the
+ * order of UTF-8 bytes, so the keys are compared in place.
+ */
+export class PairSorter {
+  readonly #output: Output
+  /** Where the pairs of all unfinished maps begin, outermost map first. Only the first `count` are in use. */
+  readonly #starts: number[] = []
+  count = 0
+  /** Set by any comparison of equal keys. Every sort must compare those, because they end up as neighbours. */
+  #hasDuplicate = false
+
+  constructor(output: Output) {
+    this.#output = output
+  }
+
+  /** Call this before each pair is written. */
+  add(): void {
+    this.#starts[this.count++] = this.#output.length
+  }
+
+  /**
+   * Sorts the pairs of the map that ends the output, and forgets them. `first` is what `count` was before its first pair.
+   * Returns false if a key occurs twice.
+   */
+  sortFrom(first: number): boolean {
+    if (this.count - first > 1) {
+      const begin = this.#starts[first] ?? 0
+      this.#sortStarts(first)
+      this.#rearrange(first, begin)
+    }
+    this.count = first
+    return !this.#hasDuplicate
+  }
+
+  #sortStarts(first: number): void {
+    const starts = this.#starts
+    if (this.count - first > INSERTION_SORT_MAX) {
+      const sorted = starts.slice(first, this.count).sort((a, b) => this.#compare(a, b))
+      for (const [index, start] of sorted.entries()) starts[first + index] = start
+      return
+    }
+    for (let next = first + 1; next < this.count; next++) {
+      const start = starts[next] ?? 0
+      let at = next
+      for (; at > first && this.#compare(starts[at - 1] ?? 0, start) > 0; at--) starts[at] = starts[at - 1] ?? 0
+      starts[at] = start
+    }
+  }
+
+  /** Leading pairs that are in place stay there. The others are assembled after the map, and then moved back. */
+  #rearrange(first: number, begin: number): void {
+    const output = this.#output
+    const bytes = output.reserve(output.length - begin)
+    let placed = begin
+    let assembled = output.length
+    for (let index = first; index < this.count; index++) {
+      const start = this.#starts[index] ?? 0
+      const end = fieldEnd(bytes, start)
+      if (start === placed && assembled === output.length) placed = end
+      else {
+        output.move(start, end, assembled)
+        assembled += end - start
+      }
+    }
+    output.move(output.length, assembled, placed)
+  }
+
+  #compare(pairA: number, pairB: number): number {
+    const order = compareKeysAt(this.#output.bytes, pairA, pairB)
+    if (order === 0) this.#hasDuplicate = true
+    return order
+  }
+}
+
+function compareKeysAt(bytes: Buffer, pairA: number, pairB: number): number {
+  const keyA = contentsStart(bytes, pairA)
+  const keyB = contentsStart(bytes, pairB)
+  // A pair with an empty key has no field for it.
+  if (bytes[keyA] !== KEY || bytes[keyB] !== KEY) return Number(bytes[keyA] === KEY) - Number(bytes[keyB] === KEY)
+  let a = contentsStart(bytes, keyA)
+  let b = contentsStart(bytes, keyB)
+  if (bytes[a] !== bytes[b]) return (bytes[a] ?? 0) - (bytes[b] ?? 0)
+  const endA = fieldEnd(bytes, keyA)
+  const endB = fieldEnd(bytes, keyB)
+  for (; a < endA && b < endB; a++, b++) if (bytes[a] !== bytes[b]) return (bytes[a] ?? 0) - (bytes[b] ?? 0)
+  return endA - a - (endB - b)
+}
+
+/** The position after the tag and the length of the field at `field`. */
+function contentsStart(bytes: Buffer, field: number): number {
+  let at = field + 1
+  while ((bytes[at] ?? 0) >= 0x80) at++
+  return at + 1
+}
+
+function fieldEnd(bytes: Buffer, field: number): number {
+  const start = contentsStart(bytes, field)
+  let length = 0
+  for (let at = start - 1; at > field; at--) length = (length << 7) | ((bytes[at] ?? 0) & 0x7f)
+  return start + length
+}
