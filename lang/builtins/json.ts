@@ -15,7 +15,7 @@ const json = define('json(text)', 'the value of a JSON text', ([given = null], c
   return readJson(text, new LanguageReading(text, call))
 })
 
-const text = define('text(value)', 'a value as JSON text', ([value = null], call) => writeJson(value, undefined, call))
+const text = define('text(value)', 'a value as JSON text', ([value = null], call) => writeJson(value, call))
 
 export const jsonText = [json, text]
 

@@ -4,38 +4,25 @@ import { type Meter, weights } from '../builtins/weights.ts'
 import type { Value } from '../value.ts'
 import { isList, isMap } from '../values.ts'
 
-/** How JSON text looks. */
-export interface JsonStyle {
-  /** Between two elements. */
-  readonly comma: string
-  /** Between a key and its value. */
-  readonly colon: string
-  readonly quoted: (text: string) => string
-}
-
-const COMPACT: JsonStyle = { comma: ',', colon: ':', quoted: (text) => JSON.stringify(text) }
-
 /**
  * Writes a value as one line of JSON: ints with all their digits, floats always with `.` or an exponent, bytes as
  * `{"$bytes":"<base64>"}`, maps in their own order. If a map looks like bytes, the `$` of its key is written as the
  * escape `\u0024`, which other parsers read as the same key. `call` limits the work.
  */
-export function writeJson(value: Value, style: JsonStyle = COMPACT, call?: Call): string {
-  const writer = new JsonWriter(style, call)
+export function writeJson(value: Value, call?: Call): string {
+  const writer = new JsonWriter(call)
   writer.value(value, 0)
   return writer.text()
 }
 
 /** Stops as soon as the text is too long. If elements share memory, the text can be longer than any memory. */
 class JsonWriter {
-  readonly #style: JsonStyle
   readonly #call: Call | undefined
   readonly #meter: Meter | undefined
   #text = ''
   #bytes = 0
 
-  constructor(style: JsonStyle, call: Call | undefined) {
-    this.#style = style
+  constructor(call: Call | undefined) {
     this.#call = call
     this.#meter = call?.meter()
   }
@@ -69,7 +56,7 @@ class JsonWriter {
     this.#ascii('[')
     let isFirst = true
     for (const element of list) {
-      if (!isFirst) this.#ascii(this.#style.comma)
+      if (!isFirst) this.#ascii(',')
       isFirst = false
       this.value(element, depth + 1)
     }
@@ -80,11 +67,11 @@ class JsonWriter {
     this.#ascii('{')
     let isFirst = true
     for (const [key, item] of map) {
-      if (!isFirst) this.#ascii(this.#style.comma)
+      if (!isFirst) this.#ascii(',')
       isFirst = false
       if (map.size === 1 && key === '$bytes' && typeof item === 'string') this.#ascii('"\\u0024bytes"')
       else this.#string(key)
-      this.#ascii(this.#style.colon)
+      this.#ascii(':')
       this.value(item, depth + 1)
     }
     this.#ascii('}')
@@ -94,7 +81,7 @@ class JsonWriter {
     // Escapes are longer than what they stand for, and take longer to write.
     this.#meter?.add(weights.jsonPart + text.length * weights.escaped)
     this.#call?.checkBytes(this.#bytes + text.length)
-    const json = this.#style.quoted(text)
+    const json = JSON.stringify(text)
     this.#add(json, this.#call === undefined ? 0 : Buffer.byteLength(json))
   }
 
@@ -102,7 +89,7 @@ class JsonWriter {
     const size = Math.ceil(bytes.byteLength / 3) * 4
     this.#meter?.add(weights.jsonPart + size)
     this.#call?.checkBytes(this.#bytes + size)
-    this.#ascii(`{"$bytes"${this.#style.colon}"`)
+    this.#ascii('{"$bytes":"')
     this.#ascii(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64'))
     this.#ascii('"}')
   }
