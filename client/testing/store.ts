@@ -2,10 +2,8 @@ import { LanguageError, type ProgramView, type Value, type ViewEntry } from '../
 import { compile } from '../../lang/program.ts'
 import { scanned } from '../../lang/testing/scanned.ts'
 import type { Program, Response } from '../../proto/gen/decree/v1/store.ts'
-import type { Value as ValueTree } from '../../proto/gen/decree/v1/value.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
 import { failed, isGreeting, type Met, SESSION } from './fake-server.ts'
-import { kindOf, wireOf } from './wire.ts'
+import { fromWire, toWire } from './wire.ts'
 
 type Answer = NonNullable<Response['kind']>
 
@@ -90,42 +88,4 @@ export class Store {
       scan: (...range) => scanned(this.entries, ...range),
     }
   }
-}
-
-function fromWire(wire: WireValue | undefined): Value {
-  return fromTree({ kind: kindOf(wire) })
-}
-
-function toWire(value: Value): WireValue {
-  return wireOf(toTree(value).kind)
-}
-
-function fromTree(tree: ValueTree | undefined): Value {
-  const kind = tree?.kind
-  if (kind === undefined) throw new Error('a value without a kind')
-  if (kind.$case === 'null') return null
-  if (kind.$case === 'list') return kind.value.items.map(fromTree)
-  if (kind.$case === 'map') return new Map(kind.value.pairs.map(({ key, value }) => [key, fromTree(value)]))
-  return kind.value
-}
-
-function toTree(value: Value): ValueTree {
-  if (value === null) return { kind: { $case: 'null', value: true } }
-  switch (typeof value) {
-    case 'boolean':
-      return { kind: { $case: 'bool', value } }
-    case 'bigint':
-      return { kind: { $case: 'int', value } }
-    case 'number':
-      return { kind: { $case: 'float', value } }
-    case 'string':
-      return { kind: { $case: 'string', value } }
-    default:
-  }
-  if (value instanceof Uint8Array) return { kind: { $case: 'bytes', value: Buffer.from(value) } }
-  if (value instanceof Map) {
-    const pairs = Array.from(value as ReadonlyMap<string, Value>, ([key, item]) => ({ key, value: toTree(item) }))
-    return { kind: { $case: 'map', value: { pairs } } }
-  }
-  return { kind: { $case: 'list', value: { items: (value as readonly Value[]).map(toTree) } } }
 }
