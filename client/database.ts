@@ -1,4 +1,4 @@
-import { checkWaiting, invalid } from './arguments.ts'
+import { checkWaiting, invalid, shownArgument } from './arguments.ts'
 import { type Change, type ChangeOf, Changes } from './change/queue.ts'
 import { Collection } from './collection/collection.ts'
 import type { Schema } from './collection/schema.ts'
@@ -10,9 +10,16 @@ import { type Lock, lock } from './lock/lock.ts'
 import type { LockOptions } from './lock/options.ts'
 import type { LockStore } from './lock/place.ts'
 import { checkKeys, Entries } from './program/entries.ts'
-import { encodeProgram, explainUnused, mayWrite, type Parameters, type Program } from './program/program.ts'
+import {
+  encodeProgram,
+  explainUnused,
+  mayWrite,
+  type Parameters,
+  type Program,
+  type RunOptions,
+} from './program/program.ts'
 import { asking, type Request } from './program/requests.ts'
-import { decodeAnswer, decodeConclusion, type Ended, type Result } from './program/result.ts'
+import { decodeAnswer, decodeConclusion, type Ended, type Result, withoutReads } from './program/result.ts'
 import {
   checkRange,
   decodeEntry,
@@ -47,7 +54,7 @@ export class Database implements AsyncDisposable {
   readonly #watches: Watches
   /** Locks use the store without spans, because they renew themselves long after the call that acquired them. */
   readonly #store: LockStore = {
-    run: (text, parameters, options) => this.#run(text, parameters, options),
+    run: (text, parameters, options) => this.#run(text, parameters, { reads: false, ...options }),
     outcome: (requestId, options) => this.#outcome(requestId, options),
     watch: (prefix, options) => this.watch(prefix, options),
   }
@@ -68,29 +75,30 @@ export class Database implements AsyncDisposable {
    * Runs a program as one transaction. It runs exactly once, even if the request is sent several times.
    *
    * Takes either a `program` template and options, or the text, its parameters and options. Throws `DecreeError`. An
-   * `abort` in the program is a result with the status `aborted`, not an error.
+   * `abort` in the program is a result with the status `aborted`, not an error. With `reads: false`, the result
+   * leaves out the values that the program has read.
    *
    * `run<number>(…)` types the result's `value` as `number` without checking it, and `run<number, string>(…)` types it as
    * `string` if the program aborts.
    */
   run<Returned extends Value = Value, Aborted extends Value = Returned>(
     program: Program,
-    options?: CallOptions,
+    options?: RunOptions,
   ): Promise<Result<Returned, Aborted>>
-  run<P extends object>(text: string, parameters: StorableParameters<P>, options?: CallOptions): Promise<Result>
+  run<P extends object>(text: string, parameters: StorableParameters<P>, options?: RunOptions): Promise<Result>
   run<Returned extends Value = Value, Aborted extends Value = Returned, P extends object = Parameters>(
     text: string,
     parameters?: StorableParameters<P>,
-    options?: CallOptions,
+    options?: RunOptions,
   ): Promise<Result<Returned, Aborted>>
-  run(program: Program | string, second?: Parameters | CallOptions, third?: CallOptions): Promise<Result> {
+  run(program: Program | string, second?: Parameters | RunOptions, third?: RunOptions): Promise<Result> {
     const isText = typeof program === 'string'
     const text = isText ? program : program?.text
     if (typeof text !== 'string') {
       return Promise.reject(invalid('a program must be text or a template'))
     }
     const parameters = isText ? (second as Parameters | undefined) : program.parameters
-    const options = isText ? third : (second as CallOptions | undefined)
+    const options = isText ? third : (second as RunOptions | undefined)
     return this.#call('run', () => this.#run(text, parameters, options), text)
   }
 
@@ -350,11 +358,14 @@ export class Database implements AsyncDisposable {
     return transact(asking(this.#session), this.#conflicts, work, options)
   }
 
-  async #run(text: string, parameters?: Parameters, options?: CallOptions): Promise<Result> {
+  async #run(text: string, parameters?: Parameters, options?: RunOptions): Promise<Result> {
     checkWaiting(options, OPTIONS)
-    const program = encodeProgram(text, parameters)
+    const { reads = true } = options ?? {}
+    if (typeof reads !== 'boolean') throw invalid(`reads is ${shownArgument(reads)}; it must be true or false`)
+    const program = encodeProgram(text, parameters, !reads)
     try {
-      return decodeAnswer(await this.#session.execute(program, mayWrite(text), options))
+      const answer = await this.#session.execute(program, mayWrite(text), options)
+      return decodeAnswer(reads ? answer : withoutReads(answer))
     } catch (error) {
       throw explainUnused(error, text)
     }

@@ -15,7 +15,7 @@ export type { LoadEntries, LoadEntry, LoadOptions, LoadProgress } from './load/o
 export type { Leader } from './lock/election.ts'
 export type { Lock } from './lock/lock.ts'
 export type { LockOptions } from './lock/options.ts'
-export { type Parameters, type Program, program } from './program/program.ts'
+export { type Parameters, type Program, program, type RunOptions } from './program/program.ts'
 export type { Ended, Result } from './program/result.ts'
 export type { KeysOptions, KeysRange, ScanEntry, ScanKey, ScanOptions, ScanRange } from './program/scan.ts'
 export {

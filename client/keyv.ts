@@ -22,6 +22,8 @@ type Store = Pick<Database, 'run' | 'getMany' | 'has' | 'scan'>
 /** How many entries one transaction touches at most, so that it does not delay others. */
 const PART = 500
 
+const NO_READS = { reads: false }
+
 const SET = 'for key, item in $items { put key item[0] ttl item[1]; }'
 const DELETE = `
   found = false;
@@ -72,7 +74,7 @@ export class KeyvDecree {
   async setMany(items: readonly KeyvItem[]): Promise<boolean[]> {
     const rows = items.map(({ key, value, ttl }) => [this.#stored(key), [value, ttl ? Math.ceil(ttl) : null]])
     await inParts(rows, async (part) => {
-      await this.#db.run(SET, { items: part as never })
+      await this.#db.run(SET, { items: part as never }, NO_READS)
       return []
     })
     return items.map(() => true)
@@ -90,7 +92,7 @@ export class KeyvDecree {
   /** Resolves with whether any of the keys existed. */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
     const found = await inParts(keys.map(this.#stored), async (part) => [
-      (await this.#db.run(DELETE, { keys: part })).value,
+      (await this.#db.run(DELETE, { keys: part }, NO_READS)).value,
     ])
     return found.includes(true)
   }
@@ -100,7 +102,7 @@ export class KeyvDecree {
     const start = this.#stored('')
     for (let limit = PART, deleted = limit; deleted === limit; ) {
       try {
-        deleted = Number((await this.#db.run(CLEAR, { start, limit })).value)
+        deleted = Number((await this.#db.run(CLEAR, { start, limit }, NO_READS)).value)
       } catch (error) {
         if (!isTooMuch(error) || limit === 1) throw error
         limit = deleted = Math.ceil(limit / 2)

@@ -41,11 +41,11 @@ type Serve<Method> = Method extends {
     : (call: Call, request: Request) => Promise<Response>
   : never
 
-/** Runs a program. Rejects with a `DecreeError`. */
+/** Runs a program, and asks for a result without `reads`. Rejects with a `DecreeError`. */
 export function run(call: Call, text: string, parameters: Parameters = {}): Promise<ProgramResult> {
   return withSession(call, ({ session }) => {
     const { timeoutMs, signal } = call
-    return session.execute(encodeProgram(text, parameters), mayWrite(text), { timeoutMs, signal })
+    return session.execute(encodeProgram(text, parameters, true), mayWrite(text), { timeoutMs, signal })
   })
 }
 

@@ -45,6 +45,8 @@ export interface HttpProgram {
   readonly isOfClient?: boolean
   /** Whether the header `Idempotency-Key` has a meaning. Default true. */
   readonly isRepeatable?: boolean
+  /** Whether the result's `reads` are needed. Default false. */
+  readonly reads?: boolean
 }
 
 /**
@@ -55,14 +57,14 @@ export async function runCall(
   sessions: SessionPool,
   request: Asked,
   reply: Pick<FastifyReply, 'raw'>,
-  { text, parameters, name = text, isOfClient = false, isRepeatable = true }: HttpProgram,
+  { text, parameters, name = text, isOfClient = false, isRepeatable = true, reads = false }: HttpProgram,
 ): Promise<ProgramResult> {
   const { timeoutMs } = request.query
   const waiting = { timeoutMs, signal: goneSignal(reply) }
   const key = idempotencyKeyOf(request)
   return sessions.run(tokenOf(request), timeoutMs, async (pooled) => {
     try {
-      const program = encodeProgram(text, parameters)
+      const program = encodeProgram(text, parameters, !reads)
       const writes = mayWrite(text)
       if (key === undefined || !isRepeatable || !writes) return await pooled.session.execute(program, writes, waiting)
       return await executeOnce(pooled, program, { key, name }, waiting)

@@ -54,7 +54,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
 
   const read = async (base64: string, request: Asked, reply: FastifyReply) => {
     const key = bytesIn('key', base64)
-    const program = { text: 'get $key;', parameters: { key: keyOfBytes(key) } }
+    const program = { text: 'get $key;', parameters: { key: keyOfBytes(key) }, reads: true }
     const answer = await runCall(sessions, request, reply, program)
     const value = answer.value.reads[0]?.value
     if (value === undefined) throw new HttpError('not_found', 404, 'There is no such key.')

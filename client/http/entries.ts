@@ -94,7 +94,7 @@ export async function readEntry(
   request: ReadRequest,
   reply: Reply,
 ): Promise<Reply> {
-  const answer = await runCall(sessions, request, reply, { name: 'read', text: READ, parameters: { key } })
+  const answer = await runCall(sessions, request, reply, { name: 'read', text: READ, parameters: { key }, reads: true })
   const quoted = JSON.stringify(key)
   const [version, revision] = listOf(answer.value.value).map(asInt)
   const value = answer.value.reads[0]?.value

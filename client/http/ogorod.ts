@@ -14,9 +14,9 @@ import { jsonResponse, KEY, object, responses, some, TIMEOUT, VALUE } from './sc
 
 const READ = 'get $key; return version $key;'
 const PUT = 'put $key $value; return version $key;'
+/** Only a conflict needs the old value. `get $key` would add it to the reads even if the branch is not executed. */
 const CAS = `
-get $key;
-if version $key != $expected { abort version $key; }
+if version $key != $expected { key = $key; get key; abort version key; }
 put $key $value;
 return version $key;
 `
@@ -36,7 +36,12 @@ interface KeyRequest extends Asked {
 /** Adds the API of Ogorod, for programs that were written for it. docs/reference/compatibility.md describes it. */
 export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
   const run = (request: KeyRequest, reply: FastifyReply, text: string, parameters: HttpProgram['parameters']) => {
-    const program = { text, parameters: { key: request.params.key, ...parameters }, isRepeatable: false }
+    const program = {
+      text,
+      parameters: { key: request.params.key, ...parameters },
+      isRepeatable: false,
+      reads: text !== PUT,
+    }
     return runCall(sessions, request, reply, program)
   }
   const schemaOf = (operationId: string, summary: string) => ({

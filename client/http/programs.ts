@@ -1,4 +1,5 @@
 import { answerJson } from '../json/answer.ts'
+import { withoutReads } from '../program/result.ts'
 import type { SessionPool } from '../serving/session-pool.ts'
 import { runCall } from './calls.ts'
 import type { Api } from './schema-types.ts'
@@ -10,7 +11,14 @@ const PARAMETERS = {
   additionalProperties: true,
   description: 'Values by name: `name` for `$name`.',
 } as const
-const BODY = { ...object({ program: PROGRAM }, { parameters: PARAMETERS }), additionalProperties: false } as const
+const READS = {
+  type: 'boolean',
+  description: 'With false, `reads` is empty in the result, and does not count toward its size limit. Default: true.',
+} as const
+const BODY = {
+  ...object({ program: PROGRAM }, { parameters: PARAMETERS, reads: READS }),
+  additionalProperties: false,
+} as const
 
 /** Adds the execution of programs. */
 export function addProgramRoutes(app: Api, sessions: SessionPool): void {
@@ -24,8 +32,10 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
     response: responses({ 200: result }, ['422']),
   }
   app.post('/v1/run', { schema, config: { valueDepth: 2 } }, async (request, reply) => {
-    const { program: text, parameters = {} } = request.body
-    const answer = await runCall(sessions, request, reply, { text, parameters, isOfClient: true })
-    return reply.type('application/json').send(answerJson(answer))
+    const { program: text, parameters = {}, reads = true } = request.body
+    // A request without reads is not a repeat of one with reads.
+    const name = reads ? text : `without reads: ${text}`
+    const answer = await runCall(sessions, request, reply, { name, text, parameters, reads, isOfClient: true })
+    return reply.type('application/json').send(answerJson(reads ? answer : withoutReads(answer)))
   })
 }

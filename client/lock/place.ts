@@ -12,6 +12,7 @@ import { LEAD, LOCK, RENEW, RESIGN, UNLOCK } from './programs.ts'
 
 /** What locks need of a database. */
 export interface LockStore {
+  /** The result has no `reads`. */
   run(text: string, parameters: Parameters, options: CallOptions): Promise<Result>
   outcome(requestId: string, options: CallOptions): Promise<Ended>
   watch(prefix: string, options: WatchOptions): AsyncIterable<WatchBatch>

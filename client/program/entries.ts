@@ -19,6 +19,9 @@ export interface Deleted extends Written {
   readonly existed?: boolean
 }
 
+const WITH_READS = { reads: true }
+const WITHOUT_READS = { reads: false }
+
 const DELETE = 'existed = exists $key; delete $key; return existed;'
 
 /** A `get` would send the value to the caller, too. A scan does not. */
@@ -38,13 +41,13 @@ export class Entries {
   }
 
   async get(key: string, options?: CallOptions): Promise<Value> {
-    const { reads } = await this.#run('get $key;', { key }, options)
+    const { reads } = await this.#run('get $key;', { key }, options, WITH_READS)
     return reads.get(key) ?? null
   }
 
   /** The values of the keys that exist. */
   async getMany(keys: readonly string[], options?: CallOptions): Promise<ReadonlyMap<string, Value>> {
-    return (await this.#run('for key in $keys { get key; }', { keys }, options)).reads
+    return (await this.#run('for key in $keys { get key; }', { keys }, options, WITH_READS)).reads
   }
 
   async has(key: string, options?: CallOptions): Promise<boolean> {
@@ -74,9 +77,14 @@ export class Entries {
     return (await needingTtl(this.#run(TOUCH, { key, ttl: ttlMs }, options))).value === true
   }
 
-  async #run(text: string, parameters: Parameters, options: CallOptions = {}): Promise<Result> {
+  async #run(
+    text: string,
+    parameters: Parameters,
+    options: CallOptions = {},
+    { reads } = WITHOUT_READS,
+  ): Promise<Result> {
     checkWaiting(options, 'the options')
-    return decodeAnswer(await this.#ask(encodeProgram(text, parameters), options))
+    return decodeAnswer(await this.#ask(encodeProgram(text, parameters, !reads), options))
   }
 }
 

@@ -2,6 +2,7 @@ import { shown } from '../../lang/shown.ts'
 import type { Program as WireProgram } from '../../proto/gen/decree/v1/store.ts'
 import { checkObject, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
+import type { CallOptions } from '../session/call.ts'
 import { checkText, encodeValue, type Input, type Storable } from '../value.ts'
 import type { EncodedValue } from '../wire/encoded-value.ts'
 
@@ -12,6 +13,15 @@ export type Parameters = { readonly [name: string]: Input }
 export interface Program {
   readonly text: string
   readonly parameters: Parameters
+}
+
+/** Options of `Database.run`. */
+export interface RunOptions extends CallOptions {
+  /**
+   * False: the result's `reads` is empty. The values that the program reads are then neither sent nor recorded, and do not
+   * count toward the size limit of results. Default true.
+   */
+  readonly reads?: boolean | undefined
 }
 
 /**
@@ -35,10 +45,14 @@ export function program(strings: TemplateStringsArray, ...values: readonly Input
   return { text, parameters: Object.fromEntries(parameters) }
 }
 
-/** Encodes a program for the wire. Throws `invalid_argument` for an invalid text, parameter name or value. */
+/**
+ * Encodes a program for the wire. `omitReads` asks the server to leave the result's `reads` empty; older servers ignore
+ * that. Throws `invalid_argument` for an invalid text, parameter name or value.
+ */
 export function encodeProgram(
   text: string,
   parameters: { readonly [name: string]: Input | EncodedValue } = {},
+  omitReads = false,
 ): WireProgram {
   if (typeof text !== 'string') throw invalid('a program must be a string')
   checkObject(parameters, 'the parameters')
@@ -50,6 +64,7 @@ export function encodeProgram(
       }
       return { name, value: encodeValue(value, `$${name}`) }
     }),
+    omitReads: omitReads || undefined,
   }
 }
 

@@ -27,9 +27,14 @@ export function asking(session: Pick<Session, 'execute'>): Ask {
   }
 }
 
-/** Makes a program from encoded parameters. */
-export function programOf(text: string, parameters: Readonly<Record<string, WireValue>>): WireProgram {
-  return { text, parameters: Object.entries(parameters).map(([name, value]) => ({ name, value })) }
+/** Makes a program from encoded parameters. The library's own programs rarely need the result's `reads`. */
+export function programOf(
+  text: string,
+  parameters: Readonly<Record<string, WireValue>>,
+  omitReads = true,
+): WireProgram {
+  const named = Object.entries(parameters).map(([name, value]) => ({ name, value }))
+  return { text, parameters: named, omitReads: omitReads || undefined }
 }
 
 /** A list that a program of this library has returned. */
@@ -53,7 +58,7 @@ const READ = 'get $key; return revision $key;'
 
 /** Reads a key with its revision. */
 export async function readKey(request: Request, key: WireValue): Promise<StoredValue> {
-  const answer = await request(programOf(READ, { key }))
+  const answer = await request(programOf(READ, { key }, false))
   const revision = asInt(answer.value.value)
   if (answer.$case !== 'committed' || revision === undefined) throw unexpected('a read')
   return { value: answer.value.reads[0]?.value, revision, at: BigInt(answer.value.revision) }

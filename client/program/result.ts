@@ -57,6 +57,11 @@ export function decodeAnswer(answer: ProgramResult): Result {
   return withJson({ status: 'committed', revision: BigInt(revision), reads, value, complete, ...notes })
 }
 
+/** Drops the reads, which older servers send even if the program asked to omit them. */
+export function withoutReads<Answer extends ProgramResult>(answer: Answer): Answer {
+  return answer.value.reads.length === 0 ? answer : { ...answer, value: { ...answer.value, reads: [] } }
+}
+
 /** Decodes the outcome of an earlier request. Throws as `decodeAnswer` does. */
 export function decodeConclusion(conclusion: Conclusion): Ended {
   if (conclusion.$case === 'failed') return { status: 'failed', error: conclusion.error }

@@ -67,6 +67,7 @@ describe('results', () => {
       { text: 'get $key;', parameters: [{ name: 'key', value: text('k') }] },
       {
         text: 'put $key $value;',
+        omitReads: true,
         parameters: [
           { name: 'key', value: text('k') },
           { name: 'value', value: wireOf({ $case: 'int', value: 1n }) },
@@ -74,6 +75,7 @@ describe('results', () => {
       },
       {
         text: 'existed = exists $key; delete $key; return existed;',
+        omitReads: true,
         parameters: [{ name: 'key', value: text('k') }],
       },
     ])

@@ -323,6 +323,19 @@ describe('programs over HTTP', () => {
     )
   })
 
+  it('leave out their reads if the body asks for that', async () => {
+    await put('/v1/kv/a', '1')
+    const runWith = (reads: unknown, headers = {}) =>
+      ask('POST', '/v1/run', { json: JSON.stringify({ program: 'put "b" 2; return get "a";', reads }), headers })
+    expect((await runWith(true)).text).toContain('"reads":{"a":1},"value":1')
+    expect((await runWith(false)).text).toContain('"reads":{},"value":1')
+    expect(await problem(runWith('no'))).toEqual([400, 'invalid_argument', expect.stringMatching(/^reads must be/)])
+    const once = { 'idempotency-key': 'without reads' }
+    expect((await runWith(false, once)).text).toContain('"reads":{},"value":1')
+    expect((await runWith(false, once)).text).toContain('"reads":{},"value":1')
+    expect((await problem(runWith(true, once)))[1]).toBe('key_reused')
+  })
+
   it('have notes in their result, or in the problem', async () => {
     const notes = [{ message: expect.stringContaining('write get ("b/" + "c")'), position: { line: 1, column: 8 } }]
     expect(JSON.parse((await run('return get "b/" + "c";')).text)).toMatchObject({ value: 'c', notes })

@@ -121,7 +121,7 @@ export async function restorePrefix(
 
 /** The time of the cluster, by which entries expire. The clock of this machine may be wrong. */
 async function timeOf(request: Request): Promise<() => number> {
-  const { value } = await request({ text: 'return now();', parameters: [] })
+  const { value } = await request(programOf('return now();', {}))
   const beganMs = performance.now()
   const nowMs = asInt(value.value)
   if (nowMs === undefined) throw unexpected('the time')
