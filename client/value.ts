@@ -9,7 +9,7 @@ import { type Floats, findFloats } from './wire/floats.ts'
 import { sortedKeys } from './wire/key-order.ts'
 import { ValueReader } from './wire/reader.ts'
 import { decodeKey, decodeString } from './wire/text.ts'
-import { type ValueWriter, writeValue } from './wire/writer.ts'
+import { stringValue, type ValueWriter, writeValue } from './wire/writer.ts'
 
 /**
  * A value from the store. An int is a `number` if it is a safe integer, otherwise a `bigint`. A float is a `number`.
@@ -72,6 +72,7 @@ export function float(value: number): Float {
  * `limits.valueNestingMax` nested lists and maps.
  */
 export function encodeValue(value: unknown, path: string): WireValue {
+  if (typeof value === 'string') return stringValue(checkText(value, path))
   if (value instanceof EncodedValue) return value.wire
   return writeValue((writer) => new Encoder(writer, path).value(value, 0, undefined))
 }

@@ -1,11 +1,11 @@
 import { checkWaiting, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import type { CallOptions } from '../session/call.ts'
-import type { Input, Value } from '../value.ts'
+import type { CallOptions, ProgramResult } from '../session/call.ts'
+import { decodeValue, type Input, type Value } from '../value.ts'
 import { encodeProgram, type Parameters } from './program.ts'
 import type { Ask } from './requests.ts'
-import { decodeAnswer, type Result, withJson } from './result.ts'
+import { decodeAnswer, withJson } from './result.ts'
 import { checkTtl, needingTtl, type PutOptions, ttlFor } from './ttl.ts'
 
 /** What a write returns. */
@@ -41,17 +41,18 @@ export class Entries {
   }
 
   async get(key: string, options?: CallOptions): Promise<Value> {
-    const { reads } = await this.#run('get $key;', { key }, options, WITH_READS)
-    return reads.get(key) ?? null
+    const { value } = await this.#run('get $key;', { key }, options, WITH_READS)
+    const read = value.reads.find((entry) => entry.key === key)
+    return read === undefined ? null : decodeValue(read.value)
   }
 
   /** The values of the keys that exist. */
   async getMany(keys: readonly string[], options?: CallOptions): Promise<ReadonlyMap<string, Value>> {
-    return (await this.#run('for key in $keys { get key; }', { keys }, options, WITH_READS)).reads
+    return decodeAnswer(await this.#run('for key in $keys { get key; }', { keys }, options, WITH_READS)).reads
   }
 
   async has(key: string, options?: CallOptions): Promise<boolean> {
-    return (await this.#run('return exists $key;', { key }, options)).value === true
+    return isTrue(await this.#run('return exists $key;', { key }, options))
   }
 
   async put(key: string, value: Input, options?: PutOptions): Promise<Written> {
@@ -63,7 +64,7 @@ export class Entries {
   async delete(key: string, options?: CallOptions): Promise<Deleted> {
     try {
       const result = await this.#run(DELETE, { key }, options)
-      return withJson({ ...written(result), existed: result.value === true })
+      return withJson({ ...written(result), existed: isTrue(result) })
     } catch (error) {
       if (!(error instanceof DecreeError) || error.code !== 'not_allowed' || error.outcome !== 'none') throw error
       // The access token may be one that can write the key, but not read it.
@@ -74,7 +75,7 @@ export class Entries {
   /** Returns whether the key exists. */
   async touch(key: string, ttlMs: number | null, options?: CallOptions): Promise<boolean> {
     if (ttlMs !== null) checkTtl(ttlMs)
-    return (await needingTtl(this.#run(TOUCH, { key, ttl: ttlMs }, options))).value === true
+    return isTrue(await needingTtl(this.#run(TOUCH, { key, ttl: ttlMs }, options)))
   }
 
   async #run(
@@ -82,9 +83,9 @@ export class Entries {
     parameters: Parameters,
     options: CallOptions = {},
     { reads } = WITHOUT_READS,
-  ): Promise<Result> {
+  ): Promise<ProgramResult> {
     checkWaiting(options, 'the options')
-    return decodeAnswer(await this.#ask(encodeProgram(text, parameters, !reads), options))
+    return await this.#ask(encodeProgram(text, parameters, !reads), options)
   }
 }
 
@@ -97,7 +98,11 @@ export function checkKeys(keys: Iterable<string>): readonly string[] {
   throw new DecreeError('limit_exceeded', message)
 }
 
-function written(result: Result): Written {
-  if (result.status === 'committed') return withJson({ revision: result.revision })
+function isTrue(result: ProgramResult): boolean {
+  return decodeAnswer(result).value === true
+}
+
+function written(result: ProgramResult): Written {
+  if (result.$case === 'committed') return withJson({ revision: BigInt(result.value.revision) })
   throw new DecreeError('protocol_error', 'a write without `abort` was answered as aborted', { outcome: 'unknown' })
 }

@@ -1,4 +1,4 @@
-import { BOOL, FLOAT, INT, NULL } from '../../proto/value-tags.ts'
+import { BOOL, FLOAT, INT, NULL, STRING } from '../../proto/value-tags.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
 import { Output } from './output.ts'
 
@@ -17,6 +17,17 @@ export function writeValue(write: (writer: ValueWriter) => void): WireValue {
 }
 
 let idle: ValueWriter | undefined
+
+/** Encodes a well-formed string. Its size is known in advance, so it needs no writer and no copy. */
+export function stringValue(text: string): WireValue {
+  const length = Buffer.byteLength(text)
+  const value = Buffer.allocUnsafe(1 + varintBytes(length) + length)
+  value[0] = STRING
+  const start = putVarint(value, 1, length)
+  if (length > LOOP_UNITS_MAX || length > text.length) value.write(text, start)
+  else for (let index = 0; index < length; index++) value[start + index] = text.charCodeAt(index)
+  return value
+}
 
 /** Writes the fields of `decree.v1.Value`, with the same bytes as generated code. */
 export class ValueWriter extends Output {
@@ -100,7 +111,7 @@ export class ValueWriter extends Output {
   }
 
   #closeLong(start: number, length: number): void {
-    const extra = Math.floor((31 - Math.clz32(length)) / 7)
+    const extra = varintBytes(length) - 1
     this.reserve(extra).copyWithin(start + extra, start, this.length)
     this.length = putVarint(this.bytes, start - 1, length) + length
   }
@@ -120,6 +131,10 @@ function putVarint(bytes: Buffer, from: number, value: number): number {
   for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes[at++] = (rest & 0x7f) | 0x80
   bytes[at] = rest
   return at + 1
+}
+
+function varintBytes(length: number): number {
+  return Math.ceil((32 - Math.clz32(length | 1)) / 7)
 }
 
 /** A tag, and a varint of 53 bits. */
