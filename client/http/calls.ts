@@ -1,7 +1,8 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { FastifyReply } from 'fastify'
 import { DecreeError } from '../errors.ts'
-import { encodeProgram, mayWrite, type Program } from '../program/program.ts'
+import type { Parsed } from '../json/value.ts'
+import { encodeProgram, mayWrite } from '../program/program.ts'
 import type { SessionPool } from '../serving/session-pool.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { goneSignal } from './connections.ts'
@@ -32,7 +33,9 @@ function idempotencyKeyOf({ headers }: Asked): string | undefined {
 }
 
 /** The program that an HTTP request stands for. */
-export interface HttpProgram extends Program {
+export interface HttpProgram {
+  readonly text: string
+  readonly parameters: { readonly [name: string]: Parsed }
   /**
    * Names a program that is part of this API, and not of the request. By this name and the parameters, all nodes recognize a
    * repeat, even if their versions of the program differ.
@@ -42,6 +45,8 @@ export interface HttpProgram extends Program {
   readonly isOfClient?: boolean
   /** Whether the header `Idempotency-Key` has a meaning. Default true. */
   readonly isRepeatable?: boolean
+  /** Whether the result's `reads` are needed. Default false. */
+  readonly reads?: boolean
 }
 
 /**
@@ -52,14 +57,14 @@ export async function runCall(
   sessions: SessionPool,
   request: Asked,
   reply: Pick<FastifyReply, 'raw'>,
-  { text, parameters, name = text, isOfClient = false, isRepeatable = true }: HttpProgram,
+  { text, parameters, name = text, isOfClient = false, isRepeatable = true, reads = false }: HttpProgram,
 ): Promise<ProgramResult> {
   const { timeoutMs } = request.query
   const waiting = { timeoutMs, signal: goneSignal(reply) }
   const key = idempotencyKeyOf(request)
   return sessions.run(tokenOf(request), timeoutMs, async (pooled) => {
     try {
-      const program = encodeProgram(text, parameters)
+      const program = encodeProgram(text, parameters, !reads)
       const writes = mayWrite(text)
       if (key === undefined || !isRepeatable || !writes) return await pooled.session.execute(program, writes, waiting)
       return await executeOnce(pooled, program, { key, name }, waiting)

@@ -1,13 +1,12 @@
 import type { FastifyReply } from 'fastify'
 import type { WireValue } from '../../proto/wire-value.ts'
-import { formatValue } from '../json/value.ts'
-import type { Parameters } from '../program/program.ts'
+import { formatValue, type Parsed } from '../json/value.ts'
 import { unexpected } from '../program/requests.ts'
 import type { SessionPool } from '../serving/session-pool.ts'
 import type { ProgramResult } from '../session/call.ts'
-import { encodeValue, type Input } from '../value.ts'
+import { encodeValue } from '../value.ts'
 import { asInt, isNull, NULL_VALUE } from '../wire/parts.ts'
-import { type Asked, runCall } from './calls.ts'
+import { type Asked, type HttpProgram, runCall } from './calls.ts'
 import { fieldsOf } from './json-body.ts'
 import { HttpError, invalid } from './problem.ts'
 import type { Api } from './schema-types.ts'
@@ -15,9 +14,9 @@ import { jsonResponse, KEY, object, responses, some, TIMEOUT, VALUE } from './sc
 
 const READ = 'get $key; return version $key;'
 const PUT = 'put $key $value; return version $key;'
+/** Only a conflict needs the old value. `get $key` would add it to the reads even if the branch is not executed. */
 const CAS = `
-get $key;
-if version $key != $expected { abort version $key; }
+if version $key != $expected { key = $key; get key; abort version key; }
 put $key $value;
 return version $key;
 `
@@ -36,8 +35,13 @@ interface KeyRequest extends Asked {
 
 /** Adds the API of Ogorod, for programs that were written for it. docs/reference/compatibility.md describes it. */
 export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
-  const run = (request: KeyRequest, reply: FastifyReply, text: string, parameters: Parameters) => {
-    const program = { text, parameters: { key: request.params.key, ...parameters }, isRepeatable: false }
+  const run = (request: KeyRequest, reply: FastifyReply, text: string, parameters: HttpProgram['parameters']) => {
+    const program = {
+      text,
+      parameters: { key: request.params.key, ...parameters },
+      isRepeatable: false,
+      reads: text !== PUT,
+    }
     return runCall(sessions, request, reply, program)
   }
   const schemaOf = (operationId: string, summary: string) => ({
@@ -58,7 +62,7 @@ export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
 
   app.put(
     '/api/:key',
-    { schema: { ...schemaOf('putOgorodKey', 'Write a key as with Ogorod'), body: VALUE } },
+    { schema: { ...schemaOf('putOgorodKey', 'Write a key as with Ogorod'), body: VALUE }, config: { valueDepth: 0 } },
     async (request, reply) => {
       const value = storable(request.body)
       const version = versionIn(await run(request, reply, PUT, { value }))
@@ -68,7 +72,10 @@ export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
 
   app.post(
     '/api/:key/cas',
-    { schema: { ...schemaOf('casOgorodKey', 'Replace a version of a key as with Ogorod'), body: CHANGE } },
+    {
+      schema: { ...schemaOf('casOgorodKey', 'Replace a version of a key as with Ogorod'), body: CHANGE },
+      config: { valueDepth: 1 },
+    },
     async (request, reply) => {
       const { version: expected, value: next } = fieldsOf(request.body)
       if (expected !== null && typeof expected !== 'bigint') {
@@ -107,7 +114,7 @@ function valueIn({ value: { reads } }: ProgramResult): WireValue {
   return reads[0]?.value ?? NULL_VALUE
 }
 
-function storable(value: Input | undefined): Input {
+function storable(value: Parsed | undefined): Parsed {
   if (value === undefined || value === null) throw invalid('The value is missing. It can be any JSON but null.')
   return value
 }
