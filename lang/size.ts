@@ -42,7 +42,7 @@ function withValue(bytes: number, value: Value, depth: number, bytesMax: number,
     default:
       if (value instanceof Encoded) {
         if (!value.fitsAt(depth)) return Number.POSITIVE_INFINITY
-        return bytes + (asDecoded ? value.decodedBytes() : value.bytes.length)
+        return bytes + (asDecoded ? value.decodedBytes() : value.byteLength)
       }
       if (value instanceof Uint8Array) return bytes + FIELD_BYTES + value.byteLength
       if (depth >= limits.valueNestingMax && !isEmpty(value)) return Number.POSITIVE_INFINITY
@@ -86,16 +86,21 @@ function withEntries(
  * as much as a string of its size. Each of its levels costs more when the program opens it.
  */
 export function spendRead(value: Value, spend: Spend): Value {
-  if (value instanceof Encoded) {
-    spendReadBytes(value.bytes.length, spend)
-    return value.metered((bytes) => spendReadBytes(bytes * costs.openedWeight, spend))
+  if (!(value instanceof Encoded)) {
+    const bytes = valueBytes(value) * (isList(value) || isMap(value) ? 1 + costs.openedWeight : 1)
+    if (bytes >= costs.bytesReadPerUnit) spend(Math.floor(bytes / costs.bytesReadPerUnit))
+    return value
   }
-  spendReadBytes(valueBytes(value) * (isList(value) || isMap(value) ? 1 + costs.openedWeight : 1), spend)
-  return value
-}
-
-function spendReadBytes(bytes: number, spend: Spend): void {
-  if (bytes >= costs.bytesReadPerUnit) spend(Math.floor(bytes / costs.bytesReadPerUnit))
+  // Most levels cost less than a unit, so their bytes are added up.
+  let unpaidBytes = 0
+  const pay = (bytes: number): void => {
+    unpaidBytes += bytes
+    const units = Math.floor(unpaidBytes / costs.bytesReadPerUnit)
+    unpaidBytes -= units * costs.bytesReadPerUnit
+    spend(units)
+  }
+  pay(value.byteLength)
+  return value.metered((bytes) => pay(bytes * costs.openedWeight))
 }
 
 /** The maximum size of a field's tag and length. */

@@ -19,6 +19,8 @@ export type Container = readonly Value[] | ReadonlyMap<string, Value>
 export abstract class Encoded {
   abstract readonly type: 'list' | 'map'
   abstract readonly bytes: Uint8Array
+  /** The length of `bytes`. */
+  abstract readonly byteLength: number
 
   /** Decodes the outermost level. Every call returns the same object, which must not be modified. */
   abstract open(): Container
@@ -28,6 +30,9 @@ export abstract class Encoded {
    * measure of `decodedBytes`, without the lists and maps inside it.
    */
   abstract metered(onOpen: (bytes: number) => void): Encoded
+
+  /** Whether both values refer to the same bytes in memory, so that they are equal without a comparison. */
+  abstract isSameAs(other: Encoded): boolean
 
   /** The result of `valueBytes` for the fully decoded value. Takes time in proportion to the size. */
   abstract decodedBytes(): number

@@ -99,7 +99,7 @@ function areContentsEqual(
   spend: Spend,
   at: number | undefined,
 ): boolean {
-  if (left instanceof Encoded && right instanceof Encoded && left.bytes === right.bytes) return true
+  if (left instanceof Encoded && right instanceof Encoded && left.isSameAs(right)) return true
   const a = opened(left)
   const b = opened(right)
   if (a === b) return true

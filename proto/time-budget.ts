@@ -25,6 +25,11 @@ export class TimeBudget {
     return this.#spentMs >= this.#msMax
   }
 
+  /** Whether the work has taken more than twice its time, which only a single long step can cause. */
+  get isOverdrawn(): boolean {
+    return this.#spentMs > 2 * this.#msMax
+  }
+
   /** Makes the whole budget available again, and starts measuring. */
   renew(): this {
     this.#spentMs = 0
@@ -45,7 +50,7 @@ export class TimeBudget {
     return this.isSpent
   }
 
-  /** Gives up the rest of the budget. */
+  /** Gives up the rest of the budget, or forgives what was overdrawn. */
   exhaust(): void {
     this.#spentMs = this.#msMax
   }

@@ -1,7 +1,7 @@
 import { FLOAT, LIST, MAP } from '../../proto/value-tags.ts'
+import { decodeKey } from '../../proto/wire-text.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
 import { ValueReader } from './reader.ts'
-import { decodeKey } from './text.ts'
 
 /**
  * Where a value has floats. True: the value is a float. Undefined: it contains none. A map has the indexes of a list, or

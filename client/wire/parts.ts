@@ -1,8 +1,8 @@
 import type { Entry } from '../../proto/gen/decree/v1/store.ts'
 import { BOOL, BYTES, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from '../../proto/value-tags.ts'
+import { decodeKey, decodeString } from '../../proto/wire-text.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
 import { type Kind, ValueReader } from './reader.ts'
-import { decodeKey, decodeString } from './text.ts'
 import { writeValue } from './writer.ts'
 
 // Builds encoded values and takes them apart, without decoding the elements of lists and maps. The `as…` functions

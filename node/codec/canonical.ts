@@ -102,11 +102,12 @@ export function isDeeperThan(levels: number, bytes: Uint8Array, start = 0, end =
 const LEVEL_BYTES_MIN = 4
 
 /** The position of the content of the length-delimited field whose tag is at `at`. */
-function contentOf(bytes: Uint8Array, at: number): number {
+export function contentOf(bytes: Uint8Array, at: number): number {
   return at + 1 + varintBytes(lengthAt(bytes, at + 1))
 }
 
-function endOf(bytes: Uint8Array, at: number): number {
+/** The position after the length-delimited field whose tag is at `at`. */
+export function endOf(bytes: Uint8Array, at: number): number {
   return contentOf(bytes, at) + lengthAt(bytes, at + 1)
 }
 

@@ -1,11 +1,13 @@
 import { limits } from '../../lang/limits.ts'
-import { type Container, Encoded, type Opened, type Value } from '../../lang/value.ts'
+import { type Container, Encoded, opened, type Value } from '../../lang/value.ts'
 import { isEmpty } from '../../lang/values.ts'
 import { encodedBriefly } from '../../proto/encode.ts'
 import { WireReader } from '../../proto/reader.ts'
-import { LIST } from '../../proto/value-tags.ts'
+import { LIST, MAP } from '../../proto/value-tags.ts'
 import { canonicalSize, isDeeperThan } from './canonical.ts'
-import { copyOf, isContainer, ValueReader } from './value-reader.ts'
+import { LevelReader } from './level.ts'
+import { asBuffer } from './records.ts'
+import { ValueReader } from './value-reader.ts'
 import { writeValue } from './value-writer.ts'
 
 // Outside of a running program, nodes keep every non-empty list and map as an `EncodedValue`. A value is validated once, by
@@ -13,37 +15,52 @@ import { writeValue } from './value-writer.ts'
 
 /** A list or map in its canonical encoding (see canonical.ts). */
 class EncodedValue extends Encoded {
-  readonly bytes: Uint8Array
+  readonly #source: Buffer
+  readonly #start: number
+  readonly #end: number
   /** The value is known to fit inside this many lists and maps. */
   #depth: number
+  readonly #onOpen: ((bytes: number) => void) | undefined
   #decodedBytes: number | undefined
   #opened: Container | undefined
-  readonly #onOpen: ((bytes: number) => void) | undefined
 
-  constructor(bytes: Uint8Array, depth = 0, decodedBytes?: number, onOpen?: (bytes: number) => void) {
+  constructor(source: Buffer, start = 0, end = source.length, depth = 0, onOpen?: (bytes: number) => void) {
     super()
-    this.bytes = bytes
+    this.#source = source
+    this.#start = start
+    this.#end = end
     this.#depth = depth
-    this.#decodedBytes = decodedBytes
     this.#onOpen = onOpen
   }
 
   get type(): 'list' | 'map' {
-    return this.bytes[0] === LIST ? 'list' : 'map'
+    return this.#source[this.#start] === LIST ? 'list' : 'map'
+  }
+
+  get byteLength(): number {
+    return this.#end - this.#start
+  }
+
+  get bytes(): Buffer {
+    return this.#start === 0 ? this.#source : this.#source.subarray(this.#start, this.#end)
   }
 
   open(): Container {
     if (this.#opened !== undefined) return this.#opened
-    const nested = (bytes: Uint8Array): Value => new EncodedValue(bytes, this.#depth + 1, undefined, this.#onOpen)
-    const values = new ValueReader(new WireReader(this.bytes), Number.POSITIVE_INFINITY, nested)
-    const level = values.value(this.bytes.length) as Container
-    this.#onOpen?.(values.spent)
+    const [source, depth] = [this.#source, this.#depth + 1]
+    const reader = new LevelReader(source, (start, end) => new EncodedValue(source, start, end, depth, this.#onOpen))
+    const level = reader.read(this.#start, this.#end)
+    this.#onOpen?.(reader.size)
     this.#opened = level
     return level
   }
 
   metered(onOpen: (bytes: number) => void): Encoded {
-    return new EncodedValue(this.bytes, this.#depth, this.#decodedBytes, onOpen)
+    return new EncodedValue(this.#source, this.#start, this.#end, this.#depth, onOpen)
+  }
+
+  isSameAs(other: Encoded): boolean {
+    return other instanceof EncodedValue && other.#source === this.#source && other.#start === this.#start
   }
 
   decodedBytes(): number {
@@ -53,10 +70,27 @@ class EncodedValue extends Encoded {
 
   fitsAt(depth: number): boolean {
     if (depth <= this.#depth) return true
-    if (isDeeperThan(limits.valueNestingMax - depth, this.bytes)) return false
+    if (isDeeperThan(limits.valueNestingMax - depth, this.#source, this.#start, this.#end)) return false
     this.#depth = depth
     return true
   }
+
+  /** A copy without the decoded levels, which keeps neither the program's state nor a larger value in memory. */
+  detached(): Encoded {
+    return new EncodedValue(this.#start === 0 ? this.#source : Buffer.from(this.bytes))
+  }
+
+  /** Copies bytes that have been validated and measured. */
+  static measured(bytes: Uint8Array, decodedBytes: number): Encoded {
+    const value = new EncodedValue(Buffer.from(bytes))
+    value.#decodedBytes = decodedBytes
+    return value
+  }
+}
+
+/** Whether a non-empty list or map lies between the reader's position and `end`, if it is in canonical form. */
+function isContainer({ source, pos }: WireReader, end: number): boolean {
+  return (source[pos] === LIST || source[pos] === MAP) && end - pos > 2
 }
 
 /** Reads the value between the reader's position and `end`. The result keeps no reference to the source. */
@@ -77,7 +111,7 @@ export function readUntrusted(
     if (size <= values.bytesLeft) {
       values.spend(size)
       reader.pos = end
-      return new EncodedValue(copyOf(bytes), 0, size)
+      return EncodedValue.measured(bytes, size)
     }
   }
   // The decoder either says what is wrong with the value, or accepts another encoding of it.
@@ -87,7 +121,7 @@ export function readUntrusted(
 /** A `ReadValue` for values that a node has written. It does not look inside lists and maps. */
 export function readTrusted(reader: WireReader, end: number): Value {
   if (!isContainer(reader, end)) return new ValueReader(reader, Number.POSITIVE_INFINITY).value(end)
-  const bytes = copyOf(reader.source.subarray(reader.pos, end))
+  const bytes = Buffer.from(reader.source.subarray(reader.pos, end))
   reader.pos = end
   return new EncodedValue(bytes)
 }
@@ -98,23 +132,12 @@ export function trustedValue(bytes: Uint8Array): Value {
 }
 
 /**
- * Encodes a list or map, and returns other values unchanged. The result does not keep the program's state or a larger value
- * in memory. Throws as `writeValue` does.
+ * Encodes a non-empty list or map, and returns other values unchanged. The result keeps neither a program's state nor a larger
+ * value in memory. Throws as `writeValue` does.
  */
 export function toEncoded(value: Value): Value {
-  if (value instanceof Encoded) {
-    const { bytes } = value
-    return new EncodedValue(bytes.buffer.byteLength - bytes.length > SHARED_BYTES_MAX ? copyOf(bytes) : bytes)
-  }
-  if (typeof value !== 'object' || value === null || value instanceof Uint8Array || isEmpty(value)) return value
-  return new EncodedValue(encodedBriefly((writer) => writeValue(writer, value)))
-}
-
-/** How much other data a value may keep in memory. Small values share buffers of this size. */
-const SHARED_BYTES_MAX = 16 * 1024
-
-/** Decodes all levels of a value that `toEncoded` or a reader has returned. Throws an Error if it is malformed. */
-export function toDecoded(value: Value): Opened {
-  if (!(value instanceof Encoded)) return value
-  return new ValueReader(new WireReader(value.bytes), Number.POSITIVE_INFINITY).value(value.bytes.length) as Opened
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
+  if (value instanceof EncodedValue) return value.detached()
+  if (isEmpty(opened(value))) return value
+  return new EncodedValue(asBuffer(encodedBriefly((writer) => writeValue(writer, value))))
 }

@@ -22,32 +22,23 @@ export class BeyondLimit extends Error {
 }
 
 /**
- * Decodes values of the language (`decree.v1.Value`). The result is the same as with the generated decoder and
- * `decodeValue`, but this is several times faster and enforces the language's limits while reading. It stops as soon as
+ * Decodes values of the language (`decree.v1.Value`). It accepts every encoding that the generated decoder
+ * accepts, but enforces the language's limits while reading. It stops as soon as
  * a value is nested too deeply or has too many elements, or all values together are too large by the language's own
  * measure (`valueBytes`). Without these checks, a small frame could contain millions of empty lists.
  */
 export class ValueReader {
   readonly #reader: WireReader
   readonly #bytesMax: number
-  readonly #nested: ((bytes: Uint8Array) => Value) | undefined
   #spent = 0
 
-  /**
-   * `bytesMax`: maximum size of all values together. If `nested` is given, only the outermost level is decoded, and
-   * `nested` receives a view of each non-empty list or map inside it.
-   */
-  constructor(reader: WireReader, bytesMax: number = limits.parametersBytesMax, nested?: (bytes: Uint8Array) => Value) {
+  /** `bytesMax`: maximum size of all values together. */
+  constructor(reader: WireReader, bytesMax: number = limits.parametersBytesMax) {
     this.#reader = reader
     this.#bytesMax = bytesMax
-    this.#nested = nested
   }
 
-  /** The size of the values that were read so far. */
-  get spent(): number {
-    return this.#spent
-  }
-
+  /** How many bytes the remaining values may have together. */
   get bytesLeft(): number {
     return this.#bytesMax - this.#spent
   }
@@ -63,11 +54,6 @@ export class ValueReader {
 
   #value(end: number, depth: number): Value {
     const reader = this.#reader
-    if (depth > 0 && this.#nested !== undefined && isContainer(reader, end)) {
-      const bytes = reader.source.subarray(reader.pos, end)
-      reader.pos = end
-      return this.#nested(bytes)
-    }
     let value: Value | undefined
     while (reader.pos < end) {
       const tag = reader.uint32()
@@ -196,15 +182,9 @@ export class ValueReader {
   }
 }
 
-/** Whether a non-empty list or map lies between the reader's position and `end`, if it is in canonical form. */
-export function isContainer({ source, pos }: WireReader, end: number): boolean {
-  return (source[pos] === LIST || source[pos] === MAP) && end - pos > 2
-}
-
 /** Copies bytes. Small copies share memory, because allocating it would cost more than copying. */
 export function copyOf(bytes: Uint8Array): Uint8Array {
-  const copy = Buffer.allocUnsafe(bytes.length)
-  copy.set(bytes)
+  const copy = Buffer.from(bytes)
   return new Uint8Array(copy.buffer, copy.byteOffset, copy.length)
 }
 
@@ -228,7 +208,7 @@ function checkDepth(depth: number): void {
 }
 
 /** Values are immutable, so all empty ones can share an object. */
-const NO_ITEMS: readonly Value[] = []
-const NO_PAIRS: ReadonlyMap<string, Value> = new Map()
+export const NO_ITEMS: readonly Value[] = []
+export const NO_PAIRS: ReadonlyMap<string, Value> = new Map()
 
 const SHOWN_UNITS_MAX = 100

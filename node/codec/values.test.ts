@@ -4,12 +4,12 @@ import { compareKeys, type Value } from '../../lang/index.ts'
 import { limits } from '../../lang/limits.ts'
 import { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
 import { WireReader } from '../../proto/reader.ts'
-import { readUntrusted, toDecoded } from './encoded-value.ts'
+import { readUntrusted } from './encoded-value.ts'
 import { anyText, anyValue } from './testing/any-value.ts'
-import { encodeValue } from './testing/wire-value.ts'
+import { decodeValue as decodeGenerated, encodeValue } from './testing/wire-value.ts'
 
 function decodeValue(bytes: Uint8Array): Value {
-  return toDecoded(readUntrusted(new WireReader(bytes), bytes.length))
+  return decodeGenerated(encodeValue(readUntrusted(new WireReader(bytes), bytes.length)))
 }
 
 /** Encodes the value to bytes and decodes them. */

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import type { Config } from '../core/index.ts'
+import type { Config, MessageBody } from '../core/index.ts'
+import { NO_BALLOT } from '../core/types.ts'
 import type { PeerMessage } from '../peer/index.ts'
 import { openMemoryStore } from '../store/index.ts'
 import { Engine } from './engine.ts'
@@ -93,4 +94,28 @@ test('a node that may have lost its storage to another process does not speak fo
   expect(answers()).toEqual({ heartbeats: 1, versions: [1], backs: true })
   isHeld = false
   expect(answers()).toEqual({ heartbeats: 0, versions: [0], backs: false })
+})
+
+test('a leader whose turns are long sends a heartbeat after each, although it gets only two ticks', async () => {
+  const { engine, sent } = await open()
+  const bodies = () => sent.splice(0).flatMap((each) => (each.type === 'core' ? [each.message.body] : []))
+  const reply = (body: MessageBody) =>
+    engine.receive({ type: 'core', message: { cluster: 'c0ffee', from: 'b', to: 'a', body } })
+  for (let tick = 0; tick < 100 && engine.core?.role !== 'leader'; tick++) {
+    engine.tick()
+    for (const body of bodies()) {
+      if (body.type === 'preVote')
+        reply({ type: 'preVoteReply', nonce: body.nonce, granted: true, promised: NO_BALLOT })
+      if (body.type !== 'prepare') continue
+      reply({ type: 'promise', ballot: body.ballot, accepted: null, applied: 0, complete: 0, floor: 0, config: CONFIG })
+    }
+  }
+  expect(engine.core?.role).toBe('leader')
+  for (let turn = 0; turn < 5; turn++) {
+    bodies()
+    engine.stalled()
+    engine.tick()
+    engine.tick()
+    expect(bodies().map(({ type }) => type)).toContain('heartbeat')
+  }
 })

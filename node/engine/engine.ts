@@ -242,6 +242,14 @@ export class Engine {
     this.#executor.isWatched = this.#watching.isWatched
   }
 
+  /**
+   * Ticks were dropped because the event loop was blocked. Heartbeats are counted in ticks, so a leader with long turns would
+   * send them too rarely. It therefore starts a round now, or at the latest with the next tick.
+   */
+  stalled(): void {
+    if (this.#core?.state.phase.type === 'leading') this.#step({ type: 'confirm' })
+  }
+
   /** All nodes' clocks were set forward by `ms`, on purpose. To be called on each of them. */
   advance(ms: number): void {
     this.#wake()

@@ -34,8 +34,8 @@ export class Proposing {
     this.#isDue = true
     this.#host.soon(() => {
       this.#isDue = false
-      this.#executor.turn(this.#host.nowMs())
-      this.propose()
+      if (this.#executor.turn(this.#host.nowMs())) this.propose()
+      else this.proposeSoon()
     })
   }
 
@@ -43,6 +43,8 @@ export class Proposing {
   propose(): void {
     const core = this.#host.core()
     if (core === null) return
+    // Encoding and writing a large batch takes time, too. Heartbeats go first.
+    if (this.#executor.isTurnLong) return this.proposeSoon()
     const isNeeded = core.canPropose && core.wantsDecree
     if (isNeeded || (core.canPropose && this.#executor.hasBatch && !this.#waitsForCallers())) {
       // Followers should learn quickly that a slot is chosen if clients watch for changes, and if the members are far

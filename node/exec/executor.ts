@@ -141,7 +141,14 @@ export class Executor {
       if (refusal !== null) return this.#answer({ respond, response: refusal })
     }
     const budget = this.#budget
-    if (budget.isSpent && request.kind.type === 'program') return this.#enqueue({ request, respond, program: null })
+    if (budget.isSpent) {
+      // Only compiling takes time. It is left to a later turn.
+      const work =
+        request.kind.type === 'program'
+          ? { request, respond, program: null }
+          : this.#preparation.prepare(request, respond)
+      return work === null ? undefined : this.#enqueue(work)
+    }
     budget.resume()
     const work = this.#preparation.prepare(request, respond)
     if (work !== null) {
@@ -174,11 +181,21 @@ export class Executor {
   /**
    * Ends a turn of the event loop: uses the rest of the turn's time for waiting work, and then renews the budget. `nowMs`:
    * the monotonic time. Call it after the requests of a turn were submitted, and in each further turn while `wantsTurn` is true.
+   *
+   * Returns false if the turn was long. The executor then does no work until the end of the next turn.
    */
-  turn(nowMs: number): void {
+  turn(nowMs: number): boolean {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     if (this.#term !== null) this.#drain(this.#term)
-    this.#budget.renew()
+    const { isTurnLong } = this
+    if (isTurnLong) this.#budget.exhaust()
+    else this.#budget.renew()
+    return !isTurnLong
+  }
+
+  /** Whether a single request has taken so long that proposing its batch should wait for the next turn. */
+  get isTurnLong(): boolean {
+    return this.#budget.isOverdrawn
   }
 
   /** Whether responses or requests are waiting only for the next turn. */

@@ -39,6 +39,16 @@ describe('a turn of the event loop', () => {
     expect(cluster.executor.takeBatch()?.count).toBe(2)
   })
 
+  test('is followed by one without work if a single request took much too long', () => {
+    const cluster = new LoneCluster({ turnMsMax: 0.4 }).lead()
+    cluster.run('l1', 1, 'append k a')
+    expect(cluster.executor.isTurnLong).toBe(true)
+    expect(cluster.executor.turn(cluster.nowMs)).toBe(false)
+    cluster.run('l2', 1, 'append k b')
+    expect(cluster.executor.turn(cluster.nowMs)).toBe(true)
+    expect(cluster.executor.takeBatch()?.count).toBe(1)
+  })
+
   test('answers only as many confirmed reads as it has time for', () => {
     const cluster = new LoneCluster({ turnMsMax: 4 }).lead()
     const sent = spread(cluster, 10, 'get k')

@@ -131,6 +131,7 @@ export class Node implements ApiHandler {
     })
     this.#ticker = new Ticker({
       tick: this.#observed(() => this.engine.tick()),
+      stalled: () => this.engine.stalled(),
       restTicks: () => this.engine.restTicks,
     })
     this.engine.begin()

@@ -5,7 +5,7 @@ import { Gaps, scanLiving } from '../shared/gaps.ts'
 import type { Keyed } from '../shared/merge-scans.ts'
 import { Expiries } from './expiries.ts'
 import { MergedTable, type RowKind } from './merged-table.ts'
-import { decodeEntry, type Entry, encodeEntry, endOf } from './rows.ts'
+import { decodeEntry, decodeHead, type Entry, encodeEntry, endOf } from './rows.ts'
 import type { NodeState } from './state.ts'
 import type { Tables } from './tables.ts'
 
@@ -55,7 +55,7 @@ export class Entries extends MergedTable<Entry> {
     try {
       for (const [key, expiresMs] of this.expiries.until(timeMs)) {
         if (isSkipped?.(key) === true) continue
-        if (this.get(key)?.expiresMs === expiresMs) yield key
+        if (this.get(key, decodeHead)?.expiresMs === expiresMs) yield key
         else leftOver.push([key, expiresMs])
       }
     } finally {
@@ -73,7 +73,7 @@ export class Entries extends MergedTable<Entry> {
    * key only once.
    */
   merge(key: string, arriving: Entry): void {
-    const held = this.held(key)
+    const held = this.held(key, decodeHead)
     if (held !== undefined && held.slot >= arriving.slot) {
       // After a crash, an interrupted checkpoint may have written the entry and not its time.
       if (held.slot === arriving.slot) this.expiries.changed(key, undefined, endOf(held), held.slot)

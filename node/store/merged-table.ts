@@ -69,20 +69,23 @@ export class MergedTable<T extends { readonly slot: number }> {
     return this.#dead.length + (this.#deadBefore ?? this.#tombstones.size)
   }
 
-  /** The living row under the key. Throws a StoreError `corrupt` if it cannot be read. */
-  get(key: string): T | undefined {
+  /**
+   * The living row under the key. `decode` may replace the table's decoder, to skip parts of a stored row. Throws a StoreError
+   * `corrupt` if the row cannot be read.
+   */
+  get(key: string, decode = this.#kind.decode): T | undefined {
     const held = this.#overlay.get(key)
     if (held !== undefined) return this.#kind.isDead(held) ? undefined : held
     const bytes = this.#tables.get(this.#kind.table, Buffer.from(key))
-    return bytes === undefined ? undefined : this.#read(key, bytes, this.#kind.decode)
+    return bytes === undefined ? undefined : this.#read(key, bytes, decode)
   }
 
-  /** The living row under the key or its tombstone, with which an arriving row is merged. Throws as `get` does. */
-  held(key: string): T | undefined {
+  /** The living row under the key or its tombstone, with which an arriving row is merged. Otherwise like `get`. */
+  held(key: string, decode = this.#kind.decode): T | undefined {
     const held = this.#overlay.get(key)
     if (held !== undefined) return held
     const bytes = this.#tables.get(this.#kind.table, Buffer.from(key)) ?? this.#tombstones.get(key)
-    return bytes === undefined ? undefined : this.#read(key, bytes, this.#kind.decode)
+    return bytes === undefined ? undefined : this.#read(key, bytes, decode)
   }
 
   /** `before`: the result of `held` for the key. */

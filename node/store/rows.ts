@@ -100,6 +100,16 @@ export function decodeEntry(bytes: Uint8Array, readValue: ReadValue = readTruste
   return withTraits(checked({ slot, revision, version, value }), expiresMs, created, owner)
 }
 
+/** Like `decodeEntry`, but skips the value. A living entry gets a placeholder instead. */
+export function decodeHead(bytes: Uint8Array): Entry {
+  return decodeEntry(bytes, skipValue)
+}
+
+function skipValue(reader: WireReader, end: number): Value {
+  reader.pos = end
+  return true
+}
+
 export function sessionOfRow({ results, ...session }: SessionRow): Session {
   return { ...session, results: decodeResults(results) }
 }

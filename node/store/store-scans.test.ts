@@ -57,6 +57,17 @@ const entriesOf = (keys: readonly string[], value: string | null) => Object.from
 
 describeStores('a store', (subject) => {
   describe('scanning', () => {
+    it('shows stored rows of any size, also between rows that were deleted since', async () => {
+      const valueAt = (index: number): string => String(index).repeat(index % 3 === 1 ? 5_000 : 1)
+      await subject.store.write([
+        merge(1, { entries: Object.fromEntries(HOSTILE.map((key, index) => [key, valueAt(index)])) }),
+      ])
+      await subject.reopen()
+      await subject.store.write([merge(2, { entries: entriesOf(HOSTILE.slice(3, 6), null) })])
+      expect(keysOf(subject.store.view.scan('', ''))).toHaveLength(HOSTILE.length - 3)
+      expectScans(subject.store, HOSTILE)
+    })
+
     it('shows nothing in an empty store', () => {
       expect([...subject.store.view.scan('', '')]).toEqual([])
       expect([...subject.store.view.scan('a', behind('b'))]).toEqual([])

@@ -114,7 +114,7 @@ function drawAny(random: Random): Swarm {
   const hasOutage = random.stream('outage').chance(0.2)
   const sessionIdleMs = random.pick([3_600_000, 3_600_000, 1_500])
   const batchBytesMax = random.pick([3.75 * 1024 * 1024, 700])
-  const workStepMs = random.pick([0, 5])
+  const workStepMs = random.pick([0, random.stream('steps').pick([5, 5, 25])])
   const turnMs = workStepMs === 0 ? 0 : random.stream('turns').pick([0, 0, 0.5])
   const bounds = {
     sessionIdleMs,

@@ -1,4 +1,5 @@
-import { toDecoded, trustedValue } from '../../node/codec/encoded-value.ts'
+import { Encoded } from '../../lang/value.ts'
+import { trustedValue } from '../../node/codec/encoded-value.ts'
 import { isOwnRecord } from '../../node/shared/sorted-keys.ts'
 import type { Patch, PatchEntry } from '../../node/store/index.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
@@ -93,7 +94,7 @@ export class WatchTruth {
 }
 
 function textOf({ revision, version, value, expiresMs = 0 }: PatchEntry): string | null {
-  return value === null ? null : `${revision} ${version} ${expiresMs} ${canonicalText(toDecoded(value))}`
+  return value === null ? null : `${revision} ${version} ${expiresMs} ${canonicalText(value)}`
 }
 
 /** What a client takes from a change. It equals the text in `WatchTruth`. */
@@ -109,6 +110,7 @@ function canonicalText(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value)
   // Not by JSON, which turns infinite numbers into null.
   if (typeof value !== 'object' || value === null) return String(value)
+  if (value instanceof Encoded) return canonicalText(value.open())
   if (Array.isArray(value)) return `[${value.map(canonicalText).join()}]`
   if (value instanceof Uint8Array) return `#${value.join('.')}`
   if (value instanceof Set) return `<${[...value].map(canonicalText).sort().join()}>`

@@ -53,17 +53,17 @@ export function unsealed(place: string, table: Table, key: Uint8Array, sealed: U
 }
 
 /**
- * A row whose checksum is verified when its value is first read. A scan can so pass over a damaged row that has a newer
+ * A row whose value is fetched and verified when it is first read. A scan can so pass over a damaged row that has a newer
  * state in memory.
  */
 export class SealedRow implements Row {
   readonly key: Uint8Array
   readonly #place: string
   readonly #table: Table
-  readonly #sealed: Uint8Array
+  readonly #sealed: () => Uint8Array
   #value: Uint8Array | null = null
 
-  constructor(place: string, table: Table, key: Uint8Array, sealed: Uint8Array) {
+  constructor(place: string, table: Table, key: Uint8Array, sealed: () => Uint8Array) {
     this.key = key
     this.#place = place
     this.#table = table
@@ -71,7 +71,7 @@ export class SealedRow implements Row {
   }
 
   get value(): Uint8Array {
-    this.#value ??= unsealed(this.#place, this.#table, this.key, this.#sealed)
+    this.#value ??= unsealed(this.#place, this.#table, this.key, this.#sealed())
     return this.#value
   }
 }

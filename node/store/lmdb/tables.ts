@@ -80,7 +80,7 @@ export class LmdbTables implements Tables {
 
   scan(table: Table, prefix: Uint8Array, from: Uint8Array): Iterable<Row> {
     const start = Buffer.compare(from, prefix) > 0 ? from : prefix
-    return this.#rows(table, {
+    return this.#scan(table, {
       ...(start.length === 0 ? {} : { start }),
       ...(prefix.length === 0 ? {} : { end: behindAll(prefix) }),
     })
@@ -89,16 +89,35 @@ export class LmdbTables implements Tables {
   scanBack(table: Table, prefix: Uint8Array, to: Uint8Array): Iterable<Row> {
     const end = prefix.length === 0 ? to : behindAll(prefix)
     const start = to.length === 0 || Buffer.compare(end, to) < 0 ? end : to
-    return this.#rows(table, {
+    return this.#scan(table, {
       reverse: true,
       ...(start.length === 0 ? {} : { start, exclusiveStart: true }),
       ...(prefix.length === 0 ? {} : { end: prefix, inclusiveEnd: true }),
     })
   }
 
+  /**
+   * A range of lmdb copies each value, even if the caller skips the row because it was deleted in memory. After the first large
+   * row, the scan therefore continues with keys alone, and fetches a value when it is read.
+   */
+  *#scan(table: Table, range: Range): Iterable<Row> {
+    const rows = this.#tables[table]
+    let large: Uint8Array | undefined
+    for (const { key, value } of rows.getRange(range)) {
+      yield new SealedRow(this.place, table, key, () => value)
+      if (value.length < LARGE_ROW_BYTES) continue
+      large = key
+      break
+    }
+    if (large === undefined) return
+    for (const key of rows.getKeys({ ...range, start: large, exclusiveStart: true })) {
+      yield new SealedRow(this.place, table, key, () => rows.getBinary(key) ?? NO_ROW)
+    }
+  }
+
   *#rows(table: Table, range: Range): Iterable<Row> {
     for (const { key, value } of this.#tables[table].getRange(range)) {
-      yield new SealedRow(this.place, table, key, value)
+      yield new SealedRow(this.place, table, key, () => value)
     }
   }
 
@@ -178,6 +197,11 @@ export interface StoredRow extends Row {
 
 /** Returns rows of an older format as they are stored today, perhaps in other tables. */
 export type Convert = (table: Table, rows: readonly Row[]) => readonly StoredRow[]
+
+/** From this size on, copying a value takes longer than looking it up. */
+const LARGE_ROW_BYTES = 4 * 1024
+/** Stands for a row that has vanished during a scan. Its checksum is wrong. */
+const NO_ROW = new Uint8Array()
 
 const UNORDERED: ReadonlySet<Table> = new Set(['deletedEntries', 'deletedSessions'])
 

@@ -1,0 +1,99 @@
+import { FIELD_BYTES } from '../../lang/size.ts'
+import type { Container, Value } from '../../lang/value.ts'
+import { BOOL, BYTES, FLOAT, INT, KEY, LIST, MAP, NULL, STRING } from '../../proto/value-tags.ts'
+import { decodeKey, decodeString } from '../../proto/wire-text.ts'
+import { contentOf, endOf } from './canonical.ts'
+import { copyOf, NO_ITEMS, NO_PAIRS } from './value-reader.ts'
+
+/** Creates the value for a non-empty list or map that lies in this range of the source. */
+export type Nested = (start: number, end: number) => Value
+
+/**
+ * Decodes the outermost level of a canonical list or map. It trusts the encoding, which makes it several times faster than
+ * `ValueReader`. Damaged bytes cause an Error or a wrong value, but never an endless loop.
+ */
+export class LevelReader {
+  /** The size of the level by the language's measure, without the lists and maps inside it. */
+  size = FIELD_BYTES
+  readonly #source: Buffer
+  readonly #nested: Nested
+
+  constructor(source: Buffer, nested: Nested) {
+    this.#source = source
+    this.#nested = nested
+  }
+
+  read(start: number, end: number): Container {
+    const from = contentOf(this.#source, start)
+    return this.#source[start] === LIST ? this.#list(from, end) : this.#map(from, end)
+  }
+
+  #list(start: number, end: number): Container {
+    const items: Value[] = []
+    for (let at = start; at < end; at = endOf(this.#source, at)) items.push(this.#value(at, end))
+    this.size += items.length * FIELD_BYTES
+    return items
+  }
+
+  #map(start: number, end: number): Container {
+    const source = this.#source
+    const map = new Map<string, Value>()
+    for (let pair = start; pair < end; pair = endOf(source, pair)) {
+      const first = contentOf(source, pair)
+      // The empty key has no field.
+      const field = source[first] === KEY ? endOf(source, first) : first
+      const key = field === first ? first : contentOf(source, first)
+      this.size += field - key
+      map.set(decodeKey(source, key, field), this.#value(field, end))
+    }
+    this.size += map.size * 3 * FIELD_BYTES
+    return map
+  }
+
+  /** Reads the value inside the field at `field`, which must end by `limit`. */
+  #value(field: number, limit: number): Value {
+    const source = this.#source
+    const start = contentOf(source, field)
+    const end = endOf(source, field)
+    if (end <= start || end > limit) throw new Error('a stored value is malformed')
+    switch (source[start]) {
+      case NULL:
+        this.size += 2
+        return null
+      case BOOL:
+        this.size += 2
+        return source[start + 1] === 1
+      case INT:
+        this.size += 11
+        return intOf(source, start + 1, end)
+      case FLOAT:
+        this.size += 9
+        return source.readDoubleLE(start + 1)
+      case STRING:
+        this.size += FIELD_BYTES + end - contentOf(source, start)
+        return decodeString(source, contentOf(source, start), end)
+      case BYTES:
+        this.size += FIELD_BYTES + end - contentOf(source, start)
+        return copyOf(source.subarray(contentOf(source, start), end))
+      case LIST:
+        return end - start > 2 ? this.#nested(start, end) : NO_ITEMS
+      case MAP:
+        return end - start > 2 ? this.#nested(start, end) : NO_PAIRS
+      default:
+        throw new Error('a stored value has no kind')
+    }
+  }
+}
+
+/** Decodes a zigzag varint. Up to four bytes fit into a small integer, which avoids arithmetic on bigints. */
+function intOf(source: Buffer, start: number, end: number): bigint {
+  if (end - start <= 4) {
+    let zigzag = 0
+    for (let at = end - 1; at >= start; at--) zigzag = (zigzag << 7) | ((source[at] ?? 0) & 0x7f)
+    return BigInt((zigzag >> 1) ^ -(zigzag & 1))
+  }
+  let zigzag = 0n
+  for (let at = Math.min(end, start + 10) - 1; at >= start; at--)
+    zigzag = (zigzag << 7n) | BigInt((source[at] ?? 0) & 0x7f)
+  return (zigzag >> 1n) ^ -(zigzag & 1n)
+}
