@@ -179,7 +179,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
   })
 
   test('measures watchers', async () => {
-    const args = [...SHORT, '--callers', '4', '--watchers', '5', '--data-dir', data]
+    const args = [...SHORT, '--callers', '4', '--watchers', '5', '--watch-connections', '2', '--data-dir', data]
     const { status, out } = await start(['watch', ...args], { ...process.env, PATH: directory }).ended
     expect({ status, failed: out.includes('Calls that failed') }).toEqual({ status: 0, failed: false })
     for (const watchers of [1, 5]) expect(out).toMatch(new RegExp(`^decree +${watchers} +\\d+ +[1-9]\\d* `, 'm'))

@@ -68,6 +68,7 @@ interface Given {
   readonly replace?: boolean
   readonly backup?: boolean
   readonly watchers?: number
+  readonly watchConnections?: number
   readonly loadMinutes?: number
   /** The cost of transactions in an earlier run. */
   readonly against?: readonly Cost[]
@@ -88,6 +89,7 @@ const DEFAULTS = {
   seconds: 10,
   compare: [] as readonly Peer[],
   watchers: 100,
+  watchConnections: 1,
 }
 const QUICK = { warmUp: 1, seconds: 3, rounds: 1 }
 /**
@@ -181,6 +183,11 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
       wholeNumber(10, 100_000_000),
     )
     .option('--watchers <number>', `for watch (default: ${DEFAULTS.watchers})`, wholeNumber(1, 1_000))
+    .option(
+      '--watch-connections <number>',
+      "for watch: connections that Decree's watchers are spread over (default: 1)",
+      wholeNumber(1, 1_000),
+    )
     .option('--replace', 'a node loses its disk and is replaced, under load; fails when callers wait twice as long')
     .option('--backup', 'a backup is made under load, and restored; fails when callers wait twice as long')
     .option('--against <file>', 'a .json of --output: fails if a transaction costs 10 % more than then', readCosts)
@@ -241,12 +248,13 @@ function workloadsNamed(given: readonly string[], known: readonly Workload[]): r
 }
 
 /** A sentence about options that exclude each other; null: there are none. */
-function contradiction(options: Options, { watchers, valueBytes }: Given): string | null {
+function contradiction(options: Options, { watchers, watchConnections, valueBytes }: Given): string | null {
   const { mode, compare, workloads, callers, keys, against, young, rows } = options
   const hasRounds = mode === 'rounds' || mode === 'documents'
   const isBesideEtcd = mode === 'watch' || mode === 'idle'
   if (isBesideEtcd && compare.some((peer) => peer !== 'etcd')) return `${mode} can be compared with etcd only.`
   if (mode !== 'watch' && watchers !== undefined) return '--watchers is of use with watch only.'
+  if (mode !== 'watch' && watchConnections !== undefined) return '--watch-connections is of use with watch only.'
   if (rows !== undefined && !hasRounds && mode !== 'watch') return `--rows and ${shown(mode)} exclude each other.`
   if (rows !== undefined && valueBytes !== undefined) return '--value-bytes does not apply to documents.'
   const documentPeer = compare.find((peer) => peer === 'strings' || peer === 'reads')

@@ -45,8 +45,8 @@ export interface Contestant<S extends System = System> {
   readonly callers: Callers
   /** Throws an Error if a response contradicts another one. */
   run(task: Measured, times: Times): Promise<Run>
-  /** Starts a process for watches, which knows these servers. The caller must end it. */
-  startWatchers(addresses: readonly string[]): Promise<Callers>
+  /** Starts a process for watches, which knows these servers. Only Decree uses several connections. The caller must end it. */
+  startWatchers(addresses: readonly string[], connections: number): Promise<Callers>
 }
 
 type Entry<S extends System> = Pick<Contestant<S>, 'name' | 'system' | 'workloads' | 'remarks'> &
@@ -256,7 +256,8 @@ export class Stage {
       ...contestant,
       callers,
       run: (task, times) => measure(entry.system, callers, task, times),
-      startWatchers: (servers) => Callers.start({ ...setup, addresses: servers }, { died }),
+      startWatchers: (servers, count) =>
+        Callers.start({ ...setup, addresses: servers, connections: Array(count).fill(servers) }, { died }),
     }
   }
 

@@ -15,11 +15,11 @@ import type { Contestant, Stage } from '../stage.ts'
 import { measureWatchMemory, watchMemoryTable } from './memory.ts'
 
 const NOTES = [
-  'A latency lasts until a watcher has the change: since the writer has sent it, or since the writer has its response. The ' +
-    'watcher can be first: then the latter is below 0.',
+  'A latency lasts until the slowest watcher has the change: since the writer has sent it, or since the writer has its response. The ' +
+    'watchers can be first: then the latter is below 0.',
   'changes/s are those of all watchers together. Merged: the share of batches without the changes that others replaced.',
-  'All watchers are in one process and share a stream: with Decree from a follower, which the library prefers; with etcd ' +
-    'from the leader, which is faster than a follower.',
+  'All watchers are in one process, and those of a connection share a stream: with Decree from a follower, which the library ' +
+    'prefers; with etcd from the leader, which is faster than a follower.',
 ]
 
 /** Writes per second for the latency without load. */
@@ -54,7 +54,7 @@ interface WatchRun {
   readonly changesPerSecond: number
   /** Share of the batches in which changes were left out that later ones have replaced, from 0 to 1. */
   readonly merged: number
-  /** Time until a watcher has the change: since the writer has sent it, and since the writer has its response. */
+  /** Time until the slowest watcher has the change: since the writer has sent it, and since the writer has its response. */
   readonly sinceSent: Latency
   readonly sinceResponse: Latency
 }
@@ -73,7 +73,7 @@ interface WatchSeries {
 /** In each round: one watcher with few writes, and all watchers with as many writes as the system can do. */
 async function runWatchRounds(
   sides: readonly Side[],
-  { callers, rounds, watchers, ...times }: Options,
+  { callers, rounds, watchers, watchConnections, ...times }: Options,
   say: Say,
 ): Promise<readonly WatchSeries[]> {
   const few = { watchers: 1, task: { workload: 'put', callers: 1, rate: FEW_PER_SECOND } } as const
@@ -83,7 +83,7 @@ async function runWatchRounds(
   )
   for (let round = 0; round < rounds; round += 1) {
     for (const each of round % 2 === 0 ? series : series.toReversed()) {
-      const run = await runWatches(each.side, each.watchers, each.task, times)
+      const run = await runWatches(each.side, each.watchers, watchConnections, each.task, times)
       each.runs.push(run)
       say(`round ${round + 1}: ${each.name}, ${each.watchers} watchers: ${run.changesPerSecond.toFixed(0)} changes/s`)
     }
@@ -95,10 +95,11 @@ async function runWatchRounds(
 async function runWatches(
   { callers, system, startWatchers }: Side,
   count: number,
+  connections: number,
   task: Task,
   { warmUp, seconds }: Times,
 ): Promise<WatchRun> {
-  const watchers = await startWatchers(await system.watchersAddresses())
+  const watchers = await startWatchers(await system.watchersAddresses(), Math.min(count, connections))
   const arrivals: Float64Array[] = []
   const look = async () => {
     const seen = await watchers.lookAtWatches()

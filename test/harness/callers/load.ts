@@ -51,7 +51,7 @@ export interface WatchesLook {
   readonly changes: number
   readonly batches: number
   readonly mergedBatches: number
-  /** For each batch of the first watch: its revision, and when it came, by `clockMs`. */
+  /** Pairs of a revision and the time at which the slowest watch reached it, by `clockMs`. */
   readonly arrivals: Float64Array
   /** All watches have received everything up to this revision. */
   readonly revision: number
@@ -81,6 +81,8 @@ export class Load {
   #thrown: { readonly error: unknown } | null = null
   /** The revision up to which each watch has received everything. */
   #watched = new Float64Array(0)
+  /** The lowest of these revisions, and the number of watches that are at it. */
+  #slowest = { revision: 0, count: 0 }
   readonly #arrivals = new NumbersLog()
   #batches = { changes: 0, batches: 0, mergedBatches: 0 }
 
@@ -162,23 +164,26 @@ export class Load {
   async watch(count: number): Promise<void> {
     if (this.#driver.watch === undefined) throw new Error('Watches are not measured with this system.')
     this.#watched = new Float64Array(count)
+    this.#slowest = { revision: 0, count }
     await this.#driver.watch(count, this.#received)
   }
 
   lookAtWatches(): WatchesLook {
-    const revision = this.#watched.reduce((least, each) => Math.min(least, each), Number.POSITIVE_INFINITY)
-    const look = { ...this.#batches, arrivals: this.#arrivals.take(), revision }
+    const look = { ...this.#batches, arrivals: this.#arrivals.take(), revision: this.#slowest.revision }
     this.#batches = { changes: 0, batches: 0, mergedBatches: 0 }
     return look
   }
 
   readonly #received: Received = (watch, revision, changes, isMerged) => {
+    const wasSlowest = this.#watched[watch] === this.#slowest.revision
     this.#watched[watch] = revision
     this.#batches.changes += changes
     this.#batches.batches += 1
     if (isMerged) this.#batches.mergedBatches += 1
-    if (watch !== 0) return
-    this.#arrivals.push(revision)
+    if (!wasSlowest || --this.#slowest.count > 0) return
+    const least = this.#watched.reduce((one, other) => Math.min(one, other))
+    this.#slowest = { revision: least, count: this.#watched.reduce((count, each) => count + Number(each === least), 0) }
+    this.#arrivals.push(least)
     this.#arrivals.push(clockMs())
   }
 

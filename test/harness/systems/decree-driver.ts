@@ -113,12 +113,11 @@ export async function openDecree(given: DriverOptions, variant?: 'strings' | 're
     },
 
     async watch(count, received) {
-      const db = next()
-      const { revision: after } = committed(await db.run(''))
+      const { revision: after } = committed(await next().run(''))
       const begin = (index: number) =>
         new Promise<void>((hasBegun) => {
           const follow = async (): Promise<void> => {
-            for await (const { revision, changes, merged } of db.watch(keys.ordinaryPrefix, { after })) {
+            for await (const { revision, changes, merged } of next().watch(keys.ordinaryPrefix, { after })) {
               received(index, Number(revision), changes.length, merged)
               hasBegun()
             }
