@@ -1,7 +1,7 @@
 import { later } from '../../lang/keys.ts'
 import { encodedBy } from '../../proto/encode.ts'
 import { behind, behindAll, FIRST_NAMED } from '../shared/sorted-keys.ts'
-import type { Batch, Progress, StreamedWatch } from '../watch/index.ts'
+import { type Batch, EncodedBatches, type Progress, type StreamedWatch } from '../watch/index.ts'
 import type { ChangeReader } from './change-reader.ts'
 import type { Row } from './connection.ts'
 import type { Horizon, Known, Range } from './horizons.ts'
@@ -123,7 +123,7 @@ export function postgresWatch(
     get isBehind(): boolean {
       return piece !== null || stopWaiting === null
     },
-    isCatchingUp: false,
+    effort: 0,
     look,
     close: (): void => {
       isClosed = true
@@ -134,7 +134,7 @@ export function postgresWatch(
       piece = null
       // The next piece is read while this one is sent.
       if (!isReading && !isClosed) readPiece()
-      return next ?? 'idle'
+      return next === null ? 'idle' : new EncodedBatches([next])
     },
   } satisfies StreamedWatch & Record<string, unknown>
 }

@@ -33,8 +33,8 @@ export function postgresWatches(connector: Connector) {
   const hub: StreamHub<PostgresWatch> = {
     options: DEFAULT_WATCH_OPTIONS,
     isReady: true,
-    get recent() {
-      return { revision: known.ended }
+    get revision() {
+      return known.ended
     },
     close: (watch) => {
       watches.delete(watch)

@@ -1,14 +1,5 @@
-import type { DecreeChanges } from './decree-changes.ts'
-
-/** The changes that a transaction has made to the keys with a prefix. */
-export interface Transaction {
-  readonly decree: DecreeChanges
-  readonly prefix: string
-  /** Where it begins and ends among the changes of the decree to keys with this prefix. */
-  readonly from: number
-  readonly to: number
-  readonly batch: Batch
-}
+import { encodedBy } from '../../proto/encode.ts'
+import { WireReader } from '../../proto/reader.ts'
 
 /** A `WatchBatch` without the id of its watch. */
 export interface Batch {
@@ -19,16 +10,97 @@ export interface Batch {
   readonly reset?: boolean
   readonly more?: boolean
   readonly again?: boolean
-  /** The encoded batch without the id, if it has been sent to a client already. */
-  encoded?: Uint8Array
 }
 
-/** What a watch can do when it is asked for the next batch. */
-export type Progress =
-  | Batch
+/** What a watch can do when it is asked for the next batches. */
+export type Progress<Result = EncodedBatches> =
+  | Result
   /** It has looked at many rows, and goes on in a later turn of the event loop. */
   | 'later'
   /** It needs the next decree. */
   | 'waiting'
   /** Its client knows all changes so far. */
   | 'idle'
+
+/** Tags of `WatchResponse` and `WatchBatch` in store.proto. */
+const TAGS = {
+  batch: 10,
+  watch: 8,
+  revision: 16,
+  change: 26,
+  merged: 32,
+  reset: 40,
+  more: 48,
+  again: 56,
+  also: 66,
+  refused: 74,
+}
+
+/** Consecutive batches of a watch. They are encoded without the id of the watch, so that several watches can share them. */
+export class EncodedBatches {
+  readonly count: number
+  /** The revision of the last batch. */
+  readonly revision: number
+  /** Whether the last batch is incomplete. */
+  readonly more: boolean
+  /** Each batch, preceded by its length. */
+  readonly #encoded: Uint8Array
+  /** The latest result of `encodeFor`. Clients number their watches alike, so the next call often has the same ids. */
+  #latest: { readonly ids: string; readonly encoded: Uint8Array } | null = null
+
+  /** Copies the changes, so that the result does not keep their decrees in memory. */
+  constructor(batches: readonly Batch[]) {
+    this.count = batches.length
+    this.revision = batches.at(-1)?.revision ?? 0
+    this.more = batches.at(-1)?.more === true
+    this.#encoded = encodedBy((writer) => {
+      for (const { revision, changes, merged, reset, more, again } of batches) {
+        writer.fork().uint32(TAGS.revision).uint64(revision)
+        for (const change of changes) writer.uint32(TAGS.change).bytes(change)
+        if (merged) writer.uint32(TAGS.merged).bool(true)
+        if (reset) writer.uint32(TAGS.reset).bool(true)
+        if (more) writer.uint32(TAGS.more).bool(true)
+        if (again) writer.uint32(TAGS.again).bool(true)
+        writer.join()
+      }
+    })
+  }
+
+  get bytes(): number {
+    return this.#encoded.length
+  }
+
+  /** Encodes a `WatchResponse` that carries the batches to the watches with these ids. */
+  encodeFor(ids: readonly number[]): Uint8Array {
+    const key = ids.join()
+    if (this.#latest?.ids === key) return this.#latest.encoded
+    const [first = 0, ...also] = ids
+    const head = encodedBy((writer) => {
+      writer.uint32(TAGS.watch).uint64(first)
+      if (also.length === 0) return
+      writer.uint32(TAGS.also).fork()
+      for (const id of also) writer.uint64(id)
+      writer.join()
+    })
+    const encoded = encodedBy((writer) => {
+      for (const reader = new WireReader(this.#encoded); reader.pos < this.bytes; ) {
+        const batch = reader.bytes()
+        writer
+          .uint32(TAGS.batch)
+          .uint32(head.length + batch.length)
+          .raw(head)
+          .raw(batch)
+      }
+    })
+    // Encoding a single batch again is only a copy, which is not worth the memory.
+    if (this.count > 1) this.#latest = { ids: key, encoded }
+    return encoded
+  }
+}
+
+/** Encodes a `WatchResponse` that rejects a watch. */
+export function encodeRefusal(id: number, why: string): Uint8Array {
+  return encodedBy((writer) =>
+    writer.uint32(TAGS.batch).fork().uint32(TAGS.watch).uint64(id).uint32(TAGS.refused).string(why).join(),
+  )
+}

@@ -1,10 +1,9 @@
 import { behind, FIRST_NAMED } from '../shared/sorted-keys.ts'
-import type { Progress } from './batch.ts'
-import { changeTo, deletion, headOf } from './decree-changes.ts'
+import type { Batch, Progress } from './batch.ts'
+import { type ChangeBlock, NAME_ROWS } from './change-block.ts'
+import type { DecreeChanges } from './decree-changes.ts'
 import type { WatchHub } from './hub.ts'
-
-/** Passing over a change whose key is in the batch takes this share of the time for a row. */
-const NAME_ROWS = 0.05
+import { changeTo, deletion, headOf, ROW_BYTES } from './rows.ts'
 
 /**
  * One batch with the latest states of the keys that have changed, or of all keys. It is read in pieces while the state
@@ -23,19 +22,30 @@ export class CatchUp {
   /** The changes of slots up to this one, and of the next one up to the revision, are in the batch. */
   slot: number
   #revision: number
-  /** Index of the next change in the slot behind `slot`. */
+  /** The next block in the slot after `slot`, and the next one among its changes with the prefix. */
+  #block = 0
   #index = 0
   /** The highest slot whose effects the batch may show. */
   #shown = 0
   /** The keys whose latest states are in the batch, each with the slot up to which that state has all changes. */
   readonly #named = new Map<string, number>()
   #isReset = false
-  #hasBegun = false
+  #hasBegun: boolean
   /** Whether the client must forget what it has received of the batch. */
-  #isAgain = false
+  #isAgain: boolean
 
-  /** The client knows the changes up to `slot`, and of the next one those up to `revision`. Null: it needs all entries. */
-  constructor(prefix: string, source: WatchHub, known: { readonly slot: number; readonly revision: number } | null) {
+  /**
+   * The client knows the changes up to `slot`, and of the next one those up to `revision`. Null: it needs all entries.
+   * `isAgain`: the client has received parts of another batch, which this one replaces.
+   */
+  constructor(
+    prefix: string,
+    source: WatchHub,
+    known: { readonly slot: number; readonly revision: number } | null,
+    isAgain: boolean,
+  ) {
+    this.#hasBegun = isAgain
+    this.#isAgain = isAgain
     this.#prefix = prefix
     this.#source = source
     this.#after = known?.revision ?? null
@@ -46,7 +56,7 @@ export class CatchUp {
   }
 
   /** The next piece, of about `bytesMax` bytes. The last one does not say `more`. */
-  read(bytesMax: number): Progress {
+  read(bytesMax: number): Progress<Batch> {
     const { recent, rows } = this.#source
     // Only when all rows have been looked at is everything up to the slot in the batch. If the decrees behind it are not
     // remembered, the rows tell what has changed since.
@@ -54,7 +64,7 @@ export class CatchUp {
     // A tombstone that is wanted may be gone.
     if (this.#from !== null && this.#after !== null && this.#after < rows.collectedRevision) this.#readAll()
     const changes = this.#from === null ? this.#follow(bytesMax) : this.#scan(this.#from, bytesMax)
-    const isWithinDecree = this.#index > 0
+    const isWithinDecree = this.#index > 0 || this.#block > 0
     const isOver = this.#from === null && !isWithinDecree && this.slot >= this.#shown
     if (!isOver && changes.length === 0) {
       return this.#from === null && this.slot === recent.slot ? 'waiting' : 'later'
@@ -78,6 +88,7 @@ export class CatchUp {
     this.#from = FIRST_NAMED
     this.slot = recent.slot
     this.#revision = Math.max(this.#revision, recent.revision)
+    this.#block = 0
     this.#index = 0
   }
 
@@ -93,7 +104,7 @@ export class CatchUp {
         changes.push(change)
         bytes += change.length
       }
-      seen += 1
+      seen += 1 + Math.floor(row.length / ROW_BYTES)
       if (seen < this.#source.options.rowsAtOnce && bytes < bytesMax) continue
       this.#from = behind(key)
       return changes
@@ -109,40 +120,54 @@ export class CatchUp {
   #follow(bytesMax: number): readonly Uint8Array[] {
     const { recent, options } = this.#source
     const changes: Uint8Array[] = []
-    let [bytes, seen] = [0, 0]
-    const seenMax = options.rowsAtOnce
-    while (this.slot < recent.slot) {
+    const work = { rows: 0 }
+    let [bytes, hasStepped] = [0, false]
+    const isFull = () => bytes >= bytesMax || work.rows >= options.rowsAtOnce
+    while (this.slot < recent.slot && !isFull()) {
       const decree = recent.at(this.slot + 1)
       if (decree.beginsRestore && this.#revision < decree.revision) {
         this.#readAll()
         return []
       }
-      const matching = decree.matching(this.#prefix)
-      for (; this.#index < matching.length; this.#index += 1) {
-        if (bytes >= bytesMax || seen >= seenMax) return changes
-        const index = matching[this.#index] ?? 0
-        const key = decree.keys[index] ?? ''
-        if (!decree.isAfter(this.#revision, index)) continue
-        if ((this.#named.get(key) ?? 0) > this.slot) {
-          seen += NAME_ROWS
-          continue
+      for (; this.#block < decree.blocks.length; this.#block += 1) {
+        const block = decree.blocks[this.#block] as ChangeBlock
+        const matching = block.matching(this.#prefix, work)
+        for (; this.#index < matching.length; this.#index += 1) {
+          // Each piece takes at least one step, even if the search alone has used up the budget.
+          if (hasStepped && isFull()) return changes
+          hasStepped = true
+          const change = this.#changeAt(decree, block, matching[this.#index] ?? 0, work)
+          if (change === null) continue
+          changes.push(change)
+          bytes += change.length
         }
-        // Far from the latest slot, the latest states are read, so that a key that changes often comes once.
-        const isOwn = decree.hasValues && recent.slot - this.slot <= options.nearSlots
-        if (!isOwn) seen += 1
-        const latest = isOwn ? null : this.#latest(key)
-        // Without a tombstone only the last one of the changes tells the revision of the delete.
-        if (latest !== null) this.#named.set(key, recent.slot)
-        const own = decree.hasValues ? decree.change(index) : deletion(key, decree.revisions[index] ?? 0)
-        const change = latest ?? own
-        changes.push(change)
-        bytes += change.length
+        this.#index = 0
+        if (this.#block + 1 === decree.blocks.length || !isFull()) continue
+        this.#block += 1
+        return changes
       }
-      this.#index = 0
+      this.#block = 0
+      work.rows += NAME_ROWS
       this.slot += 1
       this.#revision = Math.max(this.#revision, decree.revision)
     }
     return changes
+  }
+
+  /** What the batch needs for a change of the next slot; null if the client has that change, or a later state of the key. */
+  #changeAt(decree: DecreeChanges, block: ChangeBlock, index: number, work: { rows: number }): Uint8Array | null {
+    const { recent, options } = this.#source
+    const [key = '', revision = 0] = [block.keys[index], block.revisions[index]]
+    work.rows += NAME_ROWS
+    if (!decree.isAfter(this.#revision, revision) || (this.#named.get(key) ?? 0) > this.slot) return null
+    // Far from the latest slot, the latest states are read, so that a key that changes often comes once.
+    if (decree.hasValues && recent.slot - this.slot <= options.nearSlots) return block.change(index)
+    work.rows += 1
+    const latest = this.#latest(key)
+    // Without a tombstone only the last one of the changes tells the revision of the delete.
+    if (latest === null) return decree.hasValues ? block.change(index) : deletion(key, revision)
+    this.#named.set(key, recent.slot)
+    return latest
   }
 
   /** Null: the key was deleted, and its tombstone is gone. */

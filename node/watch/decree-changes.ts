@@ -1,114 +1,172 @@
-import { encodedBy } from '../../proto/encode.ts'
 import { WireReader } from '../../proto/reader.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { isOwnRecord, partition } from '../shared/sorted-keys.ts'
+import { isOwnRecord } from '../shared/sorted-keys.ts'
+import type { Batch } from './batch.ts'
+import { type Change, ChangeBlock } from './change-block.ts'
+import type { WatchOptions } from './options.ts'
 
-export class DecreeChanges {
+/** Work that can be paused. Each step yields the number of rows that it has looked at. */
+export type Steps<Result = void> = Generator<number, Result, void>
+
+/** The position of a decree among the others. */
+interface Place {
   readonly slot: number
   /** The last revision of the slot before. */
   readonly before: number
+  /** The tick of the hub at which the decree was read. */
+  readonly tick: number
+}
+
+type Bounds = Pick<WatchOptions, 'rowsAtOnce' | 'responseBytes'>
+
+/** The changes that a decree makes to the keys of clients. */
+export class DecreeChanges implements Place {
+  readonly slot: number
+  readonly before: number
+  readonly tick: number
   /** The last revision of this slot. */
   readonly revision: number
   /** Whether all writes of all transactions are here, so that they can be told apart by their revisions. */
   readonly isWhole: boolean
   /** Whether the restore of a backup begins here. What clients know may come from the cluster that was lost. */
   readonly beginsRestore: boolean
-  readonly keys: readonly string[]
-  /** The revision of each change. In a whole decree they ascend. */
-  readonly revisions: readonly number[]
+  /** In a whole decree, the changes are in the order of their revisions. */
+  readonly blocks: readonly ChangeBlock[]
+  /** The number of changes. */
+  readonly count: number
   /** What the changes take in memory, estimated, in bytes. */
   readonly bytes: number
-  /** Encoded `KeyChange` messages; null if only the names are still held. */
-  #changes: readonly Uint8Array[] | null
-  /** The indexes of the changes, in the order of their keys; null until they are needed. */
-  #byKey: Uint32Array | null = null
+  hasValues = true
 
   /** Reads the body of a decree. Throws an Error if it is malformed. */
-  constructor(slot: number, before: number, body: Uint8Array) {
-    const { revision, isWhole, entries, replaced } = readBody(body)
+  static *read(place: Place, body: Uint8Array, bounds: Bounds): Steps<DecreeChanges> {
+    const { revision, isWhole, entries, replaced } = yield* readBody(body, bounds)
     // Some replaced entries without all of them would only hide the latest states.
-    const changes = isWhole ? [...entries, ...replaced].sort((one, other) => one.revision - other.revision) : entries
+    const batches = isWhole ? yield* groupByRevision([entries, replaced], bounds) : [entries]
+    return new DecreeChanges(place, revision, isWhole, yield* splitIntoBlocks(body, batches, bounds), body.length)
+  }
+
+  private constructor(
+    { slot, before, tick }: Place,
+    revision: number,
+    isWhole: boolean,
+    blocks: readonly ChangeBlock[],
+    bytes: number,
+  ) {
     this.slot = slot
     this.before = before
+    this.tick = tick
     this.revision = Math.max(before, revision)
     this.isWhole = isWhole
     this.beginsRestore = revision - before > LIMITS.restoreRevisions
-    this.keys = changes.map(({ key }) => key)
-    this.revisions = changes.map(({ revision }) => revision)
-    this.#changes = changes.map(({ bytes }) => bytes)
-    this.bytes = body.length
-  }
-
-  get hasValues(): boolean {
-    return this.#changes !== null
+    this.blocks = blocks
+    this.count = blocks.reduce((count, { keys }) => count + keys.length, 0)
+    this.bytes = bytes
   }
 
   /** Keeps only the names of the changed keys. */
   forgetValues(): void {
-    this.#changes = null
-  }
-
-  /** The encoded `KeyChange`. Call it only if `hasValues`. */
-  change(index: number): Uint8Array {
-    const change = this.#changes?.[index]
-    if (change === undefined) throw new Error(`slot ${this.slot} has no change ${index} any more`)
-    return change
+    this.hasValues = false
+    for (const block of this.blocks) block.forgetValues()
   }
 
   /**
-   * Whether a client that knows everything up to `revision` lacks the change. Restored entries have old revisions, below
-   * those of their decree.
+   * Whether a client that knows everything up to `revision` lacks a change of the revision `own`. Restored entries have old
+   * revisions, below those of their decree.
    */
-  isAfter(revision: number, index: number): boolean {
-    const own = this.revisions[index] ?? 0
+  isAfter(revision: number, own: number): boolean {
     return own > revision || (own <= this.before && revision < this.revision)
   }
 
-  /** The indexes of the changes to keys that start with `prefix`, ascending. */
-  matching(prefix: string): readonly number[] {
-    const { keys } = this
-    if (keys.length <= SCANNED_MAX || prefix === '') {
-      const found: number[] = []
-      for (let index = 0; index < keys.length; index += 1)
-        if (keys[index]?.startsWith(prefix) === true) found.push(index)
-      return found
+  /**
+   * The batches with the changes of a block at `indexes`, for a client that knows everything up to `known`: one for each
+   * transaction, or a merged one if the decree is not whole. `isOpen`: the client has received the beginning of the block's
+   * first batch.
+   */
+  batchesOf(block: ChangeBlock, indexes: readonly number[], known: number, isOpen: boolean): readonly Batch[] {
+    const batches: (Batch & { readonly changes: Uint8Array[] })[] = []
+    const changesOf = (own: number): Uint8Array[] => {
+      const revision = this.isWhole ? own : this.revision
+      const last = batches.at(-1)
+      if (last?.revision === revision) return last.changes
+      const changes: Uint8Array[] = []
+      batches.push({ revision, changes, merged: !this.isWhole, more: block.isContinued })
+      return changes
     }
-    // Any order will do in which keys with the same beginning are neighbours.
-    this.#byKey ??= Uint32Array.from(keys.keys()).sort((one, other) =>
-      (keys[one] ?? '') < (keys[other] ?? '') ? -1 : 1,
-    )
-    let low = partition(this.#byKey, (index) => (keys[index] ?? '') < prefix)
-    const found: number[] = []
-    for (; low < keys.length; low += 1) {
-      const index = this.#byKey[low] ?? 0
-      if (keys[index]?.startsWith(prefix) !== true) break
-      found.push(index)
+    // The open batch must be completed even if none of its remaining changes has the prefix.
+    if (isOpen && !block.isContinued) changesOf(block.revisions[0] ?? 0)
+    for (const index of indexes) {
+      const own = block.revisions[index] ?? 0
+      if (this.isWhole ? own > known : this.isAfter(known, own)) changesOf(own).push(block.change(index))
     }
-    return found.sort((one, other) => one - other)
+    return batches
   }
 }
 
-/** Up to this number of changes, looking at all of them is faster than putting them in order. */
-const SCANNED_MAX = 16
+function* groupByRevision(
+  lists: readonly (readonly Change[])[],
+  { rowsAtOnce }: Bounds,
+): Steps<Iterable<readonly Change[]>> {
+  const groups = new Map<number, Change[]>()
+  let rows = 0
+  for (const list of lists) {
+    for (const change of list) {
+      const group = groups.get(change.revision)
+      if (group === undefined) groups.set(change.revision, [change])
+      else group.push(change)
+      if (++rows % rowsAtOnce === 0) yield rowsAtOnce
+    }
+  }
+  return Array.from(Float64Array.from(groups.keys()).sort(), (revision) => groups.get(revision) ?? [])
+}
 
-interface KeyChange {
-  readonly key: string
-  readonly revision: number
-  readonly bytes: Uint8Array
+/** A batch is only split if it does not fit into a block by itself. */
+function* splitIntoBlocks(
+  body: Uint8Array,
+  batches: Iterable<readonly Change[]>,
+  { rowsAtOnce, responseBytes }: Bounds,
+): Steps<readonly ChangeBlock[]> {
+  const blocks: ChangeBlock[] = []
+  const pending: Change[] = []
+  let bytes = 0
+  for (const batch of batches) {
+    /** The number of pending changes that belong to earlier batches. */
+    let earlier = pending.length
+    for (const change of batch) {
+      const size = change.end - change.start
+      while (pending.length >= rowsAtOnce || (pending.length > 0 && bytes + size > responseBytes)) {
+        const changes = pending.splice(0, earlier > 0 ? earlier : pending.length)
+        blocks.push(new ChangeBlock(body, changes, earlier === 0))
+        for (const { start, end } of changes) bytes -= end - start
+        earlier = 0
+        yield changes.length
+      }
+      pending.push(change)
+      bytes += size
+    }
+  }
+  if (pending.length > 0) blocks.push(new ChangeBlock(body, pending, false))
+  return blocks
 }
 
 /** The last revision of the decree with this body. */
 export function revisionOf(body: Uint8Array): number {
-  return readBody(body).revision
+  const reader = new WireReader(body)
+  while (reader.pos < body.length) {
+    const tag = reader.uint32()
+    if (tag === REVISION) return reader.count()
+    reader.pass(tag, body.length)
+  }
+  return 0
 }
 
 /** An entry of a patch has the fields of a `KeyChange`, so that its bytes can be sent as they are. */
-function readBody(body: Uint8Array) {
+function* readBody(body: Uint8Array, { rowsAtOnce }: Bounds) {
   const reader = new WireReader(body)
-  const [entries, replaced]: [KeyChange[], KeyChange[]] = [[], []]
+  const [entries, replaced]: [Change[], Change[]] = [[], []]
   let [revision, isWhole] = [0, false]
   const end = body.length
-  while (reader.pos < end) {
+  for (let rows = 1; reader.pos < end; rows += 1) {
     const tag = reader.uint32()
     if (tag === ENTRY) addNamed(entries, readEntry(reader, reader.partEnd(end)))
     else if (tag === REPLACED) addNamed(replaced, readEntry(reader, reader.partEnd(end)))
@@ -116,18 +174,19 @@ function readBody(body: Uint8Array) {
     else if (tag === WHOLE) isWhole = reader.bool()
     else if (tag === SESSION) reader.pos = reader.partEnd(end)
     else reader.pass(tag, end)
+    if (rows % rowsAtOnce === 0) yield rowsAtOnce
   }
   reader.ends(end)
   return { revision, isWhole, entries, replaced }
 }
 
 /** Records of the cluster itself are no concern of clients. */
-function addNamed(changes: KeyChange[], change: KeyChange): void {
+function addNamed(changes: Change[], change: Change): void {
   if (!isOwnRecord(change.key)) changes.push(change)
 }
 
-function readEntry(reader: WireReader, end: number): KeyChange {
-  const bytes = reader.source.subarray(reader.pos, end)
+function readEntry(reader: WireReader, end: number): Change {
+  const start = reader.pos
   let [key, revision] = ['', 0]
   // Key and revision are the first fields; the value need not be read.
   while (reader.pos < end && revision === 0) {
@@ -137,7 +196,7 @@ function readEntry(reader: WireReader, end: number): KeyChange {
     else reader.pass(tag, end)
   }
   reader.pos = end
-  return { key, revision, bytes }
+  return { key, revision, start, end }
 }
 
 /** Tags in `Patch` of record.proto. */
@@ -146,29 +205,3 @@ const ENTRY = 34
 const SESSION = 42
 const REPLACED = 50
 const WHOLE = 56
-
-/** What a watch needs to know of an `EntryRow`. `restAt`: where the fields after the slot begin; they are those of a `KeyChange`. */
-export function headOf(row: Uint8Array) {
-  const reader = new WireReader(row)
-  if (reader.uint32() !== 8) throw new Error('a row does not begin with its slot')
-  const slot = reader.count()
-  const restAt = reader.pos
-  let [revision, isDead] = [0, true]
-  while (reader.pos < row.length && isDead) {
-    const tag = reader.uint32()
-    if (tag === 16) revision = reader.count()
-    else if (tag === 34) isDead = false
-    else reader.pass(tag, row.length)
-  }
-  return { slot, revision, isDead, restAt }
-}
-
-/** The `KeyChange` that leads to this row. */
-export function changeTo(key: string, row: Uint8Array, { restAt }: { readonly restAt: number }): Uint8Array {
-  return encodedBy((writer) => writer.uint32(10).string(key).raw(row.subarray(restAt)))
-}
-
-/** The `KeyChange` of a delete whose tombstone is gone. */
-export function deletion(key: string, revision: number): Uint8Array {
-  return encodedBy((writer) => writer.uint32(10).string(key).uint32(16).uint64(revision))
-}

@@ -1,15 +1,13 @@
-import type { Transaction } from './batch.ts'
-import { type DecreeChanges, revisionOf } from './decree-changes.ts'
+import { BatchCache } from './batch-cache.ts'
+import { DecreeChanges, revisionOf, type Steps } from './decree-changes.ts'
+import { MergedBatches } from './merged-batches.ts'
 import { DEFAULT_WATCH_OPTIONS, type WatchOptions } from './options.ts'
 import { RecentChanges } from './recent-changes.ts'
+import type { WatchedRows } from './rows.ts'
 import { Watch } from './watch.ts'
 
-/** The merged entries with their tombstones, as encoded rows. `MergedRows` of the store has them. */
-export interface WatchedRows {
-  entries(prefix: string, from: string): Iterable<readonly [key: string, row: Uint8Array]>
-  entry(key: string): Uint8Array | undefined
-  readonly collectedRevision: number
-}
+/** Decrees are read for this many times `rowsAtOnce` rows in a turn of the event loop. */
+const STEPS_AT_ONCE = 4
 
 /** How far the node has merged the chosen decrees. */
 export interface Merged {
@@ -31,14 +29,23 @@ export class WatchHub {
   readonly options: WatchOptions
   recent: RecentChanges
   readonly rows: WatchedRows
-  /** The transaction that a watch has read last. Other watches of the same prefix usually read it next. */
-  latest: Transaction | null = null
+  readonly cache = new BatchCache()
+  readonly mergedBatches: MergedBatches
+  /** Every watch that lacks a change up to this revision has been woken. */
+  revision = 0
+  ticks = 0
+  readonly #soon: (run: () => void) => void
+  /** The latest state of the node. `recent` is behind it while large decrees are being read. */
+  #merged: Merged = { complete: 0, shown: 0, body: null, isKnown: false }
+  /** The unfinished work of `#passOn`. */
+  #steps: Steps | null = null
+  #isWorkScheduled = false
   readonly #watches = new Set<Watch>()
   /** The watches by the length of their prefix, and by the prefix. */
   readonly #byPrefix = new Map<number, Map<string, Set<Watch>>>()
   /** Watches that wait for the next decree. */
   readonly #waiting = new Set<Watch>()
-  /** Merged decrees behind a gap. */
+  /** Merged decrees that have not been read yet, for example because an earlier one is missing. */
   readonly #early = new Map<number, Uint8Array>()
   #earlyBytes = 0
   /** Whether the hub must be told of merged decrees. */
@@ -49,9 +56,12 @@ export class WatchHub {
   shown = 0
   #quietTicks = 0
 
-  constructor(rows: WatchedRows, options: Partial<WatchOptions> = {}) {
+  /** `soon` runs a function in a later turn of the event loop. */
+  constructor(rows: WatchedRows, soon: (run: () => void) => void, options: Partial<WatchOptions> = {}) {
     this.options = { ...DEFAULT_WATCH_OPTIONS, ...options }
     this.rows = rows
+    this.#soon = soon
+    this.mergedBatches = new MergedBatches(this)
     this.recent = new RecentChanges(this.options)
     this.isActive = this.options.quietTicksMax === Number.POSITIVE_INFINITY
   }
@@ -66,15 +76,23 @@ export class WatchHub {
       this.isActive = true
       this.#restart(merged)
     }
-    const watch = new Watch(prefix, after, this, wake)
+    // Changes "from now on" do not include those of merged decrees that are still being read.
+    const unread = this.recent.slot < merged.complete && merged.body !== null ? revisionOf(merged.body) : 0
+    const watch = new Watch(prefix, after ?? (unread > 0 ? unread : null), this, wake)
     this.#watches.add(watch)
     const groups = this.#byPrefix.get(prefix.length) ?? new Map<string, Set<Watch>>()
     this.#byPrefix.set(prefix.length, groups.set(prefix, (groups.get(prefix) ?? new Set<Watch>()).add(watch)))
     return watch
   }
 
+  /** Whether several watches have this prefix. */
+  isShared(prefix: string): boolean {
+    return (this.#byPrefix.get(prefix.length)?.get(prefix)?.size ?? 0) > 1
+  }
+
   close(watch: Watch): void {
     if (!this.#watches.delete(watch)) return
+    watch.release()
     this.#waiting.delete(watch)
     const { prefix } = watch
     const groups = this.#byPrefix.get(prefix.length)
@@ -90,12 +108,15 @@ export class WatchHub {
   }
 
   tick(): void {
+    this.ticks += 1
+    if (this.ticks % this.options.lagTicks === 0) this.cache.clear()
+    this.mergedBatches.dropUnused()
     this.#quietTicks = this.#watches.size > 0 ? 0 : this.#quietTicks + 1
     if (!this.isActive || this.#quietTicks < this.options.quietTicksMax) return
     this.isActive = false
     this.#forgetEarly()
     this.recent = new RecentChanges(this.options)
-    this.latest = null
+    this.#steps = null
   }
 
   /** The decree of a slot is merged. Call `proceed` next. */
@@ -103,37 +124,79 @@ export class WatchHub {
     if (slot <= this.recent.slot || this.#early.has(slot)) return
     this.#early.set(slot, body)
     this.#earlyBytes += body.length
-    // Behind a gap, decrees may wait for long. If there are too many, the watches read the rows instead.
+    // Behind a gap or behind large decrees, decrees may wait for long. If there are too many, the watches read the rows instead.
     const isBehindGap = slot > this.recent.slot + 1
     if (isBehindGap && this.#earlyBytes > this.options.valueBytesMax) this.#forgetEarly()
   }
 
-  /** The node has merged something. */
+  /** The node has merged something. Small decrees are passed on immediately, and large ones over several turns. */
   proceed(merged: Merged): void {
-    const { complete, shown } = merged
-    this.shown = Math.max(this.shown, shown)
-    if (!this.isReady) return this.#restart(merged)
-    while (this.recent.slot < complete) {
+    this.shown = Math.max(this.shown, merged.shown)
+    this.#merged = merged
+    this.#work()
+  }
+
+  #work(): void {
+    this.#steps ??= this.#passOn()
+    for (let rows = 0; rows < STEPS_AT_ONCE * this.options.rowsAtOnce; ) {
+      const step = this.#steps.next()
+      if (step.done === true) {
+        this.#steps = null
+        return
+      }
+      rows += step.value
+    }
+    if (this.#isWorkScheduled) return
+    this.#isWorkScheduled = true
+    this.#soon(() => {
+      this.#isWorkScheduled = false
+      if (this.#steps !== null) this.#work()
+    })
+  }
+
+  /** Reads the merged decrees in order, and wakes the watches that they concern. */
+  *#passOn(): Steps {
+    if (!this.isReady) return this.#restart(this.#merged)
+    while (this.recent.slot < this.#merged.complete) {
       const slot = this.recent.slot + 1
       const body = this.#early.get(slot)
-      // The slots up to `complete` came with a snapshot.
-      if (body === undefined) return this.#restart(merged)
-      this.#early.delete(slot)
-      this.#earlyBytes -= body.length
-      this.#tell(this.recent.add(body))
+      // The slots up to `complete` came with a snapshot, or too many of them were waiting.
+      if (body === undefined) return this.#restart(this.#merged)
+      const decree = yield* DecreeChanges.read(
+        { slot, before: this.recent.revision, tick: this.ticks },
+        body,
+        this.options,
+      )
+      if (this.#early.delete(slot)) this.#earlyBytes -= body.length
+      this.recent.add(decree)
+      // A watch that begins or becomes idle from here on has found the decree in `recent`.
+      yield* this.#wake(decree)
+      this.revision = decree.revision
+      this.#wakeWaiting()
+      yield 1
     }
   }
 
-  #tell(decree: DecreeChanges): void {
-    const told = new Set<ReadonlySet<Watch>>(decree.beginsRestore ? [this.#watches] : [])
-    for (const key of decree.keys) {
-      for (const [length, groups] of this.#byPrefix) {
-        const group = length > key.length ? undefined : groups.get(key.slice(0, length))
-        if (group !== undefined) told.add(group)
+  *#wake(decree: DecreeChanges): Steps {
+    const woken = new Set<ReadonlySet<Watch>>()
+    let rows = 0
+    const wake = (group: ReadonlySet<Watch> | undefined): void => {
+      if (group === undefined || woken.has(group)) return
+      woken.add(group)
+      for (const watch of group) watch.continue(decree.slot - 1, decree.before)
+      rows += group.size
+    }
+    if (decree.beginsRestore) return wake(this.#watches)
+    for (const { keys } of decree.blocks) {
+      for (const key of keys) {
+        for (const [length, groups] of this.#byPrefix) if (length <= key.length) wake(groups.get(key.slice(0, length)))
+        rows += this.#byPrefix.size
+        if (rows < this.options.rowsAtOnce) continue
+        yield rows
+        rows = 0
       }
     }
-    for (const group of told) for (const watch of group) watch.continue(decree.slot - 1, decree.before)
-    this.#wakeWaiting()
+    yield rows
   }
 
   #wakeWaiting(): void {
@@ -156,6 +219,7 @@ export class WatchHub {
     }
     if (this.isReady) {
       this.recent = new RecentChanges(this.options, complete, body === null ? 0 : revisionOf(body))
+      this.revision = this.recent.revision
     }
     if (wasReady) for (const watch of this.#watches) watch.continue(slot, revision)
     if (this.isReady) this.#wakeWaiting()

@@ -1,4 +1,4 @@
-export type { Batch, Progress } from './batch.ts'
+export { type Batch, EncodedBatches, type Progress } from './batch.ts'
 export type { Merged } from './hub.ts'
 export { DEFAULT_WATCH_OPTIONS, type WatchOptions } from './options.ts'
 export { type StreamedWatch, type StreamHub, type WatchCall, WatchStream } from './stream.ts'

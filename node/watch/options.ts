@@ -8,11 +8,16 @@ export interface WatchOptions {
   readonly decreesMax: number
   /** How long changes are kept when nobody watches any more, ticks. Infinity: also before anybody does. */
   readonly quietTicksMax: number
+  /** A watch lags if it has been behind for this many ticks, and lacks `lagRevisions` or more. It then gets a merged batch. */
+  readonly lagTicks: number
+  readonly lagRevisions: number
+  /** Memory for the merged batches that are being sent to lagging watches, bytes. */
+  readonly mergedBytesMax: number
   /** Number of rows that one piece of a batch looks at: about a millisecond of work. */
   readonly rowsAtOnce: number
   /** A merged batch ends with every change of so many slots; before that, each key comes once. */
   readonly nearSlots: number
-  /** A response is closed at this size, bytes, unless a single transaction is larger. */
+  /** A response is closed at this size, bytes. A larger transaction is sent in parts. */
   readonly responseBytes: number
   /** A call can have about this much in unread responses, bytes. Then its watches fall behind. */
   readonly unreadBytesMax: number
@@ -23,6 +28,9 @@ export const DEFAULT_WATCH_OPTIONS: WatchOptions = {
   namesMax: 200_000,
   decreesMax: 50_000,
   quietTicksMax: 6_000,
+  lagTicks: 50,
+  lagRevisions: 1_000,
+  mergedBytesMax: 64 * 1024 * 1024,
   rowsAtOnce: 1_000,
   nearSlots: 64,
   responseBytes: 128 * 1024,

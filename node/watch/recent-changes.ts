@@ -1,5 +1,5 @@
 import { partition } from '../shared/sorted-keys.ts'
-import { DecreeChanges } from './decree-changes.ts'
+import type { DecreeChanges } from './decree-changes.ts'
 import type { WatchOptions } from './options.ts'
 
 /**
@@ -33,15 +33,13 @@ export class RecentChanges {
   }
 
   /** Adds the decree of the next slot. */
-  add(body: Uint8Array): DecreeChanges {
-    const decree = new DecreeChanges(this.slot + 1, this.revision, body)
+  add(decree: DecreeChanges): void {
     this.#decrees.push(decree)
     this.slot += 1
     this.revision = decree.revision
     this.#valueBytes += decree.bytes
-    this.#names += decree.keys.length
+    this.#names += decree.count
     this.#trim()
-    return decree
   }
 
   /** The decree of a slot behind `from`, up to `slot`. */
@@ -71,7 +69,7 @@ export class RecentChanges {
     while (this.#names > namesMax || this.#decrees.length - this.#start > decreesMax) {
       if (this.#start >= this.#decrees.length - 1) break
       if (this.#valuesFrom === this.#start) this.#forgetValues(this.#valuesFrom++)
-      this.#names -= this.#decrees[this.#start]?.keys.length ?? 0
+      this.#names -= this.#decrees[this.#start]?.count ?? 0
       this.#start += 1
     }
     if (this.#start < COMPACT_AT || this.#start * 2 < this.#decrees.length) return

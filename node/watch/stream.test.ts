@@ -7,7 +7,7 @@ it('ends for a client that asks for what it may not see, again and again, and do
   const hub = {
     options: { responseBytes: 1_000, unreadBytesMax: 1_000 },
     isReady: true,
-    recent: { revision: 1 },
+    revision: 1,
     await: () => undefined,
     close: () => undefined,
   }

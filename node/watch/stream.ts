@@ -1,7 +1,7 @@
 import { encodedBy } from '../../proto/encode.ts'
 import type { SlicedWork } from '../../proto/sliced-work.ts'
 import { LIMITS } from '../shared/limits.ts'
-import type { Batch } from './batch.ts'
+import { type EncodedBatches, encodeRefusal } from './batch.ts'
 import type { WatchOptions } from './options.ts'
 import type { Watch } from './watch.ts'
 
@@ -13,20 +13,24 @@ export interface WatchCall {
   refuse(why: string): void
 }
 
-/** What it costs to look at rows, and to send a batch, beside its bytes. */
+/** What it costs to look at `rowsAtOnce` rows, and to give a watch its turn, beside the bytes that are sent. */
 const ROWS_UNITS = 256 * 1024
-const BATCH_UNITS = 256
+const READ_UNITS = 1_024
 /** Usual size of the id of a further watch that gets the same batch. */
 const ID_BYTES = 2
+/** Bounds on the watches that get the same batches in one response, and on the ids in all these batches together. */
+const SHARING_WATCHES_MAX = 1_000
+const SHARED_IDS_MAX = 100_000
 
 /** One watch of a call. */
-export type StreamedWatch = Pick<Watch, 'isBehind' | 'isCatchingUp' | 'read'>
+export type StreamedWatch = Pick<Watch, 'prefix' | 'isBehind' | 'effort' | 'read'>
 
 /** What serves the watches, as `WatchHub` does. */
 export interface StreamHub<W> {
   readonly options: Pick<WatchOptions, 'responseBytes' | 'unreadBytesMax'>
   readonly isReady: boolean
-  readonly recent: { readonly revision: number }
+  /** Every watch that lacks a change up to this revision has been woken. */
+  readonly revision: number
   await(watch: W): void
   close(watch: W): void
 }
@@ -80,7 +84,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
   deny(id: number, why: string): void {
     if (this.#isOver) return
     if (this.#unreadBytes > LIMITS.clientBacklogBytesMax) return this.refuse('The client does not read the responses.')
-    this.#send([{ ids: [id], encoded: encodedBy((writer) => writer.uint32(REFUSED).string(why)) }])
+    this.#send([encodeRefusal(id, why)])
   }
 
   remove(id: number): void {
@@ -115,36 +119,34 @@ export class WatchStream<W extends StreamedWatch = Watch> {
   #goOn(units: number): number {
     if (this.#isOver) return 0
     const { responseBytes, unreadBytesMax } = this.#hub.options
-    const parts: Part[] = []
+    const bytesMax = Math.min(responseBytes, unreadBytesMax - this.#unreadBytes)
+    let parts: Part[] = []
     let [bytes, spent] = [0, 0]
     for (const open of this.#ready) {
-      if (spent >= units || bytes >= responseBytes || this.#unreadBytes + bytes >= unreadBytesMax) break
-      this.#ready.delete(open)
-      const progress = open.watch.read(responseBytes)
-      spent += open.watch.isCatchingUp ? ROWS_UNITS : BATCH_UNITS
-      if (progress === 'idle') continue
-      if (progress === 'waiting') {
-        this.#waiting.add(open)
-        this.#hub.await(open.watch)
-        continue
-      }
-      // Behind the others, so that each gets its turn.
-      this.#ready.add(open)
-      if (progress === 'later') continue
-      progress.encoded ??= encodeBatch(progress)
-      const { encoded } = progress
       const last = parts.at(-1)
-      // Watches of the same prefix usually get the same transaction one after the other.
-      if (last?.encoded === encoded) {
+      const isFull = spent >= units || bytes >= bytesMax
+      // A full response can still carry its last batches to further watches.
+      if (isFull && (last === undefined || !mayShare(last, open))) break
+      const batches = this.#read(open)
+      spent += READ_UNITS + open.watch.effort * ROWS_UNITS
+      if (last !== undefined && batches === last.batches && mayShare(last, open)) {
         last.ids.push(open.id)
-        bytes += ID_BYTES
+        bytes += ID_BYTES * batches.count
         continue
       }
-      parts.push({ ids: [open.id], encoded })
-      bytes += encoded.length
-      spent += encoded.length
+      if (batches !== null) {
+        // Two large values together could exceed the size of message that a client accepts.
+        if (isFull) {
+          this.#sendParts(parts, 0)
+          parts = []
+        }
+        parts.push({ ids: [open.id], prefix: open.watch.prefix, batches })
+        bytes += batches.bytes + ID_BYTES * batches.count
+        spent += batches.bytes
+      }
+      if (isFull) break
     }
-    if (parts.length > 0) this.#send(parts)
+    if (parts.length > 0) this.#sendParts(parts, this.#revision)
     if (this.#ready.size > 0 && this.#hasRoom) this.#work.add(this.#slice)
     return spent
   }
@@ -153,19 +155,32 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     return this.#unreadBytes < this.#hub.options.unreadBytesMax
   }
 
-  #send(parts: readonly Part[]): void {
-    const revision = this.#revision
+  /** Gives a watch its turn. Returns null if it has nothing to send now. */
+  #read(open: Open<W>): EncodedBatches | null {
+    this.#ready.delete(open)
+    const progress = open.watch.read(this.#hub.options.responseBytes)
+    if (progress === 'idle') return null
+    if (progress === 'waiting') {
+      this.#waiting.add(open)
+      this.#hub.await(open.watch)
+      return null
+    }
+    // After the others, so that each gets its turn.
+    this.#ready.add(open)
+    return progress === 'later' ? null : progress
+  }
+
+  #sendParts(parts: readonly Part[], revision: number): void {
+    this.#send(
+      parts.map(({ ids, batches }) => batches.encodeFor(ids)),
+      revision,
+    )
+  }
+
+  /** Sends encoded `WatchResponse` messages as one: Protobuf joins messages that are concatenated. */
+  #send(messages: readonly Uint8Array[], revision = this.#revision): void {
     const response = encodedBy((writer) => {
-      for (const { ids, encoded } of parts) {
-        const [first = 0, ...also] = ids
-        writer.uint32(10).fork().uint32(8).uint64(first).raw(encoded)
-        if (also.length > 0) {
-          writer.uint32(66).fork()
-          for (const id of also) writer.uint64(id)
-          writer.join()
-        }
-        writer.join()
-      }
+      for (const message of messages) writer.raw(message)
       if (revision > 0) writer.uint32(16).uint64(revision)
     })
     this.#unreadBytes += response.length
@@ -180,28 +195,19 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     if (!this.#hub.isReady) return 0
     for (const open of this.#ready) if (open.watch.isBehind) return 0
     for (const open of this.#waiting) if (open.watch.isBehind) return 0
-    return this.#hub.recent.revision
+    return this.#hub.revision
   }
 }
 
-/** A batch of a response. */
+/** Batches of a response, and the watches that get them. */
 interface Part {
-  /** Of its watches. */
   readonly ids: number[]
-  readonly encoded: Uint8Array
+  readonly prefix: string
+  readonly batches: EncodedBatches
 }
 
-/** The tag of `WatchBatch.refused` in store.proto. */
-const REFUSED = 74
-
-/** Encodes a `WatchBatch` without the ids, so that several watches can share it. */
-function encodeBatch({ revision, changes, merged, reset, more, again }: Batch): Uint8Array {
-  return encodedBy((writer) => {
-    writer.uint32(16).uint64(revision)
-    for (const change of changes) writer.uint32(26).bytes(change)
-    if (merged) writer.uint32(32).bool(true)
-    if (reset) writer.uint32(40).bool(true)
-    if (more) writer.uint32(48).bool(true)
-    if (again) writer.uint32(56).bool(true)
-  })
+/** Whether the watch could get the same batches as those of the part. Watches of the same prefix usually do. */
+function mayShare({ ids, prefix, batches }: Part, { id, watch }: Open<StreamedWatch>): boolean {
+  const hasRoom = ids.length < SHARING_WATCHES_MAX && ids.length * batches.count < SHARED_IDS_MAX
+  return hasRoom && watch.prefix === prefix && id !== ids[0]
 }

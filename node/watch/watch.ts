@@ -1,7 +1,9 @@
-import type { Batch, Progress } from './batch.ts'
+import { EncodedBatches, type Progress } from './batch.ts'
 import { CatchUp } from './catch-up.ts'
+import { NAME_ROWS } from './change-block.ts'
 import type { DecreeChanges } from './decree-changes.ts'
 import type { WatchHub } from './hub.ts'
+import type { MergedReader } from './merged-batches.ts'
 
 /**
  * One client's interest in the keys with a prefix, and how far the client knows their changes. Its owner calls `read`
@@ -22,8 +24,14 @@ export class Watch {
   /** Whether the client has not received its first batch yet. */
   #isNew = true
   #catchUp: CatchUp | null = null
-  /** While the client knows a part of a decree: the changes that it wants, so that they are looked for only once. */
-  #part: Part | null = null
+  #merging: MergedReader | null = null
+  /** The next block of the decree after `#slot`. */
+  #block = 0
+  /** Whether the client has received some parts of a batch, but not the last one. */
+  #isOpen = false
+  readonly #openedTick: number
+  /** The work of the latest `read`. */
+  readonly #work = { rows: 0 }
 
   /**
    * `after`: the client knows the changes up to this revision; 0: it wants all entries first; null: it wants changes from
@@ -35,6 +43,7 @@ export class Watch {
     this.wake = wake
     this.#revision = after
     this.#wantsAll = after === 0
+    this.#openedTick = source.ticks
   }
 
   /** Whether the client has received its first batch, and lacks some changes. */
@@ -42,9 +51,9 @@ export class Watch {
     return !this.#isNew && !this.#isIdle
   }
 
-  /** Whether `read` looks at rows or at many changes. */
-  get isCatchingUp(): boolean {
-    return this.#catchUp !== null
+  /** The work of the latest `read`, as a multiple of `rowsAtOnce` rows. */
+  get effort(): number {
+    return this.#work.rows / this.#source.options.rowsAtOnce
   }
 
   /** An idle client knows the changes up to `slot`, whose last revision is `revision`, and there are more. */
@@ -56,88 +65,112 @@ export class Watch {
     this.wake()
   }
 
-  /** The next batch, or a piece of it, of about `bytesMax` bytes. */
+  /** The next batches, or a part of a large one, of about `bytesMax` bytes. */
   read(bytesMax: number): Progress {
+    this.#work.rows = 0
     if (this.#isIdle) return 'idle'
     if (!this.#source.isReady) return 'waiting'
-    const progress = this.#catchUp === null ? this.#next(bytesMax) : this.#merge(this.#catchUp, bytesMax)
-    if (typeof progress !== 'string' && !progress.more) this.#isNew = false
+    const progress = this.#next(bytesMax)
+    if (typeof progress === 'string') return progress
+    this.#isOpen = progress.more
+    if (!progress.more) this.#isNew = false
     return progress
   }
 
+  /** Stops reading a shared merged batch, so that its memory can be freed. */
+  release(): void {
+    this.#merging?.close()
+    this.#merging = null
+  }
+
   #next(bytesMax: number): Progress {
-    const { recent } = this.#source
+    if (this.#catchUp !== null) return this.#readCatchUp(this.#catchUp, bytesMax)
+    if (this.#merging !== null) return this.#readMerged(this.#merging, bytesMax)
+    const { recent, options } = this.#source
     this.#revision ??= recent.revision
-    if (this.#isNew && this.#wantsAll) return this.#begin(null, bytesMax)
-    if (this.#slot === null || this.#slot < recent.from) this.#slot = recent.slotAt(this.#revision)
-    if (this.#slot === null) return this.#begin(-1, bytesMax)
+    if (this.#isNew && this.#wantsAll) return this.#beginCatchUp(null, bytesMax)
+    if (this.#slot === null || this.#slot < recent.from) {
+      this.#slot = recent.slotAt(this.#revision)
+      this.#block = 0
+    }
+    if (this.#slot === null) return this.#beginCatchUp(-1, bytesMax)
     while (this.#slot < recent.slot) {
+      if (this.#work.rows >= options.rowsAtOnce) return 'later'
       const decree = recent.at(this.#slot + 1)
-      if (decree.beginsRestore && this.#revision < decree.revision) return this.#begin(null, bytesMax)
-      if (!decree.hasValues) return this.#begin(this.#slot, bytesMax)
-      const batch = decree.isWhole ? this.#transaction(decree, this.#revision) : this.#whole(decree, this.#revision)
-      if (batch !== null) {
-        this.#revision = batch.revision
-        return batch
+      if (decree.beginsRestore && this.#revision < decree.revision) return this.#beginCatchUp(null, bytesMax)
+      if (this.#shouldMerge(decree, this.#revision)) {
+        this.#merging = this.#source.mergedBatches.open(this.prefix, { slot: decree.slot, block: this.#block })
+        return this.#readMerged(this.#merging, bytesMax)
       }
-      this.#part = null
-      this.#slot += 1
-      this.#revision = Math.max(this.#revision, decree.revision)
+      if (!decree.hasValues) return this.#beginCatchUp(this.#slot, bytesMax)
+      const batches = this.#readBlock(decree, this.#revision)
+      if (batches?.more === false) this.#revision = batches.revision
+      this.#block += 1
+      if (this.#block >= decree.blocks.length) {
+        this.#slot += 1
+        this.#block = 0
+        this.#revision = Math.max(this.#revision, decree.revision)
+      }
+      if (batches !== null) return batches
     }
     this.#isIdle = true
-    return this.#isNew ? { revision: this.#revision, changes: [] } : 'idle'
+    return this.#isNew ? new EncodedBatches([{ revision: this.#revision, changes: [] }]) : 'idle'
   }
 
-  /** Begins a merged batch. `slot`: the client knows the changes up to this one; -1: unknown; null: it needs all entries. */
-  #begin(slot: number | null, bytesMax: number): Progress {
-    this.#part = null
-    const known = slot === null ? null : { slot, revision: this.#revision ?? 0 }
-    this.#catchUp = new CatchUp(this.prefix, this.#source, known)
-    return this.#merge(this.#catchUp, bytesMax)
+  /** The batches for the next block of the decree; null if the block has nothing for the client. */
+  #readBlock(decree: DecreeChanges, known: number): EncodedBatches | null {
+    const block = decree.blocks[this.#block]
+    this.#work.rows += NAME_ROWS
+    if (block === undefined || decree.revision <= known) return null
+    const encode = (): EncodedBatches | null => {
+      const indexes = block.matching(this.prefix, this.#work)
+      this.#work.rows += indexes.length
+      const batches = decree.batchesOf(block, indexes, known, this.#isOpen)
+      return batches.length === 0 ? null : new EncodedBatches(batches)
+    }
+    if (!this.#source.isShared(this.prefix)) return encode()
+    return this.#source.cache.get(`${decree.slot} ${this.#block} ${known} ${this.#isOpen} ${this.prefix}`, encode)
   }
 
-  #merge(catchUp: CatchUp, bytesMax: number): Progress {
-    const progress = catchUp.read(bytesMax)
-    if (typeof progress === 'string' || progress.more) return progress
-    this.#catchUp = null
-    this.#slot = catchUp.slot
+  /** Whether the client gets a shared merged batch in place of the transactions from the next block on. */
+  #shouldMerge(decree: DecreeChanges, known: number): boolean {
+    const { recent, options, ticks } = this.#source
+    // A client that resumes at an old revision gets the same time to catch up as one that has stayed.
+    const behindTicks = ticks - Math.max(decree.tick, this.#openedTick)
+    const isLagging = behindTicks >= options.lagTicks && recent.revision - known >= options.lagRevisions
+    if (this.#isOpen || (decree.hasValues && !isLagging)) return false
+    // A shared batch begins with a whole block, so the client must not know any of its changes.
+    return known <= decree.before || (decree.isWhole && known < (decree.blocks[this.#block]?.revisions[0] ?? 0))
+  }
+
+  #readMerged(merging: MergedReader, bytesMax: number): Progress {
+    const progress = merging.read(this.#work)
+    if (progress === 'later' || progress?.more === true) return progress
+    this.release()
+    if (progress === null) return this.#beginCatchUp(this.#slot, bytesMax)
+    this.#slot = merging.slot
+    this.#block = 0
     this.#revision = progress.revision
     return progress
   }
 
-  /** The first transaction of the decree that the client does not know. */
-  #transaction(decree: DecreeChanges, known: number): Batch | null {
-    if (this.#part?.decree !== decree) this.#part = { decree, indexes: decree.matching(this.prefix), next: 0 }
-    const { indexes, next } = this.#part
-    let from = next
-    while (from < indexes.length && (decree.revisions[indexes[from] ?? 0] ?? 0) <= known) from += 1
-    if (from === indexes.length) return null
-    let { latest } = this.#source
-    if (latest?.decree !== decree || latest.from !== from || latest.prefix !== this.prefix) {
-      const revision = decree.revisions[indexes[from] ?? 0] ?? 0
-      let to = from + 1
-      while (to < indexes.length && decree.revisions[indexes[to] ?? 0] === revision) to += 1
-      const changes = indexes.slice(from, to).map((index) => decree.change(index))
-      latest = { decree, prefix: this.prefix, from, to, batch: { revision, changes } }
-      this.#source.latest = latest
+  /** `slot`: the client knows the changes up to this one; -1: unknown; null: it needs all entries. */
+  #beginCatchUp(slot: number | null, bytesMax: number): Progress {
+    const known = slot === null ? null : { slot, revision: this.#revision ?? 0 }
+    this.#catchUp = new CatchUp(this.prefix, this.#source, known, this.#isOpen)
+    return this.#readCatchUp(this.#catchUp, bytesMax)
+  }
+
+  #readCatchUp(catchUp: CatchUp, bytesMax: number): Progress {
+    this.#work.rows += this.#source.options.rowsAtOnce
+    const progress = catchUp.read(bytesMax)
+    if (typeof progress === 'string') return progress
+    if (!progress.more) {
+      this.#catchUp = null
+      this.#slot = catchUp.slot
+      this.#block = 0
+      this.#revision = progress.revision
     }
-    this.#part.next = latest.to
-    return latest.batch
+    return new EncodedBatches([progress])
   }
-
-  /** All changes of a decree whose transactions cannot be told apart. */
-  #whole(decree: DecreeChanges, known: number): Batch | null {
-    if (decree.revision <= known) return null
-    const indexes = decree.matching(this.prefix).filter((index) => decree.isAfter(known, index))
-    if (indexes.length === 0) return null
-    const changes = indexes.map((index) => decree.change(index))
-    return { revision: decree.revision, changes, merged: true }
-  }
-}
-
-/** The changes of a decree that a client wants, of which it has received those before `next`. */
-interface Part {
-  readonly decree: DecreeChanges
-  readonly indexes: readonly number[]
-  next: number
 }

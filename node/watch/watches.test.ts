@@ -22,7 +22,7 @@ test('watches of one call, and those of equal and nested prefixes, are told of w
   client.stream.remove(3)
   client.told()
   node.write({ ab: 'y' }, { b: 'y' })
-  expect(client.told()).toEqual(['2: ab=y', '2: ab=y', '2: ab=y', '3: b=y'])
+  expect(client.told()).toEqual(['2: ab=y', '3: b=y', '2: ab=y', '2: ab=y'])
 })
 
 test('a decree whose transactions cannot be told apart is one merged batch', async () => {

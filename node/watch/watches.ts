@@ -1,6 +1,7 @@
 import { SlicedWork } from '../../proto/sliced-work.ts'
-import { type Merged, type WatchedRows, WatchHub } from './hub.ts'
+import { type Merged, WatchHub } from './hub.ts'
 import type { WatchOptions } from './options.ts'
+import type { WatchedRows } from './rows.ts'
 import { type WatchCall, WatchStream } from './stream.ts'
 
 /** Ticks between two signs of life. A timer may be late, and clients expect one every second. */
@@ -44,7 +45,7 @@ export class Watches implements WatchService {
 
   constructor(host: WatchesHost, options: Partial<WatchOptions> = {}) {
     this.#host = host
-    this.#hub = new WatchHub(host.rows, options)
+    this.#hub = new WatchHub(host.rows, (run) => host.soon(run), options)
     this.#work = new SlicedWork(undefined, undefined, (run) => host.soon(run))
   }
 

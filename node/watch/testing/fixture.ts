@@ -96,6 +96,11 @@ export class TestNode {
     return turns.length > 0
   }
 
+  /** Lets ticks pass. */
+  wait(ticks: number): void {
+    for (let tick = 0; tick < ticks; tick += 1) this.watches.tick(null)
+  }
+
   settle(): void {
     while (this.turn());
   }
@@ -114,6 +119,8 @@ function apart({ batches, revision }: WatchResponse): WatchResponse {
 /** A client with one call. */
 export class TestClient {
   readonly responses: WatchResponse[] = []
+  /** The size of each response, bytes. */
+  readonly sizes: number[] = []
   why: string | null = null
   /** Whether it reads what it gets. */
   reads = true
@@ -126,6 +133,7 @@ export class TestClient {
     const stream = node.watches.accept({
       write: (response, written) => {
         this.responses.push(apart(WatchResponse.decode(Uint8Array.from(response))))
+        this.sizes.push(response.length)
         this.#unread.push(written)
       },
       refuse: (why) => {
@@ -141,12 +149,17 @@ export class TestClient {
     return this
   }
 
+  /** Makes room for further responses. */
+  readOnce(): void {
+    for (const written of this.#unread.splice(0)) written()
+  }
+
   /** Takes what has arrived, as short texts: `revision flags: key=value …`. */
   told(): readonly string[] {
     do {
       this.#node.settle()
       if (!this.reads) break
-      for (const written of this.#unread.splice(0)) written()
+      this.readOnce()
     } while (this.#node.turn())
     return this.responses.splice(0).flatMap(({ batches }) => batches.map(textOf))
   }

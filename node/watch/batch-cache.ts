@@ -1,0 +1,28 @@
+import type { EncodedBatches } from './batch.ts'
+
+/** Enough for the blocks of the largest decree. */
+const BYTES_MAX = 8 * 1024 * 1024
+/** What an entry takes beside its key and its batches. */
+const ENTRY_BYTES = 200
+
+/** The batches that were encoded recently. Watches of the same prefix usually need the same ones, even in different calls. */
+export class BatchCache {
+  #entries = new Map<string, EncodedBatches | null>()
+  #bytes = 0
+
+  /** Calls `encode` unless its result is stored under `key`. */
+  get(key: string, encode: () => EncodedBatches | null): EncodedBatches | null {
+    const cached = this.#entries.get(key)
+    if (cached !== undefined) return cached
+    if (this.#bytes > BYTES_MAX) this.clear()
+    const batches = encode()
+    this.#entries.set(key, batches)
+    this.#bytes += ENTRY_BYTES + key.length + (batches?.bytes ?? 0)
+    return batches
+  }
+
+  clear(): void {
+    this.#entries = new Map()
+    this.#bytes = 0
+  }
+}

@@ -1,0 +1,72 @@
+import { partition } from '../shared/sorted-keys.ts'
+
+/** A change to a key. The encoded `KeyChange` is in the body of the decree, from `start` to `end`. */
+export interface Change {
+  readonly key: string
+  readonly revision: number
+  readonly start: number
+  readonly end: number
+}
+
+/** Scanning all keys is faster than sorting them for this many searches, or for this many keys. */
+const SCANS_MAX = 16
+/** Comparing a key with a prefix takes this share of the time for a row. */
+export const NAME_ROWS = 0.05
+
+/** Consecutive changes of a decree, few enough to be searched and sent in one slice of work. */
+export class ChangeBlock {
+  readonly keys: readonly string[]
+  readonly revisions: readonly number[]
+  /** Whether the next block continues the same batch. In that case, all changes of this block belong to that batch. */
+  readonly isContinued: boolean
+  /** Null if only the names are still held. A view of the body for each change would slow down the garbage collector. */
+  #values: { readonly body: Uint8Array; readonly starts: readonly number[]; readonly ends: readonly number[] } | null
+  /** The indexes of the changes, in the order of their keys; null until they are needed. */
+  #byKey: Uint32Array | null = null
+  #scans = 0
+
+  constructor(body: Uint8Array, changes: readonly Change[], isContinued: boolean) {
+    this.keys = changes.map(({ key }) => key)
+    this.revisions = changes.map(({ revision }) => revision)
+    this.#values = { body, starts: changes.map(({ start }) => start), ends: changes.map(({ end }) => end) }
+    this.isContinued = isContinued
+  }
+
+  /** Keeps only the names of the changed keys. */
+  forgetValues(): void {
+    this.#values = null
+  }
+
+  /** The encoded `KeyChange`. Throws an Error after `forgetValues`. */
+  change(index: number): Uint8Array {
+    if (this.#values === null) throw new Error(`the change of revision ${this.revisions[index]} is forgotten`)
+    const { body, starts, ends } = this.#values
+    return body.subarray(starts[index], ends[index])
+  }
+
+  /** The indexes of the changes to keys that start with `prefix`, ascending. Adds the cost of the search to `work`. */
+  matching(prefix: string, work: { rows: number }): readonly number[] {
+    const { keys } = this
+    const found: number[] = []
+    if (keys.length <= SCANS_MAX || prefix === '' || this.#scans++ < SCANS_MAX) {
+      for (let index = 0; index < keys.length; index += 1)
+        if (keys[index]?.startsWith(prefix) === true) found.push(index)
+      work.rows += keys.length * NAME_ROWS
+      return found
+    }
+    if (this.#byKey === null) {
+      // Any order will do in which keys with the same beginning are neighbours.
+      this.#byKey = Uint32Array.from(keys.keys()).sort((one, other) =>
+        (keys[one] ?? '') < (keys[other] ?? '') ? -1 : 1,
+      )
+      work.rows += keys.length
+    }
+    for (let at = partition(this.#byKey, (index) => (keys[index] ?? '') < prefix); at < keys.length; at += 1) {
+      const index = this.#byKey[at] ?? 0
+      if (keys[index]?.startsWith(prefix) !== true) break
+      found.push(index)
+    }
+    work.rows += 1 + found.length * NAME_ROWS
+    return found.sort((one, other) => one - other)
+  }
+}

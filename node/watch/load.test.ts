@@ -1,0 +1,173 @@
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import { ChangeBlock } from './change-block.ts'
+import type { WatchOptions } from './options.ts'
+import { TestClient, TestNode, type Writes } from './testing/fixture.ts'
+
+afterEach(() => vi.restoreAllMocks())
+
+/** Clients whose watches of all keys have begun. */
+function watchAll(node: TestNode, count: number): readonly TestClient[] {
+  const clients = Array.from({ length: count }, () => new TestClient(node).watch('', null))
+  for (const client of clients) client.told()
+  return clients
+}
+
+function manyKeys(count: number): Writes {
+  return Object.fromEntries(Array.from({ length: count }, (_, n) => [`k${n}`, 'v']))
+}
+
+describe('watches of the same prefix', () => {
+  test('share the encoding of transactions, even in different calls', async () => {
+    const node = await TestNode.open()
+    const clients = watchAll(node, 20)
+    const copied = vi.spyOn(ChangeBlock.prototype, 'change')
+    node.write({ a: '1' }, { b: '2' })
+    for (const client of clients) expect(client.told()).toEqual(['1: a=1', '2: b=2'])
+    expect(copied).toHaveBeenCalledTimes(2)
+  })
+
+  test('in one call get a large value only once', async () => {
+    const node = await TestNode.open()
+    const client = new TestClient(node)
+    for (let id = 1; id <= 10; id += 1) client.watch('', null, id)
+    client.told()
+    node.write({ a: 'v'.repeat(2_000_000) })
+    expect(client.told()).toHaveLength(10)
+    expect(client.sizes.reduce((sum, size) => sum + size)).toBeLessThan(2_001_000)
+  })
+})
+
+describe('a client that lags', () => {
+  const LAG = { lagTicks: 10, lagRevisions: 3, unreadBytesMax: 1 }
+
+  /** Two clients that have stopped reading: the first one after revision 1, and the second one after revision 3. */
+  async function stalled(options: Partial<WatchOptions> = {}) {
+    const node = await TestNode.open({ ...LAG, ...options })
+    const [first, second] = watchAll(node, 2) as [TestClient, TestClient]
+    first.reads = false
+    node.write({ a: '1' })
+    for (const client of [first, second]) client.told()
+    second.reads = false
+    node.write({ b: '2' }, { c: '3' })
+    second.told()
+    node.write({ a: '4' }, { d: '5' })
+    node.write({ c: null }, { a: '7' })
+    for (const client of [first, second]) client.reads = true
+    return { node, first, second }
+  }
+
+  test('gets each transaction of a burst if it continues soon', async () => {
+    const { node, second } = await stalled()
+    node.wait(LAG.lagTicks - 1)
+    expect(second.told()).toEqual(['4: a=4', '5: d=5', '6: -c', '7: a=7'])
+  })
+
+  test('gets each transaction if it lacks only a few', async () => {
+    const { node, second } = await stalled({ lagRevisions: 5 })
+    node.wait(LAG.lagTicks)
+    expect(second.told()).toEqual(['4: a=4', '5: d=5', '6: -c', '7: a=7'])
+  })
+
+  test('gets each key once, from a batch that it shares with clients at other revisions', async () => {
+    const { node, first, second } = await stalled()
+    node.wait(LAG.lagTicks)
+    const copied = vi.spyOn(ChangeBlock.prototype, 'change')
+    expect(second.told()).toEqual(['7 merged more: d=5', '7 merged: -c a=7'])
+    expect(first.told()).toEqual(['7 merged more: b=2', '7 merged more: d=5', '7 merged: -c a=7'])
+    expect(copied).toHaveBeenCalledTimes(4)
+  })
+
+  /** Lets the client receive the first part of a merged batch, and no more. */
+  function beginMerged(node: TestNode, client: TestClient): void {
+    node.wait(LAG.lagTicks)
+    client.readOnce()
+    client.reads = false
+    expect(client.told()).toEqual([expect.stringMatching(/^7 merged more: /)])
+    client.reads = true
+  }
+
+  test('receives the whole merged batch although its keys keep changing', async () => {
+    const { node, second } = await stalled()
+    beginMerged(node, second)
+    node.write({ a: '8', d: '8' })
+    expect(second.told()).toEqual(['7 merged: -c a=7', '8: a=8 d=8'])
+  })
+
+  test('begins its merged batch again if the memory is needed for another one', async () => {
+    const { node, first, second } = await stalled({ mergedBytesMax: 1_500 })
+    beginMerged(node, second)
+    node.write({ e: '8' })
+    node.wait(LAG.lagTicks)
+    first.told()
+    expect(second.told()).toEqual(['8 merged again: a=4 d=5 -c a=7 e=8'])
+  })
+
+  test('is not one that resumes at an old revision and reads promptly', async () => {
+    const { node } = await stalled()
+    node.wait(LAG.lagTicks)
+    expect(new TestClient(node).watch('', 3).told()).toEqual(['4: a=4', '5: d=5', '6: -c', '7: a=7'])
+  })
+})
+
+describe('a large decree', () => {
+  test('is read over several turns, and its revision is only reported when it has been sent', async () => {
+    const node = await TestNode.open({ rowsAtOnce: 10 })
+    const client = new TestClient(node).watch('k999', null)
+    client.told()
+    node.write(manyKeys(1_000))
+    let turns = 0
+    for (; !client.responses.some(({ batches }) => batches.length > 0); turns += 1) {
+      client.stream.beat()
+      client.readOnce()
+      expect(client.responses.filter(({ revision }) => revision > 0)).toEqual([])
+      expect(node.turn()).toBe(true)
+    }
+    expect(turns).toBeGreaterThan(50)
+    expect(client.told()).toEqual(['1: k999=v'])
+  })
+
+  test('reaches a watch that resumes while it is read, but not one that begins then', async () => {
+    const node = await TestNode.open({ rowsAtOnce: 10 })
+    watchAll(node, 1)
+    node.write({ a: '1' })
+    node.write(manyKeys(200))
+    const clients: [resumed: TestClient, begun: TestClient][] = []
+    do clients.push([new TestClient(node).watch('k0', 1), new TestClient(node).watch('k0', null)])
+    while (node.turn() && clients.length < 30)
+    for (const [resumed, begun] of clients) {
+      expect(resumed.told().join()).toMatch(/^(1:,)?2 more: k0=v,2:$/)
+      expect(begun.told()).toEqual(['2:'])
+    }
+  })
+
+  test('is sent in parts only where a single transaction is too large', async () => {
+    const node = await TestNode.open({ rowsAtOnce: 3 })
+    const [client] = watchAll(node, 1)
+    node.write({ a: '1', b: '1' }, { c: '2', d: '2' }, { e: '3', f: '3', g: '3', h: '3' }, { i: '4' })
+    expect(client?.told()).toEqual(['1: a=1 b=1', '2: c=2 d=2', '3 more: e=3 f=3 g=3', '3: h=3', '4: i=4'])
+  })
+
+  test('is sent again if its values are forgotten between two parts', async () => {
+    const node = await TestNode.open({ responseBytes: 1, unreadBytesMax: 1, valueBytesMax: 1 })
+    const [client] = watchAll(node, 1) as [TestClient]
+    client.reads = false
+    node.write({ a: '1', b: '1' })
+    expect(client.told()).toEqual(['1 more: a=1'])
+    node.write({ a: null })
+    client.reads = true
+    expect(client.told()).toEqual(['0 merged more again: -a', '1 merged more: b=1', '2 merged:'])
+  })
+})
+
+test('a turn looks at a bounded number of decrees, however many watches resume', async () => {
+  const node = await TestNode.open({ rowsAtOnce: 10 })
+  watchAll(node, 1)
+  for (let slot = 0; slot < 1_000; slot += 1) node.write({ a: 'v' })
+  node.watches.refuse('')
+  node.wait(1)
+  const client = new TestClient(node)
+  for (let id = 1; id <= 20; id += 1) client.watch(`other ${id}`, 1, id)
+  const searched = vi.spyOn(ChangeBlock.prototype, 'matching')
+  for (; node.turn(); searched.mockClear()) expect(searched.mock.calls.length).toBeLessThan(500)
+  expect(client.told()).toEqual(Array(20).fill('1000:'))
+})

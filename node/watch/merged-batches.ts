@@ -1,0 +1,185 @@
+import { partition } from '../shared/sorted-keys.ts'
+import { EncodedBatches } from './batch.ts'
+import { type ChangeBlock, NAME_ROWS } from './change-block.ts'
+import type { DecreeChanges } from './decree-changes.ts'
+import type { WatchHub } from './hub.ts'
+import { changeTo, headOf, ROW_BYTES } from './rows.ts'
+
+/** A block of a decree. */
+interface Position {
+  readonly slot: number
+  readonly block: number
+}
+
+/** Reads a merged batch for one watch. */
+export interface MergedReader {
+  /** The batch leads to the state after this slot. */
+  readonly slot: number
+  /** Returns the next part, and adds its cost to `work`. Returns null if the batch cannot be completed from memory. */
+  read(work: { rows: number }): EncodedBatches | 'later' | null
+  /** Must be called once. */
+  close(): void
+}
+
+/** What a key in a set, or a part in a list, takes in memory beside its content. */
+const KEY_BYTES = 50
+const PART_BYTES = 300
+
+/** The merged batches for lagging watches, within a bound on their memory. */
+export class MergedBatches {
+  readonly #hub: WatchHub
+  /** Oldest first. */
+  readonly #all = new Set<MergedBatch>()
+  /** For each prefix, the batch that further watches can still join. */
+  readonly #latest = new Map<string, MergedBatch>()
+  #bytes = 0
+
+  constructor(hub: WatchHub) {
+    this.#hub = hub
+  }
+
+  /** Begins a batch for a watch that lacks all changes from this position on. */
+  open(prefix: string, from: Position): MergedReader {
+    const latest = this.#latest.get(prefix)
+    const batch = latest !== undefined && latest.slot >= from.slot ? latest : new MergedBatch(prefix, this.#hub)
+    this.#latest.set(prefix, batch)
+    this.#all.add(batch)
+    batch.readers += 1
+    /** The number of parts that are left; null until the batch reaches back to `from`. */
+    let left: number | null = null
+    return {
+      slot: batch.slot,
+      read: (work) => {
+        if (left === null) {
+          if (!this.#extend(batch, from, work)) return null
+          if (isBefore(from, batch.start)) return 'later'
+          left = partition(batch.parts, ({ position }) => !isBefore(position, from))
+        }
+        if (left === 0) return batch.empty
+        left -= 1
+        return batch.parts[left]?.batches ?? null
+      },
+      close: () => {
+        batch.readers -= 1
+      },
+    }
+  }
+
+  /** Frees the batches that are too old for further watches and that no watch is reading. Call it at every tick. */
+  dropUnused(): void {
+    for (const batch of this.#all) {
+      if (this.#hub.ticks - batch.tick < this.#hub.options.lagTicks) return
+      if (this.#latest.get(batch.prefix) === batch) this.#latest.delete(batch.prefix)
+      if (batch.readers === 0) this.#drop(batch)
+    }
+  }
+
+  /** Returns false if the batch cannot be extended, or was dropped. */
+  #extend(batch: MergedBatch, to: Position, work: { rows: number }): boolean {
+    if (!this.#all.has(batch)) return false
+    const bytesBefore = batch.bytes
+    const canExtend = batch.extend(to, work)
+    this.#bytes += batch.bytes - bytesBefore
+    // Clients that do not read must not keep the memory from those that do.
+    for (const oldest of this.#all) {
+      if (this.#bytes <= this.#hub.options.mergedBytesMax) break
+      this.#drop(oldest)
+    }
+    return canExtend && this.#all.has(batch)
+  }
+
+  #drop(batch: MergedBatch): void {
+    this.#all.delete(batch)
+    if (this.#latest.get(batch.prefix) === batch) this.#latest.delete(batch.prefix)
+    this.#bytes -= batch.bytes
+    batch.clear()
+  }
+}
+
+/**
+ * The last change of each key with a prefix, up to a fixed slot. The changes are collected backwards from that slot, one part
+ * for each block. So watches at different positions share the batch: each one needs the parts from its own position on. Later
+ * writes do not affect the batch, so even a client that is slower than the writers receives all of it.
+ */
+class MergedBatch {
+  readonly prefix: string
+  readonly slot: number
+  readonly tick: number
+  /** The batch for a watch that lacks none of the parts. */
+  readonly empty: EncodedBatches
+  /** Newest first, which is the reverse of the order in which they are sent. */
+  parts: { readonly position: Position; readonly batches: EncodedBatches }[] = []
+  /** The parts cover all changes from this position on. */
+  start: Position
+  bytes = 0
+  readers = 0
+  readonly #hub: WatchHub
+  readonly #keys = new Set<string>()
+
+  constructor(prefix: string, hub: WatchHub) {
+    this.prefix = prefix
+    this.#hub = hub
+    this.slot = hub.recent.slot
+    this.tick = hub.ticks
+    this.start = { slot: this.slot + 1, block: 0 }
+    this.empty = new EncodedBatches([{ revision: hub.recent.revision, changes: [], merged: true }])
+  }
+
+  /** Does one slice of the work to reach back to `to`. Returns false if a change on the way is lost. */
+  extend(to: Position, work: { rows: number }): boolean {
+    const { recent, options } = this.#hub
+    while (isBefore(to, this.start) && work.rows < options.rowsAtOnce) {
+      const slot = this.start.block > 0 ? this.start.slot : this.start.slot - 1
+      if (slot <= recent.from) return false
+      const decree = recent.at(slot)
+      if (decree.beginsRestore) return false
+      const position = { slot, block: Math.max(0, (this.start.block || decree.blocks.length) - 1) }
+      const block = decree.blocks[position.block]
+      if (block !== undefined && !this.#addPart(decree, block, position, work)) return false
+      work.rows += NAME_ROWS
+      this.start = position
+    }
+    return true
+  }
+
+  clear(): void {
+    this.parts = []
+    this.#keys.clear()
+  }
+
+  /** Adds the changes of a block that no later ones replace. If one of them is lost, it adds nothing and returns false. */
+  #addPart(decree: DecreeChanges, block: ChangeBlock, position: Position, work: { rows: number }): boolean {
+    const found = new Map<string, Uint8Array>()
+    const indexes = block.matching(this.prefix, work)
+    work.rows += indexes.length
+    for (const index of indexes.toReversed()) {
+      const key = block.keys[index] ?? ''
+      if (this.#keys.has(key) || found.has(key)) continue
+      const change = decree.hasValues ? block.change(index) : this.#readRow(key)
+      if (change === null) return false
+      found.set(key, change)
+    }
+    if (found.size === 0) return true
+    const changes = [...found.values()].reverse()
+    const batches = new EncodedBatches([
+      { revision: this.empty.revision, changes, merged: true, more: this.parts.length > 0 },
+    ])
+    for (const key of found.keys()) this.#keys.add(key)
+    this.parts.push({ position, batches })
+    this.bytes += PART_BYTES + found.size * KEY_BYTES + batches.bytes
+    work.rows += batches.bytes / ROW_BYTES
+    return true
+  }
+
+  /** The key's last change up to `slot`, from the store; null if the key has changed since, or its tombstone is gone. */
+  #readRow(key: string): Uint8Array | null {
+    const row = this.#hub.rows.entry(key)
+    if (row === undefined) return null
+    const head = headOf(row)
+    return head.slot <= this.slot ? changeTo(key, row, head) : null
+  }
+}
+
+function isBefore(one: Position, other: Position): boolean {
+  return one.slot < other.slot || (one.slot === other.slot && one.block < other.block)
+}
