@@ -1,6 +1,7 @@
 import { status } from '@grpc/grpc-js'
 import { beforeEach, expect, test, vi } from 'vitest'
 import { WatchRequest, type WatchResponse } from '../../proto/gen/decree/v1/store.ts'
+import { nextTurn } from '../../proto/timers.ts'
 import { asBuffer } from '../codec/records.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { TestNode } from '../watch/testing/fixture.ts'
@@ -54,6 +55,15 @@ test('watches begin and end as the client says', async () => {
   await until(() => expect(node.watches.size).toBe(1))
   client.call.cancel()
   expect(node.watches.size).toBe(0)
+})
+
+test('a request with many watches is carried out over several turns', async () => {
+  const client = open()
+  client.call.send({ begin: Array.from({ length: LIMITS.callWatchesMax }, (_, id) => begin(id, 'a')), end: [] })
+  for (let size = 0; size < LIMITS.callWatchesMax; size = node.watches.size) {
+    await nextTurn()
+    expect(node.watches.size - size).toBeLessThan(1_000)
+  }
 })
 
 test.each([

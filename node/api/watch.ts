@@ -3,6 +3,7 @@ import { limits } from '../../lang/limits.ts'
 import { encodedBy } from '../../proto/encode.ts'
 import type { WatchBegin } from '../../proto/gen/decree/v1/store.ts'
 import type { WireReader } from '../../proto/reader.ts'
+import { SlicedWork } from '../../proto/sliced-work.ts'
 import { callerOf, type Gatekeeper } from '../access/index.ts'
 import { asBuffer } from '../codec/records.ts'
 import { LIMITS } from '../shared/limits.ts'
@@ -11,11 +12,18 @@ import type { ServedCall, WatchService } from '../watch/index.ts'
 import type { StreamCall } from './answer-stream.ts'
 import { readerOf } from './frame-reader.ts'
 
+/** A `WatchRequest` that is carried out in steps. The result is a sentence if the request is malformed. */
+type Request = Generator<void, string | null, void>
+
+/** What it costs to decode, begin or end one watch. */
+const STEP_UNITS = 1_024
+
 /** The open `Watch` calls of a node. */
 export class WatchCalls {
   readonly #watches: WatchService | null
   readonly #gatekeeper: Gatekeeper | null
   readonly #streams = new Set<ServedCall>()
+  readonly #work = new SlicedWork()
   #isClosed = false
 
   /** `watches`: null if the host does not serve any. `gatekeeper`: null if everybody may watch everything. */
@@ -50,20 +58,41 @@ export class WatchCalls {
     const end = (): void => {
       if (this.#streams.delete(stream)) watches.end(stream)
     }
+    /** The requests that are not done yet. Usually at most one, because the call is paused meanwhile. */
+    const requests: Request[] = []
+    let hasSentAll = false
+    const endIfDone = (): void => {
+      // A client that has sent all its requests still wants the changes.
+      if (!hasSentAll || requests.length > 0 || stream.size > 0 || !this.#streams.has(stream)) return
+      end()
+      call.end()
+    }
+    const slice = (units: number): number => {
+      let spent = 0
+      for (; requests[0] !== undefined && spent < units && this.#streams.has(stream); spent += STEP_UNITS) {
+        const { done, value: problem } = requests[0].next()
+        if (done !== true) continue
+        requests.shift()
+        if (problem === null) continue
+        end()
+        refuse(status.INVALID_ARGUMENT, problem)
+      }
+      if (requests.length > 0 && this.#streams.has(stream)) this.#work.add(slice)
+      else call.resume()
+      endIfDone()
+      return spent
+    }
     call.on('data', (message) => {
       if (!this.#streams.has(stream)) return
-      const problem = take(message, watches, stream, (prefix) => this.#mayWatch(call, prefix))
-      if (problem === null) return
-      end()
-      refuse(status.INVALID_ARGUMENT, problem)
+      requests.push(take(message, watches, stream, (prefix) => this.#mayWatch(call, prefix)))
+      call.pause()
+      this.#work.add(slice)
     })
     call.on('cancelled', end)
     call.on('error', end)
-    // A client that has sent all its requests still wants the changes.
     call.on('end', () => {
-      if (stream.size > 0 || !this.#streams.has(stream)) return
-      end()
-      call.end()
+      hasSentAll = true
+      endIfDone()
     })
   }
 
@@ -82,32 +111,40 @@ export class WatchCalls {
 
 const STOPPING = 'This node is stopping.'
 
-/** Begins and ends watches as a `WatchRequest` says. Returns a sentence if it is malformed. */
-function take(
+/** Begins and ends watches as a `WatchRequest` says. */
+function* take(
   message: Buffer,
   watches: WatchService,
   stream: ServedCall,
   mayWatch: (prefix: string) => boolean,
-): string | null {
+): Request {
   const begins: WatchBegin[] = []
   const ends: number[] = []
   try {
     const reader = readerOf(message)
-    reader.message(message.length, (tag) => {
+    while (reader.pos < message.length) {
+      const tag = reader.uint32()
       if (tag === 10) begins.push(readBegin(reader, reader.partEnd(message.length)))
       else if (tag === 16) ends.push(reader.count())
       else if (tag === 18) {
         const end = reader.partEnd(message.length)
-        while (reader.pos < end) ends.push(reader.count())
+        while (reader.pos < end) {
+          ends.push(reader.count())
+          yield
+        }
         reader.ends(end)
-      } else return false
+      } else reader.pass(tag, message.length)
       if (begins.length > LIMITS.callWatchesMax) throw new Error(`it begins more than ${LIMITS.callWatchesMax} watches`)
-      return true
-    })
+      yield
+    }
+    reader.ends(message.length)
   } catch (error) {
     return `The request cannot be decoded: ${reasonOf(error)}.`
   }
-  for (const id of ends) stream.remove(id)
+  for (const id of ends) {
+    stream.remove(id)
+    yield
+  }
   for (const { id, prefix, after: known = null, cluster = watches.cluster } of begins) {
     // Revisions of another cluster, perhaps a lost one at the same address, say nothing about this one.
     const after = known !== null && cluster !== watches.cluster ? 0 : known
@@ -117,6 +154,7 @@ function take(
       return `A call can have ${LIMITS.callWatchesMax} watches; open another one.`
     if (mayWatch(prefix)) watches.begin(stream, id, prefix, after)
     else stream.deny(id, `the access token may not read all keys that start with ${JSON.stringify(prefix)}`)
+    yield
   }
   return null
 }
