@@ -114,9 +114,11 @@ export const LIMITS = {
   loadsInFlightMax: 8,
   /** Maximum number of watches of a connection. The server has the same limit for a call. */
   watchesMax: 10_000,
-  /** A watch buffers so many batches for a slow reader, or so many bytes. The server merges what comes after them. */
-  watchBatchesMax: 1_000,
+  /** A watch buffers this many bytes for a slow reader. It fetches further changes when the reader has caught up. */
   watchBytesMax: 4 * MiB,
+  /** The buffered batches are merged if there are this many or the buffer is full, and the oldest has waited `watchLagMs`. */
+  watchBatchesMax: 1_000,
+  watchLagMs: 200,
   /** A server of watches that has sent nothing for this time is replaced by another one. It sends something every second. */
   watchSilentMs: 3_000,
   /** Interval of the checks for that. */

@@ -1,8 +1,5 @@
-import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
-import { withJson } from '../program/result.ts'
-import { decodeValue } from '../value.ts'
-import { checkWatch, type WatchBatch, type WatchChange, type WatchOptions } from './options.ts'
-import type { WholeBatch } from './parts.ts'
+import { decodeBatch } from './decode.ts'
+import { checkWatch, type WatchBatch, type WatchOptions } from './options.ts'
 import type { Watches } from './watches.ts'
 import type { Watching } from './watching.ts'
 
@@ -39,7 +36,9 @@ function iterationOf(watching: Watching): AsyncIterableIterator<WatchBatch, void
   const iteration: AsyncIterableIterator<WatchBatch, void, undefined> = {
     async next() {
       const batch = await watching.next()
-      return batch === undefined ? { done: true, value: undefined } : { done: false, value: decodeBatch(batch) }
+      return batch === undefined
+        ? { done: true, value: undefined }
+        : { done: false, value: decodeBatch(batch, watching.isShared) }
     },
     async return() {
       watching.end()
@@ -49,19 +48,6 @@ function iterationOf(watching: Watching): AsyncIterableIterator<WatchBatch, void
   }
   DROPPED.register(iteration, watching)
   return iteration
-}
-
-function decodeBatch({ revision, changes, merged, reset }: WholeBatch): WatchBatch {
-  return withJson({ revision: BigInt(revision), changes: changes.map(decodeChange), merged, reset })
-}
-
-function decodeChange({ key, value, version, revision }: KeyChange): WatchChange {
-  return withJson({
-    key,
-    value: value === undefined ? null : decodeValue(value),
-    version: BigInt(version),
-    revision: BigInt(revision),
-  })
 }
 
 // biome-ignore lint/correctness/useYield: it fails at the first step.

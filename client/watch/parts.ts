@@ -13,6 +13,9 @@ export interface WholeBatch {
   readonly bytes: number
 }
 
+/** A `WatchBatch` without the ids of its watches. */
+type Part = Pick<WatchBatch, 'revision' | 'merged' | 'reset' | 'more' | 'again'> & Pick<WholeBatch, 'changes'>
+
 /** Joins the parts in which a server sends a large batch. */
 export class Parts {
   readonly #changes = new Map<string, KeyChange>()
@@ -26,7 +29,7 @@ export class Parts {
   }
 
   /** Returns the whole batch if this is its last part. */
-  add({ revision, changes, merged, reset, more, again }: WatchBatch): WholeBatch | undefined {
+  add({ revision, changes, merged, reset, more, again }: Part): WholeBatch | undefined {
     if (again) this.clear()
     // The usual case: a transaction, which changes each key once.
     if (!merged && !reset && !more && this.#changes.size === 0) {

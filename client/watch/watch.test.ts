@@ -1,11 +1,14 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import type { Database } from '../database.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { failure } from '../testing/connections.ts'
+import { encodeValue } from '../value.ts'
 import type { WatchBatch, WatchOptions } from './options.ts'
+import { Parts } from './parts.ts'
 import { changed, FakeNodes } from './testing/fake-nodes.ts'
 
 const open: Database[] = []
@@ -307,23 +310,59 @@ describe('a slow reader', () => {
 
   test('has a bounded buffer; when it has read that, the server sends what it has missed', async () => {
     const { nodes, iterator } = await unread()
-    for (let revision = 10; revision < 3_000; revision += 1) {
-      nodes.call.send('k', revision, [changed('k', 'v', revision)])
-    }
+    const value = 'v'.repeat(LIMITS.watchBytesMax / 10)
+    for (let revision = 10; revision < 30; revision += 1)
+      nodes.call.send('k', revision, [changed('k', value, revision)])
     await settle()
     expect(nodes.call.ended).toEqual(['k'])
-    const last = 10 + LIMITS.watchBatchesMax - 1
-    for (let revision = 10; revision <= last; revision += 1) {
-      const { value } = await iterator.next()
-      expect(value.revision).toBe(BigInt(revision))
+    for (let revision = 10; revision < 20; revision += 1) {
+      expect((await iterator.next()).value.revision).toBe(BigInt(revision))
     }
     await settle()
     expect(nodes.call.begun).toEqual(['k>1', 'other>1'])
     const next = iterator.next()
     await settle()
-    expect(nodes.call.begun).toEqual(['k>1', 'other>1', `k>${last}`])
+    expect(nodes.call.begun).toEqual(['k>1', 'other>1', 'k>19'])
     nodes.call.send('k', 4_000, [changed('k', 'v', 3_999)], { merged: true })
     expect(brief((await next).value)).toBe('4000 k=v merged')
+  })
+
+  /** Sends transactions from revision 10 on, which write `k0` and `k1` in turn. */
+  function burst({ call }: FakeNodes, count: number): void {
+    for (let revision = 10; revision < 10 + count; revision += 1) {
+      call.send('k', revision, [changed(`k${revision % 2}`, `${revision}`, revision)])
+    }
+  }
+
+  test.each([
+    ['a long burst that it reads promptly', 5 * LIMITS.watchBatchesMax, LIMITS.watchLagMs - 1],
+    ['a short burst that it reads late', LIMITS.watchBatchesMax - 1, 10 * LIMITS.watchLagMs],
+  ])('gets each transaction of %s', async (_, count, delayMs) => {
+    const { nodes, iterator } = await unread()
+    burst(nodes, count)
+    await vi.advanceTimersByTimeAsync(delayMs)
+    for (let revision = 10; revision < 10 + count; revision += 1) {
+      expect(brief((await iterator.next()).value)).toBe(`${revision} k${revision % 2}=${revision}`)
+    }
+  })
+
+  test('gets a long backlog that it reads late as one merged batch', async () => {
+    const { nodes, iterator } = await unread()
+    burst(nodes, LIMITS.watchBatchesMax)
+    nodes.call.send('k', 2_000, [changed('k0', null, 2_000)])
+    await vi.advanceTimersByTimeAsync(LIMITS.watchLagMs)
+    expect(brief((await iterator.next()).value)).toBe('2000 k1=1009 k0=null merged')
+    nodes.call.send('k', 2_001, [changed('k0', 'v', 2_001)])
+    expect(brief((await iterator.next()).value)).toBe('2001 k0=v')
+  })
+
+  test('gets a reset if its merged backlog contains one', async () => {
+    const { nodes, iterator } = await unread()
+    burst(nodes, LIMITS.watchBatchesMax)
+    nodes.call.send('k', 5, [changed('k2', 'a', 4), changed('k3', 'b', 5)], { reset: true })
+    nodes.call.send('k', 6, [changed('k2', null, 6), changed('k4', 'c', 6)])
+    await vi.advanceTimersByTimeAsync(LIMITS.watchLagMs)
+    expect(brief((await iterator.next()).value)).toBe('6 k3=b k4=c reset')
   })
 
   test('has a buffer of 4 MiB at most, also for the parts of a batch', async () => {
@@ -344,6 +383,96 @@ describe('a slow reader', () => {
       nodes.call.send('k', 7, [changed(key, large, 7)], { more: index < 8 })
     })
     expect((await next).value).toMatchObject({ changes: { length: 9 }, reset: false })
+  })
+})
+
+describe('watches of the same prefix', () => {
+  /** Watches with the ids 1 to `count`, which have got revision 6 together and have read it. */
+  async function joined(count: number) {
+    const nodes = await nodesAt('a:1')
+    const iterators = Array.from({ length: count }, () => nodes.db.watch('k', { after: 5 })[Symbol.asyncIterator]())
+    await settle()
+    const also = Array.from({ length: count - 1 }, (_, n) => n + 2)
+    nodes.call.send('k', 6, [changed('k', 'v', 6)], { watch: 1, also })
+    for (const iterator of iterators) await iterator.next()
+    await settle()
+    const send = (revision: number, changes: readonly KeyChange[]) =>
+      nodes.call.send('k', revision, changes, { watch: 1 })
+    const take = async (n: number): Promise<WatchBatch> => (await iterators[n]!.next()).value
+    return { nodes, iterators, send, take }
+  }
+
+  test('share one watch on the server once it has sent them the same batch, until the last one ends', async () => {
+    const { nodes, iterators, send, take } = await joined(3)
+    expect(nodes.call.requests.flatMap(({ end }) => end)).toEqual([2, 3])
+    await iterators[0]?.return?.()
+    send(7, [changed('k', 'w', 7)])
+    expect([brief(await take(1)), brief(await take(2))]).toEqual(['7 k=w', '7 k=w'])
+    nodes.call.end()
+    await reconnect()
+    expect(nodes.call.begun).toEqual(['k>7'])
+    for (const iterator of iterators) await iterator.return?.()
+    expect(nodes.call.isOver).toBe(true)
+  })
+
+  test('each get a value that they can modify', async () => {
+    const { send, take } = await joined(2)
+    const create = () => ({ rows: [{ n: 1 }], bytes: Uint8Array.of(1), ['__proto__']: { n: 1 } })
+    send(7, [{ ...changed('k', null, 7), value: encodeValue(create(), 'value') }])
+    const value = (await take(0)).changes[0]?.value as ReturnType<typeof create>
+    expect(Object.entries(value).toSorted()).toEqual(Object.entries(create()).toSorted())
+    value.rows[0]!.n = 2
+    value.bytes[0] = 2
+    Object.getOwnPropertyDescriptor(value, '__proto__')!.value.n = 2
+    const other = (await take(1)).changes[0]?.value as object
+    expect(Object.entries(other).toSorted()).toEqual(Object.entries(create()).toSorted())
+  })
+
+  test('share the work of merging, even if they lag at different revisions', async () => {
+    const { send, take } = await joined(10)
+    let revision = 6
+    const write = () => {
+      for (let n = 0; n < 2 * LIMITS.watchBatchesMax; n += 1) send(++revision, [changed('k', `${revision}`, revision)])
+    }
+    write()
+    for (let n = 0; n < 10; n += 1) for (let steps = 0; steps < n; steps += 1) await take(n)
+    for (const round of [1, 2]) {
+      await vi.advanceTimersByTimeAsync(LIMITS.watchLagMs)
+      const last = revision
+      const added = vi.spyOn(Parts.prototype, 'add')
+      for (let n = 0; n < 10; n += 1) {
+        expect(brief(await take(n))).toBe(`${last} k=${last} merged`)
+        if (n === 0) write()
+      }
+      // In the second round, the readers start together: there is one merge, and the batches of `write` arrive.
+      if (round === 2) expect(added).toHaveBeenCalledTimes(4 * LIMITS.watchBatchesMax)
+      added.mockRestore()
+    }
+  })
+
+  test('do not wait for one that does not read, which continues by itself later', async () => {
+    const { nodes, send, take } = await joined(2)
+    const value = 'v'.repeat(LIMITS.watchBytesMax / 4)
+    for (let revision = 7; revision < 20; revision += 1) {
+      send(revision, [changed('k', value, revision)])
+      expect((await take(0)).revision).toBe(BigInt(revision))
+    }
+    for (let revision = 7; revision <= 11; revision += 1) expect((await take(1)).revision).toBe(BigInt(revision))
+    const next = take(1)
+    await settle()
+    expect(nodes.call.begun).toEqual(['k>5', 'k>5', 'k>11'])
+    nodes.call.send('k', 19, [changed('k', 'w', 19)], { merged: true })
+    expect(brief(await next)).toBe('19 k=w merged')
+  })
+
+  test('get large batches in different turns of the event loop', async () => {
+    const { iterators, send } = await joined(10)
+    let received = 0
+    const all = iterators.map((iterator) => iterator.next().then(() => (received += 1)))
+    send(7, [changed('k', 'v'.repeat(1_000_000), 7)])
+    await new Promise((resolve) => setImmediate(resolve))
+    expect(received).toBeLessThan(5)
+    await Promise.all(all)
   })
 })
 

@@ -3,6 +3,7 @@ import { LIMITS } from '../limits.ts'
 import { onAbort } from '../session/cancellation.ts'
 import type { Connection } from '../session/connection.ts'
 import { type Feed, type FeedEvents, openFeed } from './feed.ts'
+import { Pacer } from './pacer.ts'
 import { Watching } from './watching.ts'
 
 /** Where a watch begins. */
@@ -18,6 +19,7 @@ export interface WatchStart {
 export class Watches {
   readonly #session: Connection
   readonly #feed: Feed
+  readonly #pacer = new Pacer()
   readonly #all = new Set<Watching>()
   #isClosed = false
 
@@ -39,7 +41,7 @@ export class Watches {
 
   /** Begins a watch, which must be ended. */
   begin(prefix: string, { after, showsFirst, signal }: WatchStart): Watching {
-    const watching: Watching = new Watching(this.#feed, prefix, showsFirst, () => {
+    const watching: Watching = new Watching(this.#feed, this.#pacer, prefix, showsFirst, () => {
       forget?.()
       this.#all.delete(watching)
     })

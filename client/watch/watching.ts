@@ -1,42 +1,59 @@
-import type { WatchBatch } from '../../proto/gen/decree/v1/store.ts'
 import type { DecreeError } from '../errors.ts'
-import { LIMITS } from '../limits.ts'
-import type { Fed, Feed } from './feed.ts'
-import { Parts, type WholeBatch } from './parts.ts'
+import { Backlog, BatchList } from './backlog.ts'
+import type { Feed } from './feed.ts'
+import type { Delivery, Pacer } from './pacer.ts'
+import type { WholeBatch } from './parts.ts'
+import { type Subscriber, Subscription } from './subscription.ts'
 
-/**
- * One watch. It is served by the feed except while its reader is slow: if the backlog is full, the server ends the watch,
- * and begins it again when the reader has taken everything. What has changed meanwhile then comes merged.
- */
-export class Watching implements Fed {
-  readonly prefix: string
-  readonly #feed: Feed
-  readonly #parts = new Parts()
-  readonly #backlog = new Backlog()
-  /** Whether the first batch is shown even if it has no changes. */
-  readonly #showsFirst: boolean
+/** A pending call of `next`. */
+interface Reader {
+  readonly resolve: (batch: WholeBatch | undefined) => void
+  readonly reject: (error: DecreeError) => void
+}
+
+/** One watch of the application. Watches of the same prefix may get the same batch objects, so these must not be modified. */
+export class Watching implements Subscriber {
+  subscription: Subscription
+  backlog: Backlog
+  readonly #pacer: Pacer
   /** Called at the end. */
   readonly #release: () => void
-  #isNew = true
-  /** All changes up to this revision have arrived. */
-  after = 0
-  cluster: string | undefined
-  /** The id at the feed while the watch is served. */
-  #id = 0
-  #state: 'starting' | 'served' | 'resting' | 'ended' = 'starting'
+  readonly #readers: Reader[] = []
+  /** The revision of the last batch that was taken, or at which the watch began. */
+  #taken = 0
+  #isDeliveryDue = false
+  #hasEnded = false
+  /** The error that the next reader gets. */
+  #error: DecreeError | undefined
 
-  constructor(feed: Feed, prefix: string, showsFirst: boolean, release: () => void) {
-    this.#feed = feed
-    this.prefix = prefix
-    this.#showsFirst = showsFirst
+  /** `showsFirst`: whether the first batch is shown even if it has no changes. */
+  constructor(feed: Feed, pacer: Pacer, prefix: string, showsFirst: boolean, release: () => void) {
+    this.subscription = new Subscription(feed, pacer, prefix, showsFirst)
+    this.subscription.subscribers.add(this)
+    this.backlog = new Backlog(this.subscription.batches)
+    this.#pacer = pacer
     this.#release = release
+  }
+
+  /** The reader has taken all changes up to this revision. */
+  get after(): number {
+    return this.backlog.count === 0 && !this.#hasEnded ? this.subscription.after : this.#taken
+  }
+
+  get isAwaited(): boolean {
+    return this.#readers.length > 0
+  }
+
+  /** Whether other watches get the same batches. */
+  get isShared(): boolean {
+    return this.subscription.subscribers.size > 1
   }
 
   /** Begins with the changes after this revision. */
   start(after: number): void {
-    if (this.#state !== 'starting') return
-    this.after = after
-    this.#serve()
+    if (this.#hasEnded) return
+    this.#taken = after
+    this.subscription.start(after)
   }
 
   /**
@@ -44,114 +61,46 @@ export class Watching implements Fed {
    * changes are left out, except for one with `reset`.
    */
   next(): Promise<WholeBatch | undefined> {
-    const next = this.#backlog.next()
-    if (this.#state === 'resting' && this.#backlog.isAwaited) this.#serve()
-    return next
-  }
-
-  /** Ends the watch for its reader and on the server. */
-  end(error?: DecreeError): void {
-    if (this.#state === 'ended') return
-    if (this.#state === 'served') this.#feed.remove(this.#id)
-    this.#state = 'ended'
-    this.#parts.clear()
-    this.#backlog.end(error)
-    this.#release()
-  }
-
-  received(part: WatchBatch): void {
-    const batch = this.#parts.add(part)
-    if (batch !== undefined) this.#complete(batch)
-    // A batch of any size must reach a reader who waits for it.
-    if (!this.#backlog.isAwaited && this.#backlog.isFull(this.#parts.bytes)) this.#rest()
-  }
-
-  progressed(revision: number): void {
-    this.after = Math.max(this.after, revision)
-  }
-
-  interrupted(): void {
-    this.#parts.clear()
-  }
-
-  #complete(batch: WholeBatch): void {
-    // Those of another cluster may be lower.
-    if (batch.reset) this.after = batch.revision
-    else this.progressed(batch.revision)
-    const isShown = batch.changes.length > 0 || (this.#isNew ? this.#showsFirst : batch.reset)
-    this.#isNew = false
-    if (isShown) this.#backlog.add(batch)
-  }
-
-  #serve(): void {
-    this.#state = 'served'
-    this.#id = this.#feed.add(this)
-  }
-
-  #rest(): void {
-    this.#state = 'resting'
-    this.#feed.remove(this.#id)
-    this.#parts.clear()
-  }
-}
-
-interface Reader {
-  readonly resolve: (batch: WholeBatch | undefined) => void
-  readonly reject: (error: DecreeError) => void
-}
-
-/** The batches that the reader of a watch has not taken yet, or the readers that wait for one. */
-class Backlog {
-  #batches: WholeBatch[] = []
-  #bytes = 0
-  readonly #readers: Reader[] = []
-  #hasEnded = false
-  /** The error that the next reader gets. */
-  #error: DecreeError | undefined
-
-  get isAwaited(): boolean {
-    return this.#readers.length > 0
-  }
-
-  /** Whether there is no room for `bytes` more. */
-  isFull(bytes: number): boolean {
-    return this.#batches.length >= LIMITS.watchBatchesMax || this.#bytes + bytes >= LIMITS.watchBytesMax
-  }
-
-  add(batch: WholeBatch): void {
-    this.#batches.push(batch)
-    this.#bytes += batch.bytes
-    this.#serve()
-  }
-
-  /** Resolves with the next batch, or with undefined after the end. */
-  next(): Promise<WholeBatch | undefined> {
     return new Promise((resolve, reject) => {
       this.#readers.push({ resolve, reject })
-      this.#serve()
+      this.wake()
     })
   }
 
-  /** Drops all batches. One reader gets the error, if there is one; all others see the end. */
+  /** Ends the watch for its reader, and drops its batches. One reader gets the error, if there is one; all others see the end. */
   end(error?: DecreeError): void {
+    if (this.#hasEnded) return
     this.#hasEnded = true
     this.#error = error
-    this.#batches = []
-    this.#bytes = 0
-    this.#serve()
+    this.subscription.leave(this)
+    this.backlog = new Backlog(new BatchList())
+    this.wake()
+    this.#release()
   }
 
-  /** Gives readers what there is for them. */
-  #serve(): void {
-    while (this.#batches.length > 0 || this.#hasEnded) {
-      const reader = this.#readers.shift()
-      if (reader === undefined) return
-      const batch = this.#batches.shift()
-      const error = this.#error
+  wake(): void {
+    if (this.#hasEnded) return this.#reportEnd()
+    if (!this.isAwaited || this.#isDeliveryDue) return
+    if (this.backlog.count === 0) return this.subscription.request()
+    this.#isDeliveryDue = true
+    this.#pacer.add(this.#deliver)
+  }
+
+  readonly #deliver: Delivery = (nowMs) => {
+    this.#isDeliveryDue = false
+    const batch = this.backlog.take(nowMs)
+    if (batch === undefined) return 0
+    this.#taken = batch.revision
+    this.#readers.shift()?.resolve(batch)
+    this.wake()
+    return batch.bytes
+  }
+
+  #reportEnd(): void {
+    for (const { resolve, reject } of this.#readers.splice(0)) {
+      if (this.#error === undefined) resolve(undefined)
+      else reject(this.#error)
       this.#error = undefined
-      if (batch !== undefined) this.#bytes -= batch.bytes
-      if (error === undefined) reader.resolve(batch)
-      else reader.reject(error)
     }
   }
 }

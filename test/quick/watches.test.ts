@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { LIMITS } from '../../client/limits.ts'
 import type { WatchBatch } from '../../client/watch/options.ts'
@@ -7,7 +8,7 @@ import { Random } from '../support/random.ts'
 const SEEDS = 8
 const STEPS = 150
 const KEYS = ['a1', 'a2', 'b1', 'b2']
-const PREFIXES = ['', 'a', 'b1', 'c']
+const PREFIXES = ['', '', '', 'a', 'a', 'b1', 'c']
 /** A value of which a few fill the buffer of a slow reader. */
 const LARGE = 'v'.repeat(LIMITS.watchBytesMax / 3)
 
@@ -70,11 +71,15 @@ class Server {
     }
   }
 
-  /** Sends a part of a batch to one watch, if it lacks something, and perhaps how far the others are. */
+  /** Sends a part of a batch to one watch and perhaps to others in the same state, if it lacks something, and perhaps how far the others are. */
   send(): void {
     const [watch, sent] = this.#random.pick([...this.#sent]) ?? []
     if (watch === undefined || sent === undefined) return
     if (sent.rest === null && !sent.isNew && sent.revision === this.revision) return this.#progress()
+    const twins = [...this.#sent].filter(
+      ([id, other]) => id !== watch && isDeepStrictEqual(other, sent) && this.#random.chance(0.8),
+    )
+    const also = twins.map(([id]) => id)
     const isAgain = sent.rest !== null && this.#random.chance(0.1)
     if (sent.rest === null || isAgain) this.#begin(sent)
     const rest = sent.rest ?? []
@@ -82,14 +87,12 @@ class Server {
     const more = rest.length > 0
     const revision = more ? 0 : sent.next
     this.#call?.respond({
-      batches: [{ watch, revision, changes, ...sent.marks, more, again: isAgain, also: [], refused: '' }],
+      batches: [{ watch, revision, changes, ...sent.marks, more, again: isAgain, also, refused: '' }],
       revision: 0,
     })
-    if (more) return
-    sent.revision = sent.next
-    sent.isNew = false
-    sent.rest = null
-    if (this.#random.chance(0.5)) this.#progress()
+    if (!more) Object.assign(sent, { revision: sent.next, isNew: false, rest: null })
+    for (const [, twin] of twins) Object.assign(twin, sent, { rest: sent.rest && [...sent.rest] })
+    if (!more && this.#random.chance(0.5)) this.#progress()
   }
 
   /** Prepares the next transaction, or several merged ones, or all entries. */

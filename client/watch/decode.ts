@@ -1,0 +1,53 @@
+import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
+import { withJson } from '../program/result.ts'
+import { decodeValue, type Value } from '../value.ts'
+import type { WatchBatch, WatchChange } from './options.ts'
+import type { WholeBatch } from './parts.ts'
+
+/** The decoded changes of batches that several watches share. Applications only get copies, which they may modify. */
+const DECODED = new WeakMap<WholeBatch, readonly WatchChange[]>()
+
+/** Returns a batch that shares no mutable object with any other. `isShared`: other watches get this batch, too. */
+export function decodeBatch(batch: WholeBatch, isShared: boolean): WatchBatch {
+  const { revision, merged, reset } = batch
+  const changes = isShared
+    ? decodeOnce(batch).map(copyChange)
+    : batch.changes.map((change) => withJson(decodeChange(change)))
+  return withJson({ revision: BigInt(revision), changes, merged, reset })
+}
+
+function decodeOnce(batch: WholeBatch): readonly WatchChange[] {
+  let changes = DECODED.get(batch)
+  if (changes === undefined) {
+    changes = batch.changes.map(decodeChange)
+    DECODED.set(batch, changes)
+  }
+  return changes
+}
+
+function decodeChange({ key, value, version, revision }: KeyChange): WatchChange {
+  return {
+    key,
+    value: value === undefined ? null : decodeValue(value),
+    version: BigInt(version),
+    revision: BigInt(revision),
+  }
+}
+
+function copyChange({ key, value, version, revision }: WatchChange): WatchChange {
+  return withJson({ key, value: copyValue(value), version, revision })
+}
+
+/** Several times as fast as decoding the value again, and as `structuredClone`. */
+function copyValue(value: Value): Value {
+  if (typeof value !== 'object' || value === null) return value
+  if (Array.isArray(value)) return value.map(copyValue)
+  if (value instanceof Uint8Array) return value.slice()
+  // The spread also copies a key `__proto__` as an own property, which the assignment then finds.
+  const copy: Record<string, Value> = { ...(value as Record<string, Value>) }
+  for (const key in copy) {
+    const field = copy[key]
+    if (typeof field === 'object' && field !== null && Object.hasOwn(copy, key)) copy[key] = copyValue(field)
+  }
+  return copy
+}

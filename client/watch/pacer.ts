@@ -1,0 +1,65 @@
+import { setImmediate } from '../../proto/timers.ts'
+
+/** Hands one batch to a reader, and returns its size in bytes. `nowMs` is the time by `performance.now`. */
+export type Delivery = (nowMs: number) => number
+
+/**
+ * Bounds on the deliveries in one turn of the event loop. The time alone would not do, because readers only run after the
+ * deliveries that are due together.
+ */
+const TURN_MS_MAX = 5
+const TURN_BYTES_MAX = 256 * 1024
+/** The bounds are renewed within a turn whenever batches of this size have arrived. */
+const RENEWAL_BYTES = 64 * 1024
+
+interface Turn {
+  readonly startMs: number
+  /** The size of the batches that were delivered, and of those that have arrived. */
+  bytes: number
+  arrivedBytes: number
+}
+
+/**
+ * Spreads deliveries over turns of the event loop, first come, first served. Otherwise busy readers would keep the library from
+ * reading its sockets. Changes would then queue up in the network, where they can be neither noticed nor merged.
+ */
+export class Pacer {
+  readonly #queue: Delivery[] = []
+  /** Null if nothing has been delivered in this turn. */
+  #turn: Turn | null = null
+  #isDelivering = false
+
+  /** Runs the delivery immediately if this turn has room for it, and otherwise in a later turn. */
+  add(delivery: Delivery): void {
+    // Deliveries that were queued earlier are waiting for the next turn already.
+    if (this.#queue.push(delivery) === 1 && !this.#isDelivering) this.#deliver()
+  }
+
+  /** A batch has arrived. A turn can read megabytes from the sockets, which should not pile up for readers that are fast. */
+  arrived(bytes: number, nowMs: number): void {
+    if (this.#turn === null) return
+    this.#turn.arrivedBytes += bytes
+    if (this.#turn.arrivedBytes < RENEWAL_BYTES) return
+    this.#turn = { startMs: nowMs, bytes: 0, arrivedBytes: 0 }
+    this.#deliver()
+  }
+
+  #deliver(): void {
+    this.#isDelivering = true
+    while (this.#queue.length > 0) {
+      const nowMs = performance.now()
+      this.#turn ??= this.#beginTurn(nowMs)
+      if (this.#turn.bytes >= TURN_BYTES_MAX || nowMs - this.#turn.startMs >= TURN_MS_MAX) break
+      this.#turn.bytes += this.#queue.shift()?.(nowMs) ?? 0
+    }
+    this.#isDelivering = false
+  }
+
+  #beginTurn(startMs: number): Turn {
+    setImmediate(() => {
+      this.#turn = null
+      this.#deliver()
+    })
+    return { startMs, bytes: 0, arrivedBytes: 0 }
+  }
+}

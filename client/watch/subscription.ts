@@ -1,0 +1,167 @@
+import type { WatchBatch } from '../../proto/gen/decree/v1/store.ts'
+import type { DecreeError } from '../errors.ts'
+import { LIMITS } from '../limits.ts'
+import { type Backlog, BatchList } from './backlog.ts'
+import type { Fed, Feed } from './feed.ts'
+import type { Pacer } from './pacer.ts'
+import { Parts, type WholeBatch } from './parts.ts'
+
+/** A watch of the application, which reads the batches of a subscription. */
+export interface Subscriber {
+  subscription: Subscription
+  readonly backlog: Backlog
+  /** Whether the application is waiting for a batch. */
+  readonly isAwaited: boolean
+  /** The backlog has grown. */
+  wake(): void
+  end(error: DecreeError): void
+}
+
+/** The backlogs are checked whenever this many bytes have arrived, because the check looks at all subscribers. */
+const CHECK_BYTES = LIMITS.watchBytesMax / 64
+
+/** For a batch that a server has sent to several watches: the subscription that the other ones join. */
+const FIRST_RECEIVERS = new WeakMap<WatchBatch, Subscription>()
+
+/**
+ * One watch on the server, and the watches of the application that read its batches. Each of these begins with a separate
+ * subscription. Subscriptions of the same prefix become one when the server sends them the same batch, because they need the
+ * same changes from then on.
+ *
+ * A subscription pauses while all its readers have a full backlog: the server ends the watch, and begins it again when a
+ * reader has taken everything.
+ */
+export class Subscription implements Fed {
+  readonly prefix: string
+  readonly batches = new BatchList()
+  readonly subscribers = new Set<Subscriber>()
+  /** All changes up to this revision have arrived. */
+  after = 0
+  cluster: string | undefined
+  readonly #feed: Feed
+  readonly #pacer: Pacer
+  readonly #parts = new Parts()
+  /** Before the first batch: whether it is shown even if it has no changes. */
+  #showsFirst: boolean | undefined
+  /** The id at the feed while the watch is served. */
+  #id = 0
+  #state: 'starting' | 'served' | 'paused' = 'starting'
+  /** Whether a subscriber has asked for a batch that has not arrived yet. */
+  #isAwaited = false
+  /** The size of all batches and parts at the last check of the backlogs. */
+  #checkedBytes = 0
+
+  constructor(feed: Feed, pacer: Pacer, prefix: string, showsFirst: boolean | undefined) {
+    this.#feed = feed
+    this.#pacer = pacer
+    this.prefix = prefix
+    this.#showsFirst = showsFirst
+  }
+
+  /** Begins with the changes after this revision. */
+  start(after: number): void {
+    this.after = after
+    this.#serve()
+  }
+
+  /** A subscriber has taken all batches, and must be woken by the next one. */
+  request(): void {
+    this.#isAwaited = true
+    if (this.#state === 'paused') this.#serve()
+  }
+
+  /** Ends the watch on the server if this was the last subscriber. */
+  leave(subscriber: Subscriber): void {
+    this.subscribers.delete(subscriber)
+    if (this.subscribers.size === 0) this.#pause()
+  }
+
+  received(part: WatchBatch): void {
+    const batch = this.#parts.add(part)
+    if (batch !== undefined) this.#complete(batch)
+    if (batch !== undefined && part.also.length > 0) {
+      const first = FIRST_RECEIVERS.get(part)
+      if (first?.prefix === this.prefix && first.#state === 'served') return this.#join(first)
+      FIRST_RECEIVERS.set(part, this)
+    }
+    this.#checkBacklogs()
+  }
+
+  progressed(revision: number): void {
+    this.after = Math.max(this.after, revision)
+  }
+
+  interrupted(): void {
+    this.#parts.clear()
+  }
+
+  end(error: DecreeError): void {
+    for (const subscriber of this.subscribers) subscriber.end(error)
+  }
+
+  #complete(batch: WholeBatch): void {
+    // Those of another cluster may be lower.
+    if (batch.reset) this.after = batch.revision
+    else this.progressed(batch.revision)
+    const isShown = batch.changes.length > 0 || (this.#showsFirst ?? batch.reset)
+    this.#showsFirst = undefined
+    if (!isShown) return
+    const nowMs = performance.now()
+    this.batches.add(batch, nowMs)
+    this.#pacer.arrived(batch.bytes, nowMs)
+    if (!this.#isAwaited) return
+    this.#isAwaited = false
+    for (const subscriber of this.subscribers) subscriber.wake()
+  }
+
+  #join(other: Subscription): void {
+    other.#isAwaited ||= this.#isAwaited
+    for (const subscriber of this.subscribers) {
+      subscriber.backlog.join(other.batches)
+      this.#handOver(subscriber, other)
+    }
+  }
+
+  /** Bounds the memory of the batches that wait for slow readers. */
+  #checkBacklogs(): void {
+    const bytes = this.batches.bytes + this.#parts.bytes
+    if (Math.abs(bytes - this.#checkedBytes) < CHECK_BYTES) return
+    this.#checkedBytes = bytes
+    const all = [...this.subscribers]
+    const leastBytes = all.reduce((least, { backlog }) => Math.min(least, backlog.bytes), Number.POSITIVE_INFINITY)
+    for (const subscriber of all) {
+      if (!subscriber.isAwaited && subscriber.backlog.bytes - leastBytes >= LIMITS.watchBytesMax)
+        this.#detach(subscriber)
+    }
+    // A batch of any size must reach a reader that waits for it.
+    const isNextAwaited = all.some(({ isAwaited, backlog }) => isAwaited && backlog.count === 0)
+    if (!isNextAwaited && leastBytes + this.#parts.bytes >= LIMITS.watchBytesMax) this.#pause()
+  }
+
+  /** Gives a reader that is far behind the other ones a separate, paused subscription. */
+  #detach(subscriber: Subscriber): void {
+    const own = new Subscription(this.#feed, this.#pacer, this.prefix, undefined)
+    own.after = this.after
+    own.cluster = this.cluster
+    own.#state = 'paused'
+    subscriber.backlog.moveTo(own.batches)
+    this.#handOver(subscriber, own)
+  }
+
+  #handOver(subscriber: Subscriber, to: Subscription): void {
+    subscriber.subscription = to
+    to.subscribers.add(subscriber)
+    this.leave(subscriber)
+  }
+
+  #serve(): void {
+    this.#state = 'served'
+    this.#id = this.#feed.add(this)
+  }
+
+  #pause(): void {
+    if (this.#state === 'served') this.#feed.remove(this.#id)
+    this.#state = 'paused'
+    this.#parts.clear()
+  }
+}
