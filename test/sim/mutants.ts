@@ -690,7 +690,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a batch of a watch ends within a decree',
     'node/watch/catch-up.ts',
-    'const isWithinDecree = this.#index > 0',
+    'const isWithinDecree = this.#index > 0 || this.#block > 0',
     'const isWithinDecree = false',
   ),
   mutant(
@@ -716,6 +716,25 @@ export const MUTANTS: readonly Mutant[] = [
     'node/watch/stream.ts',
     '    for (const open of this.#ready) if (open.watch.isBehind) return 0\n',
     '',
+  ),
+  mutant(
+    'a merged batch has the first change of a key',
+    'node/watch/merged-batches.ts',
+    'indexes.toReversed()',
+    'indexes',
+  ),
+  mutant('a merged batch has a row of a later slot', 'node/watch/merged-batches.ts', 'head.slot <= this.slot', 'true'),
+  mutant(
+    'a revision is reported before its watches are woken',
+    'node/watch/hub.ts',
+    '      this.recent.add(decree)\n',
+    '      this.recent.add(decree)\n      this.revision = decree.revision\n      yield Number.POSITIVE_INFINITY\n',
+  ),
+  mutant(
+    'a watch is not told the end of a transaction in parts',
+    'node/watch/decree-changes.ts',
+    'if (isOpen && !block.isContinued)',
+    'if (false)',
   ),
   mutant(
     'watches take a restored cluster for the lost one',

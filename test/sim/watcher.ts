@@ -253,6 +253,14 @@ export class Watcher {
       if (last?.reset === true) witness.saw('watch resumed with all entries')
       else witness.saw(last?.merged === true ? 'watch resumed with latest states' : 'watch resumed from memory')
     } else if (last?.merged === true && parts.length > 1) witness.saw('slow watch got latest states')
+    if (parts.length > 1 && last?.merged === false && !last.reset) witness.saw('transaction sent to a watch in parts')
+    // All parts of a shared merged batch name its final revision, however much is chosen while they are sent.
+    const isFixed = parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
+    const { watches } = this.#world.truth
+    const steps = watches.countUpTo(last?.revision ?? 0)
+    if (isFixed && !this.#isResumed && steps > this.#steps + 1 && watches.next(this.#manners.prefix, steps) !== -1) {
+      witness.saw('lagging watch got the state after an earlier slot')
+    }
     if (new Set(changes.map(({ key }) => key)).size < changes.length)
       witness.saw('watched keys changed while they were read')
     if (changes.length > 0) this.#isResumed = false

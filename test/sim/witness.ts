@@ -61,6 +61,8 @@ export const WITNESSES = [
   'watch resumed with all entries',
   'watch of a lost cluster got all entries of the restored one',
   'slow watch got latest states',
+  'lagging watch got the state after an earlier slot',
+  'transaction sent to a watch in parts',
   'watched keys changed while they were read',
   'all data of a node compared',
   'unequal rows looked at again',
