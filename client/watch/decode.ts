@@ -6,6 +6,9 @@ import type { WholeBatch } from './parts.ts'
 
 /** The decoded changes of batches that several watches share. Applications only get copies, which they may modify. */
 const DECODED = new WeakMap<WholeBatch, readonly WatchChange[]>()
+/** A change can be in several merged batches. Large ones are therefore also cached individually. */
+const DECODED_LARGE = new WeakMap<KeyChange, WatchChange>()
+const LARGE_BYTES = 512
 
 /** Returns a batch that shares no mutable object with any other. `isShared`: other watches get this batch, too. */
 export function decodeBatch(batch: WholeBatch, isShared: boolean): WatchBatch {
@@ -19,10 +22,17 @@ export function decodeBatch(batch: WholeBatch, isShared: boolean): WatchBatch {
 function decodeOnce(batch: WholeBatch): readonly WatchChange[] {
   let changes = DECODED.get(batch)
   if (changes === undefined) {
-    changes = batch.changes.map(decodeChange)
+    changes = batch.changes.map(decodeSharedChange)
     DECODED.set(batch, changes)
   }
   return changes
+}
+
+function decodeSharedChange(change: KeyChange): WatchChange {
+  if ((change.value?.length ?? 0) < LARGE_BYTES) return decodeChange(change)
+  const decoded = DECODED_LARGE.get(change) ?? decodeChange(change)
+  DECODED_LARGE.set(change, decoded)
+  return decoded
 }
 
 function decodeChange({ key, value, version, revision }: KeyChange): WatchChange {

@@ -138,7 +138,7 @@ export class Subscription implements Fed {
     if (!isNextAwaited && leastBytes + this.#parts.bytes >= LIMITS.watchBytesMax) this.#pause()
   }
 
-  /** Gives a reader that is far behind the other ones a separate, paused subscription. */
+  /** Moves a reader that lags far behind the other ones to a separate, paused subscription. */
   #detach(subscriber: Subscriber): void {
     const own = new Subscription(this.#feed, this.#pacer, this.prefix, undefined)
     own.after = this.after
