@@ -38,6 +38,7 @@ export function drawSwarm(random: Random): Swarm {
   const drawn = random.stream('undisturbed').fraction()
   if (drawn < 0.04) return withReturns(swarm)
   if (drawn < 0.08) return withNewWatchers(swarm)
+  if (drawn >= 0.97) return withLaggingWatchers(swarm)
   if (drawn < 0.11) return withNewMembers(swarm)
   return drawn < 0.13 ? withStaleLeaders(swarm) : swarm
 }
@@ -99,6 +100,20 @@ function withNewWatchers(swarm: Swarm): Swarm {
   return {
     ...undisturbed(swarm),
     watchers: [watcher, watcher, watcher],
+    machine: (drawn) => {
+      const options = swarm.machine(drawn)
+      return { ...options, watches: { ...options.watches, ...watches } }
+    },
+  }
+}
+
+/** Watches read more slowly than the clients write, so they get merged batches, which they share. */
+function withLaggingWatchers(swarm: Swarm): Swarm {
+  const watcher = { prefix: '', patienceMs: 3_000, readMs: 60, leaves: 0, awayMs: 0, forgets: 0 }
+  const watches = { lagTicks: 5, lagRevisions: 2, namesMax: 200_000, decreesMax: 50_000, unreadBytesMax: 1 }
+  return {
+    ...undisturbed(swarm),
+    watchers: [watcher, watcher, watcher, watcher],
     machine: (drawn) => {
       const options = swarm.machine(drawn)
       return { ...options, watches: { ...options.watches, ...watches } }
