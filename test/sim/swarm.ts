@@ -38,6 +38,7 @@ export function drawSwarm(random: Random): Swarm {
   const drawn = random.stream('undisturbed').fraction()
   if (drawn < 0.04) return withReturns(swarm)
   if (drawn < 0.08) return withNewWatchers(swarm)
+  if (drawn >= 0.97) return withLaggingWatchers(swarm)
   if (drawn < 0.11) return withNewMembers(swarm)
   return drawn < 0.13 ? withStaleLeaders(swarm) : swarm
 }
@@ -99,6 +100,20 @@ function withNewWatchers(swarm: Swarm): Swarm {
   return {
     ...undisturbed(swarm),
     watchers: [watcher, watcher, watcher],
+    machine: (drawn) => {
+      const options = swarm.machine(drawn)
+      return { ...options, watches: { ...options.watches, ...watches } }
+    },
+  }
+}
+
+/** Watches read more slowly than the clients write, so they get merged batches, which they share. */
+function withLaggingWatchers(swarm: Swarm): Swarm {
+  const watcher = { prefix: '', patienceMs: 3_000, readMs: 60, leaves: 0, awayMs: 0, forgets: 0 }
+  const watches = { lagTicks: 5, lagRevisions: 2, namesMax: 200_000, decreesMax: 50_000, unreadBytesMax: 1 }
+  return {
+    ...undisturbed(swarm),
+    watchers: [watcher, watcher, watcher, watcher],
     machine: (drawn) => {
       const options = swarm.machine(drawn)
       return { ...options, watches: { ...options.watches, ...watches } }
@@ -245,6 +260,9 @@ function drawWatches(random: Random): Partial<WatchOptions> {
     rowsAtOnce: random.pick([1_000, 5, 1]),
     responseBytes: random.pick([128 * 1024, 200, 50]),
     unreadBytesMax: random.pick([1024 * 1024, 400, 1]),
+    lagTicks: random.stream('lag').pick([50, 5]),
+    lagRevisions: random.stream('lag revisions').pick([1_000, 2]),
+    mergedBytesMax: random.stream('merged').pick([64 * 1024 * 1024, 64 * 1024 * 1024, 2_000]),
   }
 }
 
