@@ -6,6 +6,7 @@ import { KEYS_AT_ONCE } from '../test/harness/callers/driver.ts'
 import { Keys } from '../test/harness/callers/keys.ts'
 import { EXPLAINED } from '../test/harness/callers/workloads.ts'
 import { asMarkdown, asText, machineLine } from '../test/harness/page.ts'
+import { benchCodec } from './codec.ts'
 import { figuresFindings, ratiosOf, ratiosTable, runRounds, runYoung } from './figures.ts'
 import { compareCosts, costsOf } from './guard.ts'
 import { idle } from './idle.ts'
@@ -44,8 +45,8 @@ const YOUNG =
  */
 async function main(): Promise<void> {
   const args = process.argv.slice(2)
-  if (args[0] === 'lang' && args.length === 1) {
-    process.stdout.write(`${benchLanguage()}\n`)
+  if ((args[0] === 'lang' || args[0] === 'codec') && args.length === 1) {
+    process.stdout.write(`${args[0] === 'lang' ? benchLanguage() : benchCodec()}\n`)
     return
   }
   const options = await parseOptions(args).catch(exitWithUsage)

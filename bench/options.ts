@@ -126,7 +126,8 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     .description(
       'Measures a fresh cluster of three server processes on this machine: callers that each run one program after the\n' +
         'other, through the client library, durable on every answer. Each answer is checked, and in the end every key.\n' +
-        '`npm run bench -- lang` measures the language alone; `npm run bench -- watch` how changes reach watchers, beside etcd;\n' +
+        '`npm run bench -- lang` measures the language alone, and `npm run bench -- codec` the conversion of values;\n' +
+        '`npm run bench -- watch` how changes reach watchers, beside etcd;\n' +
         '`npm run bench -- documents` reads, writes and updates 500 JSON documents with 64 callers, beside strings and etcd;\n' +
         '`npm run bench -- http` reads and writes by HTTP, beside the library and an HTTP server that does nothing;\n' +
         '`npm run bench -- idle` what nodes without work use in 30 s, beside etcd, and the first runs of programs on new nodes.',

@@ -116,7 +116,7 @@ export class Engine {
       },
     )
     const soon = (run: () => void): void => host.soon(() => this.#guarded(run))
-    this.#watching = new Watching(options, () => this.#core?.state ?? null, soon)
+    this.#watching = new Watching(options, () => this.#core?.state ?? null, { soon, workClock: host.workClock })
     this.#news = new MemberNews(options.id, options.localAdmin, host.nowMs(), {
       access: this.#access,
       capacity: this.capacity,

@@ -17,13 +17,13 @@ export class Watching {
   #isWatched = false
   #tombstones = 0
 
-  /** `state`: that of the core; null without one. `soon`: as in `EngineHost`. */
-  constructor(options: Options, state: () => State | null, soon: WatchesHost['soon']) {
+  /** `state`: that of the core; null without one. */
+  constructor(options: Options, state: () => State | null, loop: Pick<WatchesHost, 'soon' | 'workClock'>) {
     this.#view = options.view
     this.#state = state
     this.#retention = new Retention(options.restored.marks, options.retention)
     this.watches = new Watches(
-      { rows: options.merged, cluster: () => state()?.config.cluster, merged: () => this.#merged(), soon },
+      { rows: options.merged, cluster: () => state()?.config.cluster, merged: () => this.#merged(), ...loop },
       options.watches,
     )
   }

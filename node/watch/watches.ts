@@ -1,4 +1,5 @@
 import { SlicedWork } from '../../proto/sliced-work.ts'
+import type { WorkClock } from '../../proto/time-budget.ts'
 import { type Merged, WatchHub } from './hub.ts'
 import type { WatchOptions } from './options.ts'
 import type { WatchedRows } from './rows.ts'
@@ -15,6 +16,8 @@ export interface WatchesHost {
   merged(): Merged
   /** Runs a function in a later turn of the event loop. */
   soon(run: () => void): void
+  /** Measures how long work takes. Default: the clock of the process. */
+  readonly workClock?: WorkClock | undefined
 }
 
 /** The watches of one call. */
@@ -46,7 +49,7 @@ export class Watches implements WatchService {
   constructor(host: WatchesHost, options: Partial<WatchOptions> = {}) {
     this.#host = host
     this.#hub = new WatchHub(host.rows, (run) => host.soon(run), options)
-    this.#work = new SlicedWork(undefined, undefined, (run) => host.soon(run))
+    this.#work = new SlicedWork(undefined, undefined, (run) => host.soon(run), host.workClock)
   }
 
   get cluster(): string | undefined {

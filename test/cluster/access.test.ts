@@ -17,6 +17,7 @@ import {
   type TokensResponse,
   WatchRequest,
 } from '../../proto/gen/decree/v1/store.ts'
+import { encodeValue } from '../../node/codec/testing/wire-value.ts'
 import { hashOfSecret, newSecret } from '../../proto/secret.ts'
 import { allMethods, bearing, callAny, type Ended } from '../support/any-call.ts'
 import { ProcessCluster } from '../support/cluster.ts'
@@ -210,7 +211,7 @@ describe('a cluster with access tokens', () => {
   it('serves the holder of a token within its rights, on every node', async () => {
     const at = await leader()
     expect(await execute(at, 'x = get "app/key"; put "app/more" x; return x;', app)).toMatchObject({
-      kind: { $case: 'committed', value: { value: { kind: { value: 'open' } } } },
+      kind: { $case: 'committed', value: { value: encodeValue('open') } },
     })
     expect(await execute(at, 'get "secret/key";', app)).toMatchObject({
       kind: {
