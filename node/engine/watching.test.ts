@@ -20,7 +20,7 @@ async function collectedAfter(ticks: number, isWatched: (tick: number) => boolea
   const watching = new Watching(
     { restored, merged, view },
     () => core.state,
-    () => undefined,
+    { soon: () => undefined },
   )
   let collectMax = 0
   for (let tick = 1; tick <= ticks; tick += 1) {

@@ -29,6 +29,7 @@ export class TestNode {
       rows: store.merged,
       cluster: () => 'c',
       soon: (run: () => void) => void this.#turns.push(run),
+      workClock: () => 0,
       merged: () => {
         const body = this.#bodies.get(this.#complete) ?? null
         const isKnown = this.#complete === 0 || body !== null
