@@ -2,7 +2,7 @@ const KiB = 1024
 const MiB = 1024 * KiB
 
 /**
- * The limits of the language. Sizes are in bytes: UTF-8 for text, and the encoded size for values (see `valueBytes`).
+ * The limits of the language. Sizes are in bytes: UTF-8 for text, and the encoded size for values (see size.ts).
  * If a limit is exceeded, the error has the code `limit_exceeded` and names the limit, its bound and the requested
  * amount.
  */

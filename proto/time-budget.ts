@@ -50,8 +50,8 @@ export class TimeBudget {
     return this.isSpent
   }
 
-  /** Gives up the rest of the budget, or forgives what was overdrawn. */
-  exhaust(): void {
-    this.#spentMs = this.#msMax
+  /** Forgets the time beyond the budget. A budget that was spent stays spent. */
+  forgiveOverdraft(): void {
+    this.#spentMs = Math.min(this.#spentMs, this.#msMax)
   }
 }

@@ -5,7 +5,7 @@ import { DECODED_RATIO_MAX } from '../../lang/size.ts'
 import { Encoded } from '../../lang/value.ts'
 import { WireReader } from '../../proto/reader.ts'
 import { canonicalSize, isDeeperThan } from './canonical.ts'
-import { readUntrusted, toEncoded, trustedValue } from './encoded-value.ts'
+import { keptValueReader, readUntrusted, toEncoded, trustedValue } from './encoded-value.ts'
 import { anyValue } from './testing/any-value.ts'
 import { decodeValue, encodeValue } from './testing/wire-value.ts'
 import { ValueReader } from './value-reader.ts'
@@ -137,6 +137,14 @@ describe('an encoded value', () => {
     const value = toEncoded(trustedValue(garbage))
     expect(hex(encodeValue(value))).toBe(hex(garbage))
     expect(() => (value as Encoded).open()).toThrow()
+  })
+
+  it('that is kept for long shares its memory only with values of the same source', () => {
+    const bytes = encodeValue([1n])
+    const kept = keptValueReader()(new WireReader(bytes), bytes.length) as Encoded
+    expect(kept.bytes.buffer.byteLength).toBe(bytes.length)
+    bytes.fill(0)
+    expect(kept).toEqual([1n])
   })
 
   it('does not keep the larger value that it was taken from in memory', () => {

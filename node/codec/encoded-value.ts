@@ -120,15 +120,35 @@ export function readUntrusted(
 
 /** A `ReadValue` for values that a node has written. It does not look inside lists and maps. */
 export function readTrusted(reader: WireReader, end: number): Value {
-  if (!isContainer(reader, end)) return new ValueReader(reader, Number.POSITIVE_INFINITY).value(end)
-  const bytes = Buffer.from(reader.source.subarray(reader.pos, end))
+  if (!isContainer(reader, end)) return readScalar(reader, end)
+  const copy = Buffer.from(reader.source.subarray(reader.pos, end))
   reader.pos = end
-  return new EncodedValue(bytes)
+  return new EncodedValue(copy)
 }
 
-/** Like `readTrusted`, for a whole `decree.v1.Value`. */
+/**
+ * Like `readTrusted`, for values of one source that are kept for long. They share one copy of the source. Separate small copies
+ * would each keep a buffer of Node's pool alive, which is filled mostly with unrelated data.
+ */
+export function keptValueReader(): ReadValue {
+  let copy: Buffer | undefined
+  return (reader, end) => {
+    if (!isContainer(reader, end)) return readScalar(reader, end)
+    copy ??= asBuffer(new Uint8Array(reader.source))
+    const start = reader.pos
+    reader.pos = end
+    return new EncodedValue(copy.subarray(start, end))
+  }
+}
+
+/** Decodes a `decree.v1.Value` that a node has written. A list or map shares its memory with `bytes`, which must not change. */
 export function trustedValue(bytes: Uint8Array): Value {
-  return readTrusted(new WireReader(bytes), bytes.length)
+  const reader = new WireReader(bytes)
+  return isContainer(reader, bytes.length) ? new EncodedValue(asBuffer(bytes)) : readScalar(reader, bytes.length)
+}
+
+function readScalar(reader: WireReader, end: number): Value {
+  return new ValueReader(reader, Number.POSITIVE_INFINITY).value(end)
 }
 
 /**

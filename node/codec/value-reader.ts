@@ -25,7 +25,7 @@ export class BeyondLimit extends Error {
  * Decodes values of the language (`decree.v1.Value`). It accepts every encoding that the generated decoder
  * accepts, but enforces the language's limits while reading. It stops as soon as
  * a value is nested too deeply or has too many elements, or all values together are too large by the language's own
- * measure (`valueBytes`). Without these checks, a small frame could contain millions of empty lists.
+ * measure (`decodedBytes`). Without these checks, a small frame could contain millions of empty lists.
  */
 export class ValueReader {
   readonly #reader: WireReader

@@ -101,7 +101,10 @@ export class SlotTiming {
     this.#untilMs = 0
   }
 
-  /** The slot is chosen. `answer` must respond to the requests that waited for it. */
+  /**
+   * The slot is chosen. `answer` responds to the requests that waited for it. A busy leader leaves some responses to a later turn;
+   * the next slot does not wait for those callers.
+   */
   ended(nowMs: number, answer: () => void): void {
     this.#endedAtMs = nowMs
     this.#slotMs += (nowMs - this.#begunAtMs - this.#slotMs) * GAIN

@@ -14,7 +14,7 @@ import { DEFAULT_EXECUTOR_OPTIONS, type ExecutorOptions } from './options.ts'
 import { inOwnSession } from './own-session.ts'
 import { Preparation } from './preparation.ts'
 import { type ProgramLoad, ProgramLoads } from './program-loads.ts'
-import { type Work, WorkQueue } from './queue.ts'
+import { type WaitingWork, type Work, WorkQueue } from './queue.ts'
 import { type Leader, overloaded, refusalByPace } from './refusals.ts'
 import { failed, type Request, type Respond, type TokenRequest } from './requests.ts'
 import { type RestorePiece, restorePiece, undoRestore } from './restore.ts'
@@ -188,7 +188,7 @@ export class Executor {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     if (this.#term !== null) this.#drain(this.#term)
     const { isTurnLong } = this
-    if (isTurnLong) this.#budget.exhaust()
+    if (isTurnLong) this.#budget.forgiveOverdraft()
     else this.#budget.renew()
     return !isTurnLong
   }
@@ -414,7 +414,6 @@ export class Executor {
       return !term.full
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error
-      this.#budget.exhaust()
       return false
     }
   }
@@ -432,12 +431,19 @@ export class Executor {
         if (waiting === undefined) break
         const work = this.#preparation.resume(waiting, this.#nowMs)
         if (work !== null && !this.#execute(term, work))
-          this.#queue.putBack({ ...work, bytes: waiting.bytes, parsed: null })
+          this.#requeue(term, { ...work, bytes: waiting.bytes, parsed: null })
         this.#budget.charge()
       }
     } finally {
       this.#isDraining = false
     }
+  }
+
+  /** A request that did not fit into the batch stays first. One that was interrupted lets the others go first. */
+  #requeue(term: Term, work: WaitingWork): void {
+    if (term.full) return this.#queue.putBack(work)
+    this.#room.enterAgain(work.request.session, work.bytes)
+    this.#queue.push(work)
   }
 
   #sendAnswers(term: Term): void {

@@ -8,7 +8,7 @@ export class Interrupted extends Error {
 
 /** An entry is neither counted nor cached if this many of its size fit into one attempt. */
 const SMALL_ENTRIES = 4_096
-/** The cache is cleared at this size. Only work that was abandoned leaves entries in it. */
+/** The cache is cleared at this size. Entries stay in it only if the work did not write them after all. */
 const CACHED_MAX = 50_000
 
 /**

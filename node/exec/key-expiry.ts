@@ -46,7 +46,8 @@ export class KeyExpiry {
    */
   delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): void {
     const dueMs = this.#dueMs
-    if (dueMs === null) return
+    // Reading the index would finish a merge without a pause.
+    if (dueMs === null || layers.view.mergePending?.(budget.renew()) === false) return
     this.#dueMs = null
     const { building } = layers
     const revision = building.revision + 1
@@ -69,7 +70,7 @@ function deleteDue(
 ): void {
   const { expiredMax, ownedMax, batchBytesMax } = options
   const { building, view } = layers
-  // More than the batch can have written, so that expired keys cannot accumulate.
+  // Grows with the batch, so that expiry keeps up with the writes as long as its time suffices.
   let left = Math.max(expiredMax, 2 * building.count)
   // A layer may have deleted the key already, or given it more time.
   const isOutdated = (key: string): boolean => {

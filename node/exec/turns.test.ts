@@ -147,6 +147,24 @@ describe('a turn of the event loop', () => {
     expect(responses).toMatchObject([{ value: 100n }])
     await leader.close()
   })
+
+  test('does not finish a large merge in order to delete expired keys', async () => {
+    const leader = await lead({ turnMsMax: 10 })
+    leader.submit('put "lease" 1 ttl 1s;')
+    await leader.decree()
+    leader.submit('for i in range(100) { put ("k" + str(i)) i; }')
+    // The key expires while the large batch is in flight.
+    const writing = leader.decree(() => {
+      leader.wallClockMs += 2_000
+      leader.executor.expire(0)
+    })
+    expect(leader.executor.hasBatch).toBe(true)
+    expect(leader.executor.takeBatch()).toBeNull()
+    expect(leader.view.isMerging).toBe(true)
+    await writing
+    while (leader.view.get('lease') !== undefined) await leader.decree()
+    await leader.close()
+  })
 })
 
 describe('work that does not pay for the size of values', () => {
@@ -173,7 +191,7 @@ describe('work that does not pay for the size of values', () => {
 
   /** A leader with 20 values of 1,000 bytes, of which a turn may read five. */
   async function filled(lifetime = ''): Promise<Lead> {
-    const leader = await lead({ headsBytesMax: 5_000, turnMsMax: 1_000 })
+    const leader = await lead({ headsBytesMax: 5_000, turnMsMax: 1 })
     leader.submit(`put "owner" 1 ttl 1s; for i in range(20) { put ("k" + str(i)) ${VALUE} ${lifetime}; }`)
     await leader.decree()
     return leader
@@ -217,11 +235,29 @@ describe('work that does not pay for the size of values', () => {
     await leader.close()
   })
 
+  test('lets the requests of other sessions run in between', async () => {
+    const leader = await withWriter()
+    const long = submit(leader, 'x1', 'for i in range(20) { delete ("k" + str(i)); }')
+    const short = submit(leader, 'x2', 'put "k" 1;')
+    await mostReads(
+      leader,
+      () => undefined,
+      () => long.length > 0,
+    )
+    const revisions = [short, long].map(([response]) => (response?.type === 'committed' ? response.revision : 0))
+    expect(revisions).toEqual([leader.view.revision - 1, leader.view.revision])
+    await leader.close()
+  })
+
   test('sees the latest version of a key that it has read before', async () => {
     const leader = await withWriter()
     for (const session of ['x1', 'x2', 'x3']) {
-      submit(leader, session, `put "k0" ${VALUE};`)
-      await leader.decree()
+      const responses = submit(leader, session, `put "k0" ${VALUE};`)
+      await mostReads(
+        leader,
+        () => undefined,
+        () => responses.length > 0,
+      )
     }
     expect(leader.view.get('k0')?.version).toBe(3)
     await leader.close()

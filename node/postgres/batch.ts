@@ -140,7 +140,6 @@ class Batch {
   /** Returns the requests that did not fit; null if everything must run again with later revisions. */
   async #execute(term: Term, works: readonly Work[], tasks: readonly Task[]): Promise<readonly Work[] | null> {
     this.#certain = []
-    const budget = new TimeBudget(RUN_MS_MAX)
     const left: Work[] = []
     const context = this.#context()
     const deleted = new Set<string>()
@@ -152,17 +151,18 @@ class Batch {
       }
       this.#deleteExpired(term, deleted)
       const unready: Work[] = []
-      budget.resume()
+      // Each round is a new turn of the event loop. Its first request always runs, so every batch completes one.
+      const budget = new TimeBudget(RUN_MS_MAX).renew()
       for (const work of waiting) {
         this.#ids.begin(work)
         try {
           if (budget.isSpent || !execute(term, work, this.#options.nowMs, context)) left.push(work)
-          budget.charge()
         } catch (error) {
           if (!(error instanceof NotFetched)) throw error
           this.#explore(term, work)
           unready.push(work)
         }
+        budget.charge()
       }
       if (unready.length === 0) break
       const wanted = this.#view.takeWanted()

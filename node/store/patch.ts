@@ -3,7 +3,7 @@ import type { Value } from '../../lang/index.ts'
 import { encodedBy } from '../../proto/encode.ts'
 import { formatFor, isKnownFormat, TRACKED_FORMAT } from '../../proto/entries-format.ts'
 import { WireReader } from '../../proto/reader.ts'
-import { type ReadValue, readTrusted } from '../codec/encoded-value.ts'
+import { keptValueReader, type ReadValue } from '../codec/encoded-value.ts'
 import { writeValueField } from '../codec/value-writer.ts'
 import { type Entry, inOrder, type Session, withTraits, writeCount, writeTraits } from './rows.ts'
 
@@ -76,7 +76,7 @@ function writeSession(writer: BinaryWriter, id: string, { dropped, acked, result
  * Throws an Error on bytes that are not a patch, or a patch of another format. Keeps no reference to the bytes. For a patch
  * from a client, `readValue` must validate the values.
  */
-export function decodePatch(bytes: Uint8Array, readValue: ReadValue = readTrusted): Patch {
+export function decodePatch(bytes: Uint8Array, readValue = keptValueReader()): Patch {
   const reader = new WireReader(bytes)
   const entries = new Map<string, PatchEntry>()
   const sessions = new Map<string, SessionUpdate>()

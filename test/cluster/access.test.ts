@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { credentials, status } from '@grpc/grpc-js'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect, type Database, type DecreeError, type WatchBatch } from '../../client/index.ts'
+import { encodeValue } from '../../node/codec/testing/wire-value.ts'
 import { Request as LattiStoreRequest } from '../../proto/gen/client.ts'
 import { ForwardFrame } from '../../proto/gen/decree/v1/peer.ts'
 import {
@@ -17,7 +18,6 @@ import {
   type TokensResponse,
   WatchRequest,
 } from '../../proto/gen/decree/v1/store.ts'
-import { encodeValue } from '../../node/codec/testing/wire-value.ts'
 import { hashOfSecret, newSecret } from '../../proto/secret.ts'
 import { allMethods, bearing, callAny, type Ended } from '../support/any-call.ts'
 import { ProcessCluster } from '../support/cluster.ts'

@@ -36,6 +36,13 @@ async function connection(options: PostgresOptions): Promise<Database> {
 }
 
 describe('a store in PostgreSQL', () => {
+  test('finishes many expensive programs that compute their keys', async () => {
+    const [db] = await connections(1)
+    const text = 'sum = 0; for i in range(20000) { sum += i; } put ("k" + str(sum + $i)) 1;'
+    await Promise.all(Array.from({ length: 40 }, (_, i) => db!.run(text, { i }, { timeoutMs: 50_000 })))
+    expect((await db!.run('return len(scan "k");')).value).toBe(40)
+  })
+
   test('returns what a cluster returns', async () => {
     const [db] = await connections(1)
     const put = await db!.put('a', { list: [1, 2.5, null], bytes: new Uint8Array([0, 255]), big: 2n ** 62n })

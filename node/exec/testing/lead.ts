@@ -17,8 +17,8 @@ export interface Lead {
   readonly jobs: ParseJob[]
   /** Submits a program, in a session of its own unless one is given. The returned list receives the responses. */
   submit(text: string, session?: string): readonly Response[]
-  /** Chooses and merges the batch that has been built; if there is none, confirms the waiting reads. */
-  decree(): Promise<void>
+  /** Chooses and merges the batch that has been built; if there is none, confirms the waiting reads. `inFlight` runs before the choice. */
+  decree(inFlight?: () => void): Promise<void>
   /** Finishes the parser's next job. */
   parse(): void
   /** Ends this turn of the event loop. */
@@ -55,12 +55,13 @@ export async function lead(options: Partial<ExecutorOptions> = {}): Promise<Lead
       executor.submit(request, (response) => responses.push(response), 0)
       return responses
     },
-    async decree() {
+    async decree(inFlight) {
       const batch = executor.takeBatch()
       if (batch !== null) {
         slot += 1
         executor.proposed(slot)
         executor.turn(0)
+        inFlight?.()
         executor.chosen(slot)
         const { body, count } = batch
         const decree = { header: { config: CONFIG, collectable: 0, count }, body }
