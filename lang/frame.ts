@@ -40,6 +40,9 @@ export class Frame implements CallContext {
   /** The sorted keys of `writes`; undefined until a scan needs them. May contain keys that `writes` has lost. */
   #ownKeys: OwnKeys | undefined = undefined
   readonly #costMax: number
+  readonly #onProgress: (() => void) | undefined
+  /** Beyond this cost, the program reports its progress or has reached `#costMax`. */
+  #checkAt: number
   #patchBytes = 0
   /** The current token, for errors. */
   #at: number | undefined = undefined
@@ -61,6 +64,8 @@ export class Frame implements CallContext {
     this.#uuid = options.uuid
     this.#guard = options.guard
     this.#costMax = options.costMax ?? limits.costMax
+    this.#onProgress = options.onProgress
+    this.#checkAt = Math.min(this.#costMax, PROGRESS_UNITS)
   }
 
   /** Ends the program with this value. */
@@ -82,9 +87,11 @@ export class Frame implements CallContext {
 
   #count(units: number, advice = DOES_TOO_MUCH): void {
     this.cost += units
-    if (this.cost <= this.#costMax) return
+    if (this.cost <= this.#checkAt) return
     const bound = this.#costMax
-    throw exceeded('costMax', `a cost of ${this.cost}`, this.cost, this.#at, { bound, advice })
+    if (this.cost > bound) throw exceeded('costMax', `a cost of ${this.cost}`, this.cost, this.#at, { bound, advice })
+    this.#checkAt = Math.min(bound, this.cost + PROGRESS_UNITS)
+    this.#onProgress?.()
   }
 
   uuid(): string {
@@ -338,6 +345,9 @@ export class Frame implements CallContext {
     spendBytes(bytes, this.spend)
   }
 }
+
+/** The cost between two calls of `onProgress`. */
+const PROGRESS_UNITS = 4_000
 
 const DOES_TOO_MUCH = ': the program does too much; split it into several transactions'
 const READS_TOO_MUCH = ': the program reads too much; read fewer entries at a time, by scan prefix after key limit n'

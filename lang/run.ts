@@ -84,6 +84,8 @@ export interface RunOptions {
   readonly uuid?: () => string
   /** Whether the result leaves `reads` empty, so that the values do not count towards its size. Default: false. */
   readonly omitsReads?: boolean
+  /** Called whenever the cost has grown by a few thousand units. */
+  readonly onProgress?: () => void
   /** Called once with the cost of the execution, however it ended. */
   readonly onCost?: (cost: number) => void
 }

@@ -61,11 +61,11 @@ export class Backlog {
     return this.#list.bytes - this.#taken.bytes
   }
 
-  /** Takes the next batch. If the reader lags, that is a merge of the waiting batches. Undefined: there is none. */
-  take(nowMs: number): WholeBatch | undefined {
+  /** Takes the next batch. If the reader lags and `mayMerge`, that is a merge of the waiting batches. Undefined: there is none. */
+  take(nowMs: number, mayMerge: boolean): WholeBatch | undefined {
     const link = follow(this.#link)
     const isLong = this.count >= LIMITS.watchBatchesMax || (this.count > 1 && this.bytes >= LIMITS.watchBytesMax)
-    const span = isLong && isOverdue(link, nowMs) ? mergeFrom(link, nowMs) : link.span
+    const span = mayMerge && isLong && isOverdue(link, nowMs) ? mergeFrom(link, nowMs) : link.span
     if (span === undefined) return undefined
     this.#link = span.next
     this.#taken.count += span.count

@@ -1,3 +1,4 @@
+import { unshared } from '../../proto/encode.ts'
 import type { WatchBatch, WatchBegin, WatchRequest, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
@@ -136,7 +137,11 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       servers.served()
       events?.served()
     }
-    for (const part of batches) for (const id of [part.watch, ...part.also]) deliver(id, part)
+    for (const part of batches) {
+      // A value may wait in a backlog for long, and must not keep the whole response in memory.
+      for (const change of part.changes) change.value &&= unshared(change.value)
+      for (const id of [part.watch, ...part.also]) deliver(id, part)
+    }
     if (revision > 0) progress = { revision, response: responses }
   }
 

@@ -298,6 +298,21 @@ describe('iterating', () => {
   })
 })
 
+/** Watches with the ids 1 to `count`, which have got revision 6 together and have read it. */
+async function joined(count: number) {
+  const nodes = await nodesAt('a:1')
+  const iterators = Array.from({ length: count }, () => nodes.db.watch('k', { after: 5 })[Symbol.asyncIterator]())
+  await settle()
+  const also = Array.from({ length: count - 1 }, (_, n) => n + 2)
+  nodes.call.send('k', 6, [changed('k', 'v', 6)], { watch: 1, also })
+  for (const iterator of iterators) await iterator.next()
+  await settle()
+  const send = (revision: number, changes: readonly KeyChange[]) =>
+    nodes.call.send('k', revision, changes, { watch: 1 })
+  const take = async (n: number): Promise<WatchBatch> => (await iterators[n]!.next()).value
+  return { nodes, iterators, send, take }
+}
+
 describe('a slow reader', () => {
   /** A watch that nobody reads yet. */
   async function unread() {
@@ -327,18 +342,40 @@ describe('a slow reader', () => {
     expect(brief((await next).value)).toBe('4000 k=v merged')
   })
 
+  /** One of two watches of `k`, which have the id 1 together from now on. */
+  async function sharing() {
+    const { nodes, iterators } = await joined(2)
+    return { nodes, iterator: iterators[0]! }
+  }
+
+  test('keeps only its own values in memory, not the responses that they came in', async () => {
+    const { nodes } = await unread()
+    const response = Buffer.concat([encodeValue('v', 'value'), Buffer.alloc(100_000)])
+    const added = vi.spyOn(Parts.prototype, 'add')
+    nodes.call.send('k', 10, [{ ...changed('k', null, 10), value: response.subarray(0, 3) }])
+    await settle()
+    expect(added.mock.lastCall?.[0].changes[0]?.value?.buffer.byteLength).toBe(3)
+    added.mockRestore()
+  })
+
   /** Sends transactions from revision 10 on, which write `k0` and `k1` in turn. */
   function burst({ call }: FakeNodes, count: number): void {
     for (let revision = 10; revision < 10 + count; revision += 1) {
-      call.send('k', revision, [changed(`k${revision % 2}`, `${revision}`, revision)])
+      call.send('k', revision, [changed(`k${revision % 2}`, `${revision}`, revision)], { watch: 1 })
     }
   }
 
   test.each([
-    ['a long burst that it reads promptly', 5 * LIMITS.watchBatchesMax, LIMITS.watchLagMs - 1],
-    ['a short burst that it reads late', LIMITS.watchBatchesMax - 1, 10 * LIMITS.watchLagMs],
-  ])('gets each transaction of %s', async (_, count, delayMs) => {
-    const { nodes, iterator } = await unread()
+    ['a long burst that it reads promptly', 5 * LIMITS.watchBatchesMax, LIMITS.watchLagMs - 1, sharing],
+    ['a short burst that it reads late', LIMITS.watchBatchesMax - 1, 10 * LIMITS.watchLagMs, sharing],
+    [
+      'a long burst that it reads late, if it is the only one',
+      5 * LIMITS.watchBatchesMax,
+      10 * LIMITS.watchLagMs,
+      unread,
+    ],
+  ])('gets each transaction of %s', async (_, count, delayMs, begin) => {
+    const { nodes, iterator } = await begin()
     burst(nodes, count)
     await vi.advanceTimersByTimeAsync(delayMs)
     for (let revision = 10; revision < 10 + count; revision += 1) {
@@ -346,21 +383,21 @@ describe('a slow reader', () => {
     }
   })
 
-  test('gets a long backlog that it reads late as one merged batch', async () => {
-    const { nodes, iterator } = await unread()
+  test('gets a long backlog that it reads late as one merged batch, if it shares its subscription', async () => {
+    const { nodes, iterator } = await sharing()
     burst(nodes, LIMITS.watchBatchesMax)
-    nodes.call.send('k', 2_000, [changed('k0', null, 2_000)])
+    nodes.call.send('k', 2_000, [changed('k0', null, 2_000)], { watch: 1 })
     await vi.advanceTimersByTimeAsync(LIMITS.watchLagMs)
     expect(brief((await iterator.next()).value)).toBe('2000 k1=1009 k0=null merged')
-    nodes.call.send('k', 2_001, [changed('k0', 'v', 2_001)])
+    nodes.call.send('k', 2_001, [changed('k0', 'v', 2_001)], { watch: 1 })
     expect(brief((await iterator.next()).value)).toBe('2001 k0=v')
   })
 
   test('gets a reset if its merged backlog contains one', async () => {
-    const { nodes, iterator } = await unread()
+    const { nodes, iterator } = await sharing()
     burst(nodes, LIMITS.watchBatchesMax)
-    nodes.call.send('k', 5, [changed('k2', 'a', 4), changed('k3', 'b', 5)], { reset: true })
-    nodes.call.send('k', 6, [changed('k2', null, 6), changed('k4', 'c', 6)])
+    nodes.call.send('k', 5, [changed('k2', 'a', 4), changed('k3', 'b', 5)], { reset: true, watch: 1 })
+    nodes.call.send('k', 6, [changed('k2', null, 6), changed('k4', 'c', 6)], { watch: 1 })
     await vi.advanceTimersByTimeAsync(LIMITS.watchLagMs)
     expect(brief((await iterator.next()).value)).toBe('6 k3=b k4=c reset')
   })
@@ -387,21 +424,6 @@ describe('a slow reader', () => {
 })
 
 describe('watches of the same prefix', () => {
-  /** Watches with the ids 1 to `count`, which have got revision 6 together and have read it. */
-  async function joined(count: number) {
-    const nodes = await nodesAt('a:1')
-    const iterators = Array.from({ length: count }, () => nodes.db.watch('k', { after: 5 })[Symbol.asyncIterator]())
-    await settle()
-    const also = Array.from({ length: count - 1 }, (_, n) => n + 2)
-    nodes.call.send('k', 6, [changed('k', 'v', 6)], { watch: 1, also })
-    for (const iterator of iterators) await iterator.next()
-    await settle()
-    const send = (revision: number, changes: readonly KeyChange[]) =>
-      nodes.call.send('k', revision, changes, { watch: 1 })
-    const take = async (n: number): Promise<WatchBatch> => (await iterators[n]!.next()).value
-    return { nodes, iterators, send, take }
-  }
-
   test('share one watch on the server once it has sent them the same batch, until the last one ends', async () => {
     const { nodes, iterators, send, take } = await joined(3)
     expect(nodes.call.requests.flatMap(({ end }) => end)).toEqual([2, 3])

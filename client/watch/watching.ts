@@ -88,7 +88,8 @@ export class Watching implements Subscriber {
 
   readonly #deliver: Delivery = (nowMs) => {
     this.#isDeliveryDue = false
-    const batch = this.backlog.take(nowMs)
+    // Readers of one subscription multiply the work for each batch. A single reader gets every transaction that the server has.
+    const batch = this.backlog.take(nowMs, this.isShared)
     if (batch === undefined) return 0
     this.#taken = batch.revision
     this.#readers.shift()?.resolve(batch)

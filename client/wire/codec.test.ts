@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { limits } from '../../lang/limits.ts'
-import { compareKeys, valueBytes } from '../../lang/values.ts'
+import { compareKeys, valueBytes } from '../../lang/size.ts'
 import type { Value as ValueTree } from '../../proto/gen/decree/v1/value.ts'
 import { formatValue } from '../json/value.ts'
 import { anyInput, SEEDED } from '../testing/any-value.ts'

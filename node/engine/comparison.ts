@@ -35,6 +35,8 @@ export interface ComparisonOptions extends Pick<EngineOptions, 'id' | 'log' | 'm
 
 export interface ComparisonHost extends Pick<EngineHost, 'nowMs' | 'wallClockMs' | 'storedChunk'> {
   send(to: NodeId, body: MessageBody): void
+  /** Whether the store has a merge in progress, which reading rows would finish without a pause. Default: false. */
+  isMerging?(): boolean
   /** Calls `done` when the present state is in the tables on the disk. */
   checkpoint(done: () => void): void
 }
@@ -80,6 +82,8 @@ export class Comparison {
   /** How many members have been passed over because they gave no answer. */
   #passedOver = 0
   #asked: Asked | null = null
+  /** The answer to that request, while it waits for a merge. */
+  #postponed: { readonly from: NodeId; readonly chunk: Chunk } | null = null
   #second: SecondLook | null = null
   /** Until this tick, only damaged records get a second look. */
   #secondDueAt = 0
@@ -105,6 +109,8 @@ export class Comparison {
 
   tick(state: State): void {
     this.#ticks += 1
+    if (this.#host.isMerging?.() === true) return
+    if (this.#postponed !== null) this.#hear(this.#postponed.from, this.#postponed.chunk, state)
     if (this.#ticks < this.#dueAt) return
     const { members } = state.config
     const others = members.filter(({ id }) => id !== this.#options.id)
@@ -149,6 +155,8 @@ export class Comparison {
   #hear(from: NodeId, chunk: Chunk, state: State): boolean {
     const asked = this.#asked
     if (asked === null || chunk.nonce !== asked.nonce || from !== asked.member.id) return false
+    this.#postponed = this.#host.isMerging?.() === true ? { from, chunk } : null
+    if (this.#postponed !== null) return true
     this.#asked = null
     const compared = this.#options.merged.compare(chunk.chunk, asked.behind, chunk.cursor)
     this.#dueAt = this.#ticks + this.#restTicks * Math.max(1, (compared?.count ?? 0) / ROWS_PER_REST)

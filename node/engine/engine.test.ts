@@ -16,7 +16,7 @@ const LOG = { debug: () => undefined, info: () => undefined, warn: () => undefin
 async function open(holdsStorage = () => true) {
   const { restored, merged, view } = await openMemoryStore()
   const sent: PeerMessage[] = []
-  const clock = { nowMs: 0 }
+  const clock = { nowMs: 0, stepMs: 0 }
   const addresses = CONFIG.members.map(({ address }) => address)
   const engine = new Engine(
     {
@@ -40,7 +40,10 @@ async function open(holdsStorage = () => true) {
       measure: () => undefined,
       soon: () => undefined,
       later: () => undefined,
-      nowMs: () => clock.nowMs,
+      nowMs: () => {
+        clock.nowMs += clock.stepMs
+        return clock.nowMs
+      },
       wallClockMs: () => 1_700_000_000_000 + clock.nowMs,
       uuid: () => '',
       parse: () => undefined,
@@ -96,8 +99,9 @@ test('a node that may have lost its storage to another process does not speak fo
   expect(answers()).toEqual({ heartbeats: 0, versions: [0], backs: false })
 })
 
-test('a leader whose turns are long sends a heartbeat after each, although it gets only two ticks', async () => {
-  const { engine, sent } = await open()
+/** Elects `a`. Once `clock.stepMs` is set, that much time passes with each reading of the clock. */
+async function openLeader() {
+  const { engine, sent, clock } = await open()
   const bodies = () => sent.splice(0).flatMap((each) => (each.type === 'core' ? [each.message.body] : []))
   const reply = (body: MessageBody) =>
     engine.receive({ type: 'core', message: { cluster: 'c0ffee', from: 'b', to: 'a', body } })
@@ -111,11 +115,42 @@ test('a leader whose turns are long sends a heartbeat after each, although it ge
     }
   }
   expect(engine.core?.role).toBe('leader')
+  sent.length = 0
+  const heartbeats = (): number => bodies().filter(({ type }) => type === 'heartbeat').length
+  return { engine, clock, reply, heartbeats }
+}
+
+test('a leader whose turns are long sends heartbeats after each, although it gets only two ticks', async () => {
+  const { engine, clock, heartbeats } = await openLeader()
   for (let turn = 0; turn < 5; turn++) {
-    bodies()
-    engine.stalled()
+    clock.nowMs += 80
     engine.tick()
     engine.tick()
-    expect(bodies().map(({ type }) => type)).toContain('heartbeat')
+    expect(heartbeats()).toBeGreaterThanOrEqual(2)
   }
+})
+
+test('a leader with short turns sends no additional heartbeats', async () => {
+  const { engine, clock, heartbeats } = await openLeader()
+  for (let tick = 0; tick < 20; tick++) {
+    clock.nowMs += 10
+    engine.tick()
+  }
+  expect(heartbeats()).toBe(2 * 4)
+})
+
+test('a leader sends heartbeats while a long program runs', async () => {
+  const { engine, clock, heartbeats } = await openLeader()
+  clock.stepMs = 20
+  const kind = { type: 'program', text: 'for i in range(30000) { x = i; }', parameters: new Map() } as const
+  engine.submit({ session: 'r1', number: 1, acked: 0, deadlineMs: 60_000, kind }, () => undefined)
+  expect(heartbeats()).toBeGreaterThanOrEqual(2 * 3)
+})
+
+test('a deposed leader repeats no heartbeats', async () => {
+  const { engine, clock, reply, heartbeats } = await openLeader()
+  reply({ type: 'prepare', ballot: { counter: 99, node: 'b' } })
+  clock.nowMs += 80
+  engine.tick()
+  expect(heartbeats()).toBe(0)
 })

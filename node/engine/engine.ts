@@ -31,6 +31,7 @@ import { Comparison } from './comparison.ts'
 import { EventLog } from './event-log.ts'
 import { Founding } from './founding.ts'
 import type { EngineHost, EngineOptions, Serve } from './host.ts'
+import { KeepAlive } from './keep-alive.ts'
 import { MemberNews } from './member-news.ts'
 import { changeText, decide, type MemberAnswer, type MemberRequest, removalText } from './members.ts'
 import { Newcomers } from './newcomers.ts'
@@ -72,6 +73,7 @@ export class Engine {
   readonly #newcomers: Newcomers
   readonly #access: AccessControl
   readonly #news: MemberNews
+  readonly #keepAlive: KeepAlive
   readonly #events: Event[] = []
   #core: Core | null = null
   #config: Config | null = null
@@ -112,6 +114,7 @@ export class Engine {
         wallClockMs,
         storedChunk: (request, done) => host.storedChunk(request, (piece) => this.#guarded(() => done(piece))),
         checkpoint: (done) => host.measure(true, done),
+        isMerging: () => options.view.isMerging === true,
         send: (to, body) => this.#send(to, body),
       },
     )
@@ -124,6 +127,9 @@ export class Engine {
       time: this.time,
       watching: this.#watching,
     })
+    this.#keepAlive = new KeepAlive(options.core, this.#nowMs, (message) =>
+      this.#post(message.to, { type: 'core', message }),
+    )
     const onRespondError = (error: unknown): void => options.log.error({ err: error }, 'answering a request failed')
     this.passedOn = new PassedOn(options.view, onRespondError)
     this.#executor = new Executor(
@@ -137,6 +143,7 @@ export class Engine {
         isStorageSlow: () => host.isStorageSlow(),
         servedMs: () => this.time.servedMs,
         workClock: host.workClock,
+        keepAlive: () => this.#keepAlive.check(),
         uuid: () => host.uuid(),
         parse: (job) => host.parse(job, (outcome) => this.#parsed(outcome)),
       },
@@ -231,6 +238,7 @@ export class Engine {
     if (this.#core.role === 'leader') this.time.led()
     this.#guarded(() => this.#executor.expire(this.#host.nowMs()))
     this.#step({ type: 'tick', collectMax: this.#watching.collectMax(this.#core.state) })
+    this.#keepAlive.check()
     this.#tickDistances()
     if (this.#core === null) return
     const core = this.#core
@@ -240,14 +248,6 @@ export class Engine {
       this.#watching.tick(core)
     })
     this.#executor.isWatched = this.#watching.isWatched
-  }
-
-  /**
-   * Ticks were dropped because the event loop was blocked. Heartbeats are counted in ticks, so a leader with long turns would
-   * send them too rarely. It therefore starts a round now, or at the latest with the next tick.
-   */
-  stalled(): void {
-    if (this.#core?.state.phase.type === 'leading') this.#step({ type: 'confirm' })
   }
 
   /** All nodes' clocks were set forward by `ms`, on purpose. To be called on each of them. */
@@ -384,6 +384,7 @@ export class Engine {
   end(): void {
     this.#hasEnded = true
     this.#access.end()
+    this.#keepAlive.stop()
     this.#core = null
     this.#founding = null
     this.#executor.deposed(null)
@@ -469,6 +470,7 @@ export class Engine {
     for (const message of send) {
       if (message.body.type === 'heartbeatAck' && !this.#host.holdsStorage()) continue
       this.#log.passed(message)
+      this.#keepAlive.sent(message)
       this.#post(message.to, { type: 'core', message })
     }
     for (const notice of notices) this.#hear(notice)
@@ -518,6 +520,7 @@ export class Engine {
       case 'confirmed':
         return this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined
       case 'deposed':
+        this.#keepAlive.stop()
         return executor.deposed(this.#leader(notice.leader))
       case 'removed':
         return this.#leave(notice.config)

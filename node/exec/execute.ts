@@ -186,6 +186,7 @@ function runCall(
     omitsReads: call.omitsReads === true,
     onCost: (cost) => context.ran(program, cost),
   }
+  if (context.keepAlive !== undefined) given.onProgress = context.keepAlive
   if (costMax !== undefined) given.costMax = costMax
   if (guard === undefined) return run(program, layers, call.parameters, given)
   given.guard = guard

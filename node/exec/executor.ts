@@ -94,6 +94,7 @@ export class Executor {
       isBackedBy: (backing) => host.isBackedBy?.(backing) === true,
       isStorageSlow: () => host.isStorageSlow?.() === true,
       shortage: null,
+      keepAlive: () => host.keepAlive?.(),
       ran: (program, cost) => this.#loads.add(program, cost),
     }
   }

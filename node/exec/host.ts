@@ -36,6 +36,8 @@ export interface ExecutorHost {
   isStorageSlow?(): boolean
   /** Measures how long work takes. Default: the clock of the process. */
   readonly workClock?: WorkClock | undefined
+  /** Called every few milliseconds while a program runs, so that the node can show that it is alive. */
+  keepAlive?(): void
   /** A new UUID for each call. */
   uuid(): string
   /** Parses a shape outside this thread, and reports the result by `Executor.parsed`. It receives one job at a time. */
@@ -56,6 +58,8 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'> {
   /** Why writes that need more storage are refused; null: they are accepted. */
   readonly shortage: string | null
   readonly memberBelow: MemberBelow
+  /** See `ExecutorHost`. */
+  readonly keepAlive?: () => void
   /** A program has run, at this cost. */
   ran(program: Program, cost: number): void
 }

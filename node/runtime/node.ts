@@ -131,7 +131,6 @@ export class Node implements ApiHandler {
     })
     this.#ticker = new Ticker({
       tick: this.#observed(() => this.engine.tick()),
-      stalled: () => this.engine.stalled(),
       restTicks: () => this.engine.restTicks,
     })
     this.engine.begin()

@@ -15,19 +15,13 @@ function alarmFor(run: () => void) {
 let ticker: Ticker
 /** The time of each tick. */
 let ticks: number[]
-/** The times at which a stall was reported. */
-let stalls: number[]
 let restTicks: () => number
 
 beforeEach(() => {
   clock.nowMs = 0
   ticks = []
-  stalls = []
   restTicks = () => 1
-  ticker = new Ticker(
-    { tick: () => ticks.push(clock.nowMs), stalled: () => stalls.push(clock.nowMs), restTicks: () => restTicks() },
-    alarmFor,
-  )
+  ticker = new Ticker({ tick: () => ticks.push(clock.nowMs), restTicks: () => restTicks() }, alarmFor)
 })
 
 afterEach(() => ticker.end())
@@ -61,7 +55,6 @@ test('a late timer makes up for one tick, and drops more', () => {
   stallUntil(500)
   runUntil(510)
   expect(ticks).toEqual([25, 25, 30, 500, 500, 510])
-  expect(stalls).toEqual([500])
 })
 
 test('ticks that nobody waits for come with the next one that must be on time', () => {

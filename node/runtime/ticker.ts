@@ -4,8 +4,6 @@ import { TICK_MS } from '../shared/tick.ts'
 /** What a ticker drives. */
 export interface Ticked {
   tick(): void
-  /** The event loop was blocked, and ticks were dropped. Called before the remaining ones. */
-  stalled?(): void
   /** See `Engine.restTicks`. */
   restTicks(): number
 }
@@ -82,7 +80,6 @@ export class Ticker {
     this.#tickedAtMs = due > most ? this.#alarm.nowMs() : this.#tickedAtMs + due * TICK_MS
     this.#isTicking = true
     try {
-      if (due > most) this.#ticked.stalled?.()
       for (let left = Math.min(due, most); left > 0 && !this.#hasEnded; left -= 1) this.#ticked.tick()
     } finally {
       this.#isTicking = false

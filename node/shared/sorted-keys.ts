@@ -71,6 +71,11 @@ export class SortedKeys {
     if (piece.length === 0) this.#pieces.splice(at, 1)
   }
 
+  /** A copy of all keys, in order. */
+  toArray(): string[] {
+    return ([] as string[]).concat(...this.#pieces)
+  }
+
   /** The keys in the range, in key order or in reverse. The set must not change while the scan runs. */
   scan(...[prefix, from, to = '', isReverse = false]: ScanRange): IterableIterator<string> {
     const start = later(prefix, from)

@@ -36,7 +36,7 @@ export interface Compared {
  * Maximum number of this node's rows that are read for one chunk. The other node may have lost its rows, or be a new
  * one, and then its chunk covers many of them.
  */
-export const COMPARED_ROWS_MAX = 5_000
+export const COMPARED_ROWS_MAX = 2_000
 
 /** See `MergedRows.compare`. */
 export function compareRows(own: OwnRows, chunk: Uint8Array, behind: string, through: string): Compared | null {

@@ -123,10 +123,8 @@ export class Expiries {
 }
 
 function* changesOf(rows: Frozen<Mark>['inOrder']): FrozenRows['changes'] {
-  for (const row of rows) {
-    if (row === undefined) yield undefined
-    else yield { table: 'expiries', key: Buffer.from(row.key), value: row.value.isGone ? null : NOTHING }
-  }
+  for (const { key, value } of rows)
+    yield { table: 'expiries', key: Buffer.from(key), value: value.isGone ? null : NOTHING }
 }
 
 /** A time in ms since 1970, or the key of an owner. */

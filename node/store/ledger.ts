@@ -120,7 +120,10 @@ export class Ledger {
         this.#pending.mergeSession(id)
         return this.#sessions.get(id)
       },
-      sessionTimes: (after) => settled().#sessions.times(after),
+      sessionTimes: (after) => {
+        this.#pending.mergeSessions()
+        return this.#sessions.times(after)
+      },
       expiring: (timeMs, isSkipped) => settled().#entries.expiring(timeMs, isSkipped),
       mergePending: (budget) => this.settle(budget),
       owned: (owner) => settled().#entries.expiries.with(owner),

@@ -175,8 +175,7 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   /**
    * The keys of the living rows on the disk, behind the key `after` (empty: from the first), each with its latest row or
-   * tombstone, encoded. A row that cannot be read comes with null. Rows that only the memory has are left out, because
-   * putting them in order would cost every write time.
+   * tombstone, encoded. A row that cannot be read comes with null. Rows that only the memory has are left out.
    */
   *stored(after: string): Iterable<Keyed<Uint8Array | null>> {
     for (const row of this.#tables.scan(this.#kind.table, new Uint8Array(), Buffer.from(behind(after)))) {
@@ -248,12 +247,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     const { table, encode, isDead } = this.#kind
     // The floor may rise during the checkpoint. A crash can undo that, and then the tombstones are needed.
     const sweepable = Math.min(floor, this.storedThrough)
-    for (const frozen of rows) {
-      if (frozen === undefined) {
-        yield undefined
-        continue
-      }
-      const { key, value, isStored } = frozen
+    for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)
       if (isLiving || isStored) yield { table, key: Buffer.from(key), value: isLiving ? encode(value) : null }
       const isNeeded = !isLiving && value.slot > floor

@@ -14,7 +14,7 @@ export class Overlay<T extends { readonly slot: number }> {
 
   constructor(isDead: (value: T) => boolean) {
     this.#isDead = isDead
-    this.#changed = new Generation(isDead, false)
+    this.#changed = new Generation(isDead)
   }
 
   get(key: string): T | undefined {
@@ -34,8 +34,8 @@ export class Overlay<T extends { readonly slot: number }> {
     }
     const frozen = this.#frozen?.rows.get(key)
     this.#changed.set(key, value, frozen === undefined ? isStored : !this.#isDead(frozen))
-    // Scans must skip the living row of the frozen generation.
-    if (isDead) this.#frozen?.hide(key)
+    // A scan of the other kind of rows must skip the row of the frozen generation.
+    if (frozen !== undefined && this.#isDead(frozen) !== isDead) this.#frozen?.hide(key)
   }
 
   /**
@@ -61,7 +61,7 @@ export class Overlay<T extends { readonly slot: number }> {
   freeze(): Frozen<T> {
     if (this.#frozen !== null) throw new Error(`${this.#frozen.rows.size} rows are frozen already`)
     this.#frozen = this.#changed
-    this.#changed = new Generation(this.#isDead, this.#frozen.wasScanned)
+    this.#changed = new Generation(this.#isDead)
     return { size: this.#frozen.rows.size, inOrder: this.#frozen.inOrder() }
   }
 
@@ -81,9 +81,9 @@ export class Overlay<T extends { readonly slot: number }> {
   }
 
   #scan(areDead: boolean, range: ScanRange): Iterable<Keyed<T>> {
-    const changed = this.#changed.scan(areDead, NONE, range)
+    const changed = this.#changed.scan(areDead, range)
     if (this.#frozen === null) return changed
-    return mergeScans([changed, this.#frozen.scan(areDead, this.#changed.rows, range)], range[3])
+    return mergeScans([changed, this.#frozen.scan(areDead, range)], range[3])
   }
 }
 
@@ -92,33 +92,23 @@ export interface Frozen<T> {
   readonly size: number
   /**
    * In key order, because neighbouring keys share pages on the disk, and each page is then written once. `isStored`:
-   * whether the disk has a living row under the key. Undefined marks a point where the reader may pause.
+   * whether the disk has a living row under the key.
    */
-  readonly inOrder: Iterable<{ readonly key: string; readonly value: T; readonly isStored: boolean } | undefined>
+  readonly inOrder: Iterable<{ readonly key: string; readonly value: T; readonly isStored: boolean }>
 }
-
-/** Keys that are sorted between two pauses: about 1 ms of work. */
-const KEYS_AT_ONCE = 500
-
-const NONE: ReadonlyMap<string, unknown> = new Map()
 
 class Generation<T> {
   readonly rows = new Map<string, T>()
   /** Changed keys under which the disk or the frozen generation has a living row. */
   readonly stored = new Set<string>()
-  wasScanned = false
   hiding = 0
   readonly #isDead: (value: T) => boolean
-  /** The keys in order of the rows that are dead (true), and of the others (false). Each is absent until it is first needed. */
-  readonly #sorted = new Map<boolean, SortedKeys>()
+  /** The keys are sorted as they arrive, because sorting them all for the first scan would block the event loop. */
+  readonly #living = new SortedKeys([])
+  readonly #dead = new SortedKeys([])
 
-  /**
-   * `isScanned`: whether the previous generation was scanned. Then this one keeps its keys sorted from the start, since
-   * it will probably be scanned too.
-   */
-  constructor(isDead: (value: T) => boolean, isScanned: boolean) {
+  constructor(isDead: (value: T) => boolean) {
     this.#isDead = isDead
-    if (isScanned) this.#sorted.set(false, new SortedKeys([]))
   }
 
   set(key: string, value: T, isStored: boolean): void {
@@ -128,8 +118,8 @@ class Generation<T> {
     const wasDead = before !== undefined && this.#isDead(before)
     if (isDead !== wasDead && this.stored.has(key)) this.hiding += isDead ? 1 : -1
     if (before === undefined || isDead !== wasDead) {
-      this.#sorted.get(isDead)?.add(key)
-      this.#sorted.get(!isDead)?.delete(key)
+      this.#keys(isDead).add(key)
+      if (before !== undefined) this.#keys(wasDead).delete(key)
     }
     this.rows.set(key, value)
   }
@@ -137,37 +127,31 @@ class Generation<T> {
   /** Removes a dead row. */
   delete(key: string): void {
     this.rows.delete(key)
-    this.#sorted.get(true)?.delete(key)
+    this.#dead.delete(key)
   }
 
-  /** Excludes the key from scans, because a newer generation has deleted its row. */
+  /** Excludes the key from scans, because a newer generation has replaced its row. */
   hide(key: string): void {
-    this.#sorted.get(false)?.delete(key)
+    const row = this.rows.get(key)
+    if (row !== undefined) this.#keys(this.#isDead(row)).delete(key)
   }
 
-  /** `newer`: rows of the newer generation. Their keys may be left out here. */
-  *scan(areDead: boolean, newer: ReadonlyMap<string, unknown>, range: ScanRange): IterableIterator<Keyed<T>> {
-    if (!areDead) this.wasScanned = true
-    let sorted = this.#sorted.get(areDead)
-    if (sorted === undefined) {
-      const keys: string[] = []
-      for (const [key, value] of this.rows) if (this.#isDead(value) === areDead && !newer.has(key)) keys.push(key)
-      sorted = new SortedKeys(keys)
-      this.#sorted.set(areDead, sorted)
-    }
-    yield* this.#valued(sorted.scan(...range))
+  scan(areDead: boolean, range: ScanRange): IterableIterator<Keyed<T>> {
+    return this.#valued(this.#keys(areDead).scan(...range))
   }
 
-  /** Call it only when the generation is frozen. */
-  *inOrder(): Frozen<T>['inOrder'] {
-    const keys = new SortedKeys([])
-    let added = 0
-    for (const key of this.rows.keys()) {
-      keys.add(key)
-      added += 1
-      if (added % KEYS_AT_ONCE === 0) yield undefined
-    }
-    for (const [key, value] of this.#valued(keys.scan('', ''))) yield { key, value, isStored: this.stored.has(key) }
+  /** Call it when the generation is frozen, before any key is hidden. */
+  inOrder(): Frozen<T>['inOrder'] {
+    const rows = mergeScans([this.#valued(this.#living.toArray()), this.#valued(this.#dead.toArray())])
+    return this.#withStored(rows)
+  }
+
+  *#withStored(rows: Iterable<Keyed<T>>): Frozen<T>['inOrder'] {
+    for (const [key, value] of rows) yield { key, value, isStored: this.stored.has(key) }
+  }
+
+  #keys(areDead: boolean): SortedKeys {
+    return areDead ? this.#dead : this.#living
   }
 
   *#valued(keys: Iterable<string>): IterableIterator<Keyed<T>> {

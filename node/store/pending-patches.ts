@@ -61,6 +61,12 @@ export class PendingPatches {
     }
   }
 
+  /** Merges all changes to all sessions. */
+  mergeSessions(): void {
+    for (const pending of this.#pending)
+      for (const [id, update] of pending.patch.sessions) this.#mergeSession(pending, id, update)
+  }
+
   /** Merges rows until `budget` is spent; without a budget, all of them. */
   merge(budget?: Pick<TimeBudget, 'isSpent' | 'charge'>): void {
     for (

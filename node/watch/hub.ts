@@ -1,4 +1,5 @@
 import { BatchCache } from './batch-cache.ts'
+import { NAME_ROWS } from './change-block.ts'
 import { DecreeChanges, revisionOf, type Steps } from './decree-changes.ts'
 import { MergedBatches } from './merged-batches.ts'
 import { DEFAULT_WATCH_OPTIONS, type WatchOptions } from './options.ts'
@@ -190,7 +191,7 @@ export class WatchHub {
     for (const { keys } of decree.blocks) {
       for (const key of keys) {
         for (const [length, groups] of this.#byPrefix) if (length <= key.length) wake(groups.get(key.slice(0, length)))
-        rows += this.#byPrefix.size
+        rows += NAME_ROWS * Math.min(this.#byPrefix.size, key.length + 1)
         if (rows < this.options.rowsAtOnce) continue
         yield rows
         rows = 0

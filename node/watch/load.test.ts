@@ -62,6 +62,16 @@ describe('a client that lags', () => {
     expect(second.told()).toEqual(['4: a=4', '5: d=5', '6: -c', '7: a=7'])
   })
 
+  test('gets each transaction if no other watch has its prefix', async () => {
+    const node = await TestNode.open(LAG)
+    const [client] = watchAll(node, 1) as [TestClient]
+    client.reads = false
+    for (const value of '12345') node.write({ a: value })
+    node.wait(LAG.lagTicks)
+    client.reads = true
+    expect(client.told()).toEqual(['1: a=1', '2: a=2', '3: a=3', '4: a=4', '5: a=5'])
+  })
+
   test('gets each transaction if it lacks only a few', async () => {
     const { node, second } = await stalled({ lagRevisions: 5 })
     node.wait(LAG.lagTicks)

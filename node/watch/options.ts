@@ -8,7 +8,7 @@ export interface WatchOptions {
   readonly decreesMax: number
   /** How long changes are kept when nobody watches any more, ticks. Infinity: also before anybody does. */
   readonly quietTicksMax: number
-  /** A watch lags if it has been behind for this many ticks, and lacks `lagRevisions` or more. It then gets a merged batch. */
+  /** A watch lags if it has been behind for this many ticks, and lacks `lagRevisions` or more. If its prefix has other watches, it then gets a merged batch. */
   readonly lagTicks: number
   readonly lagRevisions: number
   /** Memory for the merged batches that are being sent to lagging watches, bytes. */

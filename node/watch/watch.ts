@@ -138,7 +138,8 @@ export class Watch {
     // A client that resumes at an old revision gets the same time to catch up as one that has stayed.
     const behindTicks = ticks - Math.max(decree.tick, this.#openedTick)
     const isLagging = behindTicks >= options.lagTicks && recent.revision - known >= options.lagRevisions
-    if (this.#isOpen || (decree.hasValues && !isLagging)) return false
+    // Watches of one prefix multiply the work for each transaction. A single one gets all transactions that are in memory.
+    if (this.#isOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
     // A shared batch begins with a whole block, so the client must not know any of its changes.
     return known <= decree.before || (decree.isWhole && known < (decree.blocks[this.#block]?.revisions[0] ?? 0))
   }

@@ -107,6 +107,7 @@ export class Machine {
   #shadow: Shadow | null = null
   /** Number of unanswered requests. */
   #waiting = 0
+  readonly #heartbeats = new WeakSet<Message>()
   #workMs = 0
   readonly #workClock = (): number => {
     this.#workMs += this.#options.workStepMs
@@ -677,6 +678,8 @@ export class Machine {
 
   #sent(message: Message): void {
     const { body } = message
+    if (body.type === 'heartbeat' && this.#heartbeats.has(message)) this.#world.witness.saw('heartbeat repeated')
+    if (body.type === 'heartbeat') this.#heartbeats.add(message)
     // Other nodes learn by it that the cluster is served, even if this one ends at once.
     if (body.type === 'heartbeat' && body.chosen > 0) {
       this.#world.truth.decrees.uptime.led(this.#world.schedule.now)

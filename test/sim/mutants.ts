@@ -458,6 +458,12 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant('the cached head of an entry outlives a write', 'node/exec/layers.ts', '    this.heads.invalidate(key)\n', ''),
   mutant(
+    'a deposed leader repeats its heartbeats',
+    'node/engine/keep-alive.ts',
+    '  stop(): void {\n    this.#heartbeats.clear()\n',
+    '  stop(): void {\n',
+  ),
+  mutant(
     'reads answered without a round',
     'node/exec/execute.ts',
     ' && backing !== undefined && context.isBackedBy(backing)\n',
@@ -551,8 +557,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'scans do not see what is not yet durable',
     'node/store/overlay.ts',
-    'const changed = this.#changed.scan(areDead, NONE, range)',
-    'const changed = areDead ? this.#changed.scan(areDead, NONE, range) : []',
+    'const changed = this.#changed.scan(areDead, range)',
+    'const changed = areDead ? this.#changed.scan(areDead, range) : []',
   ),
   mutant(
     'scans do not see what is being written to the disk',

@@ -31,6 +31,8 @@ const MACHINE: Omit<MachineOptions, 'isForwarding'> = {
   isResting: false,
   comparisonTicks: 100,
   parseMs: 1,
+  workStepMs: 0,
+  turnMs: 0,
   parserDies: 0,
 }
 

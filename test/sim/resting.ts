@@ -31,20 +31,17 @@ export class RestingTicks {
     this.#server = server
     const { schedule } = world
     let alarms = 0
-    this.ticker = new Ticker(
-      { tick: () => this.#tick(engine), stalled: () => this.#stalled(engine), restTicks: () => engine.restTicks },
-      (run) => ({
-        nowMs: () => schedule.now * server.clockRate,
-        set: (ms) => {
-          const alarm = ++alarms
-          this.#ringsAt = schedule.now + ms / server.clockRate
-          schedule.after(ms / server.clockRate, () => server.act(() => alarm === alarms && run()))
-        },
-        clear: () => {
-          alarms += 1
-        },
-      }),
-    )
+    this.ticker = new Ticker({ tick: () => this.#tick(engine), restTicks: () => engine.restTicks }, (run) => ({
+      nowMs: () => schedule.now * server.clockRate,
+      set: (ms) => {
+        const alarm = ++alarms
+        this.#ringsAt = schedule.now + ms / server.clockRate
+        schedule.after(ms / server.clockRate, () => server.act(() => alarm === alarms && run()))
+      },
+      clear: () => {
+        alarms += 1
+      },
+    }))
   }
 
   sent({ body }: Message): void {
@@ -63,11 +60,6 @@ export class RestingTicks {
   /** The time until the alarm, by the server's clock. */
   get #restMs(): number {
     return (this.#ringsAt - this.#world.schedule.now) * this.#server.clockRate
-  }
-
-  #stalled(engine: Engine): void {
-    if (engine.core?.role === 'leader') this.#world.witness.saw('heartbeat after a stall')
-    engine.stalled()
   }
 
   #tick(engine: Engine): void {

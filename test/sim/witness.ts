@@ -32,7 +32,7 @@ export const WITNESSES = [
   'rotation waited for a silent member',
   'slot waited for callers',
   'tick put off',
-  'heartbeat after a stall',
+  'heartbeat repeated',
   'session expired',
   'read confirmed by a round',
   'read confirmed by the node that passed it on',

@@ -129,7 +129,7 @@ export class RivalNodes {
     const rival = this.#rival(node)
     if (!rival.leads || !rival.isEstablished || rival.flight !== null) return
     const batch = rival.executor.takeBatch()
-    if (batch === null) return rival.executor.turn(0)
+    if (batch === null) return void rival.executor.turn(0)
     const slot = rival.heard + 1
     rival.flight = { slot, body: batch.body, decided: false }
     if (slot === this.chosen.length + 1) this.#ghosts.push(rival.flight)
