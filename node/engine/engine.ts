@@ -141,6 +141,7 @@ export class Engine {
         isLocalAdmin: (caller) => this.#access.localAdmin(caller.hash, this.#config) !== null,
         isBackedBy: (backing) => host.holdsStorage() && this.#core?.isBackedBy(backing) === true,
         isStorageSlow: () => host.isStorageSlow(),
+        areMembersFar: () => this.#distances.timing.isOn,
         servedMs: () => this.time.servedMs,
         workClock: host.workClock,
         keepAlive: () => this.#keepAlive.check(),
@@ -238,7 +239,6 @@ export class Engine {
     if (this.#core.role === 'leader') this.time.led()
     this.#guarded(() => this.#executor.expire(this.#host.nowMs()))
     this.#step({ type: 'tick', collectMax: this.#watching.collectMax(this.#core.state) })
-    this.#keepAlive.check()
     this.#tickDistances()
     if (this.#core === null) return
     const core = this.#core
@@ -474,6 +474,7 @@ export class Engine {
       this.#post(message.to, { type: 'core', message })
     }
     for (const notice of notices) this.#hear(notice)
+    this.#keepAlive.check()
   }
 
   /** The cluster does not need this node. If it was never a member, its addition was cancelled, and it may ask again. */

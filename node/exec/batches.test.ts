@@ -88,6 +88,12 @@ test('a batch is closed at a number of transactions and keys', () => {
   }
 })
 
+test('a batch is closed once it is large', () => {
+  const cluster = new LoneCluster({ nearBatchBytes: 1_500 }).lead()
+  for (const index of [1, 2, 3]) cluster.run(`l${index}`, 1, `put a ${'x'.repeat(1_000)}`)
+  expect(cluster.executor.takeBatch()?.count).toBe(2)
+})
+
 test('a request whose deadline is past is not executed', () => {
   const cluster = new LoneCluster()
   cluster.executor.candidate()

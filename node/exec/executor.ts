@@ -398,7 +398,8 @@ export class Executor {
   }
 
   #hasRoom({ reads, full, layers: { building } }: Term): boolean {
-    const { readsMax, readsBytesMax, batchRowsMax } = this.#options
+    const { readsMax, readsBytesMax, batchRowsMax, nearBatchBytes } = this.#options
+    if (building.bytes >= nearBatchBytes && this.#host.areMembersFar?.() !== true) return false
     if (full || building.count + building.entries.size >= batchRowsMax) return false
     return reads.size < readsMax && reads.bytes < readsBytesMax
   }

@@ -34,6 +34,8 @@ export interface ExecutorHost {
   isBackedBy?(backing: Backing): boolean
   /** Whether reads should not wait for the storage if they can be answered without. Default: false. */
   isStorageSlow?(): boolean
+  /** Whether a slot takes long because of the network, so that batches should be as large as possible. Default: false. */
+  areMembersFar?(): boolean
   /** Measures how long work takes. Default: the clock of the process. */
   readonly workClock?: WorkClock | undefined
   /** Called every few milliseconds while a program runs, so that the node can show that it is alive. */

@@ -301,7 +301,9 @@ export class Layers implements ProgramView {
 
   #scan(range: ScanRange): Iterable<Keyed<PatchEntry | undefined>> {
     const scans = Array.from(this.fromTop, (layer) => layer.scan(...range))
-    return mergeScans<PatchEntry | undefined>([...scans, this.view.scan(...range)], range[3])
+    const [prefix, from, to, isReverse] = range
+    const stored = this.view.scan(prefix, from, to, isReverse, (key) => this.changed(key) !== undefined)
+    return mergeScans<PatchEntry | undefined>([...scans, stored], isReverse)
   }
 
   /** All layers from the top down. */

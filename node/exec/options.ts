@@ -17,6 +17,8 @@ export interface ExecutorOptions {
    * without a pause. Default 10,000.
    */
   readonly batchRowsMax: number
+  /** For the same reason, it is closed once it has this size, unless the members are far apart. Default 1 MiB. */
+  readonly nearBatchBytes: number
   /**
    * Maximum expected time until a request is executed, estimated from the leader's recent throughput. If the estimate
    * is longer, or too long for the request's own deadline, the response is `overloaded` at once. Default 1 s: a fifth
@@ -88,6 +90,7 @@ export const DEFAULT_EXECUTOR_OPTIONS: ExecutorOptions = {
   costMax: undefined,
   batchBytesMax: LIMITS.decreeBytesMax - 256 * KiB,
   batchRowsMax: 10_000,
+  nearBatchBytes: 1 * MiB,
   waitMsMax: 1_000,
   queueMax: 50_000,
   queueBytesMax: 64 * MiB,

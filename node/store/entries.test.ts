@@ -87,7 +87,7 @@ test('scans give what lives, and rows also the tombstones above the floor, at ev
               .sort(([a], [b]) => compareKeys(a, b))
               .slice(0, one.most)
             const found: unknown[] = []
-            for (const [name, { slot: its, value }] of entries.scanLiving(one.prefix, one.from)) {
+            for (const [name, { slot: its, value }] of entries.scanLiving([one.prefix, one.from])) {
               found.push([name, { slot: its, value }])
               if (found.length === one.most) break
             }

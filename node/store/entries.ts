@@ -19,6 +19,8 @@ const KIND: RowKind<Entry> = {
   decode: decodeEntry,
 }
 
+const PLACEHOLDER: Entry = { slot: 0, revision: 0, version: 0, value: true }
+
 type Used = Pick<NodeState, 'expires' | 'isSecured' | 'isTracked'>
 
 /** The merged entries. */
@@ -63,9 +65,10 @@ export class Entries extends MergedTable<Entry> {
     }
   }
 
-  /** Living entries in the range, in key order or in reverse. See `scan`. */
-  scanLiving(...range: ScanRange): IterableIterator<Keyed<Entry>> {
-    return scanLiving(this.#gaps, range, (part) => this.scan(...part))
+  /** Living entries in the range, in key order or in reverse. See `ReadView.scan`. */
+  scanLiving(range: ScanRange, isReplaced?: (key: string) => boolean): IterableIterator<Keyed<Entry>> {
+    const substitute = isReplaced && ((key: string) => (isReplaced(key) ? PLACEHOLDER : undefined))
+    return scanLiving(this.#gaps, range, (part) => this.scan(part, substitute))
   }
 
   /**

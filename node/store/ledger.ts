@@ -115,7 +115,8 @@ export class Ledger {
         this.#pending.mergeEntry(key)
         return this.#entries.get(key)
       },
-      scan: (...range) => settled().#entries.scanLiving(...range),
+      scan: (prefix, from, to = '', isReverse = false, isReplaced) =>
+        settled().#entries.scanLiving([prefix, from, to, isReverse], isReplaced),
       session: (id) => {
         this.#pending.mergeSession(id)
         return this.#sessions.get(id)

@@ -110,10 +110,14 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   /**
    * Scans the keys in the range, in key order or in reverse. A key whose row is deleted but still on the disk comes with
-   * undefined. Read lazily; set nothing in the meantime. Throws as `get` does.
+   * undefined. Read lazily; set nothing in the meantime. If `substitute` returns a row for a key, the stored one is not read.
+   * Throws as `get` does.
    */
-  scan(...range: ScanRange): IterableIterator<Keyed<T | undefined>> {
-    return mergeScans<T | undefined>([this.#overlay.living(...range), this.#stored(range, this.#kind.decode)], range[3])
+  scan(range: ScanRange, substitute?: (key: string) => T | undefined): IterableIterator<Keyed<T | undefined>> {
+    return mergeScans<T | undefined>(
+      [this.#overlay.living(...range), this.#stored(range, this.#kind.decode, substitute)],
+      range[3],
+    )
   }
 
   /**
@@ -131,6 +135,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   *#stored<R>(
     [prefix, from, to = '', isReverse = false]: ScanRange,
     read: (bytes: Uint8Array) => R,
+    substitute?: (key: string) => R | undefined,
   ): IterableIterator<Keyed<R | undefined>> {
     const { table } = this.#kind
     const rows = isReverse
@@ -140,7 +145,8 @@ export class MergedTable<T extends { readonly slot: number }> {
     for (const row of rows) {
       const key = textOf(row.key)
       if (last !== '' && compareKeys(key, last) < 0 === isReverse) return
-      yield [key, this.#overlay.get(key) === undefined ? this.#read(key, row.value, read) : undefined]
+      if (this.#overlay.get(key) !== undefined) yield [key, undefined]
+      else yield [key, substitute?.(key) ?? this.#read(key, row.value, read)]
     }
   }
 
@@ -213,7 +219,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
     const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))
     const absent: Keyed<T>[] = []
-    for (const [key, row] of this.scan('', behind(after))) {
+    for (const [key, row] of this.scan(['', behind(after)])) {
       if (through !== null && compareKeys(key, through) > 0) break
       if (row !== undefined && row.slot <= upTo && (slots.get(key) ?? 0) < row.slot) absent.push([key, row])
     }

@@ -68,6 +68,21 @@ describeStores('a store', (subject) => {
       expectScans(subject.store, HOSTILE)
     })
 
+    it('may skip reading the rows that the caller has replaced, and still shows them to later scans', async () => {
+      await subject.store.write([merge(1, { entries: { a: 'A', b: 'B', c: 'C' } })])
+      await subject.store.measure(true)
+      const { view } = subject.store
+      expect(valuesOf(view.scan('', '', '', false, (key) => key !== 'c')).flat()).toEqual([
+        'a',
+        true,
+        'b',
+        true,
+        'c',
+        'C',
+      ])
+      expect(valuesOf(view.scan('', '')).flat()).toEqual(['a', 'A', 'b', 'B', 'c', 'C'])
+    })
+
     it('shows nothing in an empty store', () => {
       expect([...subject.store.view.scan('', '')]).toEqual([])
       expect([...subject.store.view.scan('a', behind('b'))]).toEqual([])

@@ -11,9 +11,16 @@ export interface ReadView {
    * Entries whose keys start with `prefix`, from `from` on (empty: all) up to before `to` (absent or empty: all), in key
    * order (by code point) or in reverse, read lazily. Ranges where an earlier scan found only deleted keys are skipped.
    * Read them in one turn of the event loop, and before anything is written. If you stop early, call the iterator's
-   * `return`, as a `for` loop does.
+   * `return`, as a `for` loop does. If the caller has newer entries for some keys, `isReplaced` spares reading their rows: such
+   * a key may come with a placeholder.
    */
-  scan(prefix: string, from: string, to?: string, isReverse?: boolean): Iterable<readonly [key: string, entry: Entry]>
+  scan(
+    prefix: string,
+    from: string,
+    to?: string,
+    isReverse?: boolean,
+    isReplaced?: (key: string) => boolean,
+  ): Iterable<readonly [key: string, entry: Entry]>
   /** Undefined if the session does not exist or has expired. */
   session(id: string): Session | undefined
   /**

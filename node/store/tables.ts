@@ -1,3 +1,6 @@
+import { decodeString } from '../../proto/wire-text.ts'
+import { asBuffer } from '../codec/records.ts'
+
 /**
  * The tables that a store needs beside its log. Rows are in key (byte) order and are changed by atomic commits.
  *
@@ -33,7 +36,7 @@ export interface Row {
 
 /** The text of a row's key. */
 export function textOf(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString()
+  return decodeString(asBuffer(key), 0, key.length)
 }
 
 /** The value null deletes the row; deleting an absent row changes nothing. */

@@ -104,7 +104,10 @@ export class LmdbTables implements Tables {
     const rows = this.#tables[table]
     let large: Uint8Array | undefined
     for (const { key, value } of rows.getRange(range)) {
-      yield new SealedRow(this.place, table, key, () => value)
+      // V8 keeps small arrays on its heap, and moving one out of it for a view takes longer than a copy into Node's pool.
+      yield new SealedRow(this.place, table, key, () =>
+        value.length <= ON_HEAP_BYTES_MAX ? Buffer.from(value) : value,
+      )
       if (value.length < LARGE_ROW_BYTES) continue
       large = key
       break
@@ -198,6 +201,7 @@ export interface StoredRow extends Row {
 /** Returns rows of an older format as they are stored today, perhaps in other tables. */
 export type Convert = (table: Table, rows: readonly Row[]) => readonly StoredRow[]
 
+const ON_HEAP_BYTES_MAX = 64
 /** From this size on, copying a value takes longer than looking it up. */
 const LARGE_ROW_BYTES = 4 * 1024
 /** Stands for a row that has vanished during a scan. Its checksum is wrong. */
