@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { compareKeys } from '../../lang/values.ts'
 import { NO_MARKS } from '../core/types.ts'
 import { Entries } from './entries.ts'
@@ -132,4 +132,20 @@ test('the times are found again when older software has dropped their table', ()
   node.tables.apply(rows.map(({ key }) => ({ table: 'expiries', key, value: null })))
   const entries = new Entries(node.tables, NO_MARKS, { ...NOTHING_USED, expires: true })
   expect([...entries.expiring(9)]).toEqual(['lease'])
+})
+
+test.each([3, 600])('with %i owners, all owned keys are found after many lookups of other keys', (count) => {
+  const node = new Node()
+  const own = (slot: number, owner: string): void =>
+    node.write(`of ${owner}`, { slot, revision: slot, version: 0, value: 1n, owner })
+  const owners = Array.from({ length: count }, (_, index) => `o${index}`)
+  for (const owner of owners.slice(1)) own(1, owner)
+  node.checkpoint(0, true)
+  own(2, 'o0')
+  const scan = vi.spyOn(node.tables, 'scan')
+  for (let index = 0; index < 2_000; index++) expect([...node.entries.expiries.with(`k${index}`)]).toEqual([])
+  // With few owners, most lookups need no scan.
+  expect(scan.mock.calls.length < 600).toBe(count === 3)
+  own(3, 'late')
+  for (const owner of [...owners, 'late']) expect([...node.entries.expiries.with(owner)]).toEqual([`of ${owner}`])
 })

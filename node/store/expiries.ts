@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto'
 import type { ScanRange } from '../../lang/index.ts'
+import { endOfScan } from '../../lang/keys.ts'
 import { Gaps, scanLiving } from '../shared/gaps.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { type Frozen, Overlay } from './overlay.ts'
@@ -35,6 +36,10 @@ export class Expiries {
   isUsed: boolean
   /** Spares each deleted key a scan where no key has an owner. */
   #hasOwners = false
+  /** The row prefixes of all owners, and perhaps of former ones. Null: they have not been collected, or there are too many. */
+  #owners: Set<string> | null = null
+  /** Lookups of owners since the last attempt to collect them. */
+  #lookups = 0
 
   constructor(tables: Pick<Tables, 'scan' | 'get'>, isUsed: boolean) {
     this.#tables = tables
@@ -59,6 +64,10 @@ export class Expiries {
     this.isUsed = true
     this.#hasOwners ||= typeof after === 'string'
     const row = rowOf(after, key)
+    if (typeof after === 'string' && this.#owners !== null) {
+      this.#owners.add(row.slice(0, OWNER_PREFIX_LENGTH))
+      if (this.#owners.size > 2 * OWNERS_MAX) this.#owners = null
+    }
     this.#overlay.set(row, { slot, isGone: false }, false)
     this.#gaps.fill(row)
   }
@@ -81,12 +90,33 @@ export class Expiries {
   *with(owner: string): IterableIterator<string> {
     if (!this.#hasOwners) return
     const prefix = rowOf(owner, '')
+    if (this.#owners === null && ++this.#lookups > OWNERS_MAX) this.#collectOwners()
+    if (this.#owners?.has(prefix) === false) return
     for (const [row] of this.#rows(prefix)) yield row.slice(prefix.length)
   }
 
-  /** The rows that begin with `prefix`, in order. */
-  #rows(prefix: string): Iterable<Keyed<unknown>> {
-    return scanLiving<unknown>(this.#gaps, [prefix, ''], (range) =>
+  /**
+   * Every deleted key is looked up as an owner, and a scan takes ten times as long as the rest of the deletion. Collecting the
+   * owners takes one scan for each, so it never costs more than the lookups before it.
+   */
+  #collectOwners(): void {
+    this.#lookups = 0
+    const owners = new Set<string>()
+    for (let from = ''; owners.size < OWNERS_MAX; ) {
+      const [next] = this.#rows(OWNED, from)
+      if (next === undefined) {
+        this.#owners = owners
+        return
+      }
+      const prefix = next[0].slice(0, OWNER_PREFIX_LENGTH)
+      owners.add(prefix)
+      from = endOfScan(prefix, '')
+    }
+  }
+
+  /** The rows that begin with `prefix`, in order, starting at `from`. */
+  #rows(prefix: string, from = ''): Iterable<Keyed<unknown>> {
+    return scanLiving<unknown>(this.#gaps, [prefix, from], (range) =>
       mergeScans<unknown>([this.#overlay.living(...range), this.#stored(range)]),
     )
   }
@@ -132,6 +162,10 @@ type End = number | string
 
 /** The rows of keys with an owner begin with it: behind the digits of times and the row `present`. */
 const OWNED = '~'
+
+const OWNER_PREFIX_LENGTH = OWNED.length + 64
+/** With more owners than this, each lookup is a scan. */
+const OWNERS_MAX = 500
 
 /** The hash of an owner, because a row could not have two of the longest keys. */
 function rowOf(end: End, key: string): string {
