@@ -4,6 +4,7 @@ import { keepTicksFast } from '../../proto/fast-ticks.ts'
 import { rehearseLoss } from '../peer/index.ts'
 import { parseSettings, type Settings, UsageError } from '../settings/index.ts'
 import { reasonOf } from '../shared/reason.ts'
+import { keepHeapHeadroom } from './heap-headroom.ts'
 import { openLog } from './log.ts'
 import { type ServerEnd, ServerRun } from './server-run.ts'
 import { isJournal, notifyReady, withPriority } from './service-manager.ts'
@@ -20,6 +21,7 @@ const ERROR = 50
  */
 export async function serve(signals: StopSignals): Promise<void> {
   keepTicksFast()
+  keepHeapHeadroom()
   try {
     const settings = parseSettings(process.argv.slice(2), process.env)
     const log = await openLog(settings)

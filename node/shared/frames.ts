@@ -85,7 +85,10 @@ export class FrameQueue {
       count += 1
     }
     const parts = this.#parts.splice(0, count)
-    return Buffer.concat(parts, bytes)
+    const [first] = parts
+    // A large message has memory of its own, and needs no copy.
+    const isWhole = first?.length === bytes && first.buffer.byteLength === bytes
+    return isWhole ? Buffer.from(first.buffer) : Buffer.concat(parts, bytes)
   }
 }
 
