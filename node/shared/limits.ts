@@ -74,10 +74,10 @@ export const LIMITS = {
    */
   clientTurnBytesMax: 512 * KiB,
   /**
-   * A frame to a client is closed at this size, unless a single response is larger. Smaller frames let the client read
-   * the first responses sooner.
+   * A frame to a client is closed at this size, unless a single response is larger. The client then sends its next
+   * requests while it still decodes the other responses, so that it and the node work at the same time.
    */
-  clientFrameBytesMax: 1 * MiB,
+  clientFrameBytesMax: 48 * KiB,
   /**
    * The node stops reading from a client that has more than this in unread responses, because further requests would
    * only add to them.
