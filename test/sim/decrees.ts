@@ -48,6 +48,7 @@ export class Decrees {
   readonly #versions = new Map<string, number>()
   /** The highest revision in a response so far. */
   #answered = 0
+  readonly #answeredWhenForwarded = new WeakMap<Request, number>()
   /** When the keys that expire do so. */
   readonly #expiries = new Map<string, number>()
   /** The keys that have an owner, with it. */
@@ -97,6 +98,14 @@ export class Decrees {
   }
 
   /**
+   * To be called when a node forwards a request together with its promise. The leader may answer a read with the state of
+   * this moment (rule E), however long the request takes to arrive.
+   */
+  forwarded(request: Request): void {
+    if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answered)
+  }
+
+  /**
    * To be called when a node gets the request. Returns the check of its response, which must depend on chosen decrees only. A
    * read must have seen everything that was answered before it arrived.
    */
@@ -104,7 +113,7 @@ export class Decrees {
     const { kind } = request
     const isRead = kind.type === 'program' && !canWrite(kind.text)
     const isRecorded = kind.type === 'program' && !isRead
-    const revisionMin = isRead ? this.#answered : 0
+    const revisionMin = isRead ? (this.#answeredWhenForwarded.get(request) ?? this.#answered) : 0
     return (response) => {
       if (isRecorded && response.type === 'failed' && response.code === 'type_error') {
         const { session, number } = inOwnSession(request)

@@ -56,6 +56,7 @@ export function passOn(
     )
   }
   const backed = { ...request, backing: engine.backing ?? undefined }
+  truth.decrees.forwarded(backed)
   // The receiver does not forward the request again.
   network.send(name, receiver.name, () => {
     let isAtOnce = true
