@@ -112,6 +112,14 @@ describe('a client that lags', () => {
     expect(second.told()).toEqual(['8 merged again: a=4 d=5 -c a=7 e=8'])
   })
 
+  test('does not get a later value in a shared batch whose values are read from the store', async () => {
+    const { node, first, second } = await stalled({ valueBytesMax: 0 })
+    node.wait(LAG.lagTicks)
+    expect(second.told().at(-1)).toBe('7 merged: -c a=7')
+    node.write({ b: '8' })
+    expect(first.told()).toEqual(['8 merged: b=8 -c a=7 d=5'])
+  })
+
   test('is not one that resumes at an old revision and reads promptly', async () => {
     const { node } = await stalled()
     node.wait(LAG.lagTicks)

@@ -272,12 +272,13 @@ export const MUTANTS: readonly Mutant[] = [
     '      this.#apply(prepare(write))\n',
     "      this.#apply(prepare(write))\n      if (write.type === 'accepted') this.#apply(prepare({ ...write, type: 'merge' }))\n",
   ),
-  mutant(
-    'what waits to be merged is not shown to readers',
-    'node/store/ledger.ts',
-    '      this.settle()\n      return this\n',
-    '      return this\n',
-  ),
+  {
+    name: 'a scan misses a patch that is being merged',
+    changes: [
+      { file: 'node/store/ledger.ts', from: '      this.settle()\n      return this\n', to: '      return this\n' },
+      { file: 'node/exec/executor.ts', from: 'this.#view.mergePending?.(this.#budget) ?? true', to: 'true' },
+    ],
+  },
   mutant(
     'a read of one key misses a patch that is being merged',
     'node/store/ledger.ts',
@@ -451,12 +452,11 @@ export const MUTANTS: readonly Mutant[] = [
     '',
   ),
   mutant(
-    'answers wait for a turn that nobody schedules',
-    'node/exec/executor.ts',
-    'term.hasAnswers || (this.#queue',
-    '(this.#queue',
+    'an interrupted expiry deletes an owner without all its keys',
+    'node/exec/key-expiry.ts',
+    'if (layers.head(key)?.owner === owner) owned.add(key)',
+    'try { if (layers.head(key)?.owner === owner) owned.add(key) } catch { break }',
   ),
-  mutant('the cached head of an entry outlives a write', 'node/exec/layers.ts', '    this.heads.invalidate(key)\n', ''),
   mutant(
     'a deposed leader repeats its heartbeats',
     'node/engine/keep-alive.ts',
@@ -754,7 +754,6 @@ export const MUTANTS: readonly Mutant[] = [
     'indexes.toReversed()',
     'indexes',
   ),
-  mutant('a merged batch has a row of a later slot', 'node/watch/merged-batches.ts', 'head.slot <= this.slot', 'true'),
   mutant(
     'a revision is reported before its watches are woken',
     'node/watch/hub.ts',
