@@ -144,7 +144,7 @@ describe('a session', () => {
   test('a frame closes at its bound, and a larger answer comes alone', async () => {
     const stream = open()
     const sized = (bytes: number): Response => ({ type: 'aborted', value: 'x'.repeat(bytes), reads: new Map() })
-    const sizes = [600_000, 300_000, 300_000, 3_000_000, 10]
+    const sizes = [0.6, 0.3, 0.3, 3, 0.01].map((share) => Math.floor(share * LIMITS.clientFrameBytesMax))
     stream.call.write(
       frame(
         sizes.map((_, index) => program(index + 1, '')),
