@@ -10,6 +10,7 @@ import {
   onUnreachable,
   tickElection,
 } from './election.ts'
+import { assertStep, progressOf } from './invariants.ts'
 import { canPropose, onMissing, onReconfigure, onRefused, onVoted, propose, tickLeader } from './leader.ts'
 import { onVoteHeard } from './learner.ts'
 import { hasMajority, onConfig, tellConfig, wantsDecree } from './membership.ts'
@@ -104,8 +105,11 @@ export class Core {
 
   step(event: Event): Effects {
     const step = new Step(this.#state, this.#options, this.#rules)
+    const before = progressOf(this.#state)
     react(step, event)
     for (let own = step.nextToSelf(); own !== undefined; own = step.nextToSelf()) receive(step, own)
+    // A test that breaks a rule must see the damage that follows, so that it also proves its own checks.
+    if (this.#rules === RULES) assertStep(before, this.#state)
     return step.finish()
   }
 
@@ -123,7 +127,8 @@ function react(step: Step, event: Event): void {
   const { state } = step
   switch (event.type) {
     case 'message':
-      return receive(step, event.message)
+      // This node's own promises and votes never travel over the network.
+      return event.message.from === state.id ? undefined : receive(step, event.message)
     case 'tick': {
       state.tick += 1
       state.collectMax = event.collectMax ?? Number.POSITIVE_INFINITY

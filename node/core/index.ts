@@ -1,6 +1,8 @@
+export { assert } from './assert.ts'
 export { Core } from './core.ts'
 export type { Effects, Event, Notice, Role, WholeRange, Write } from './effects.ts'
 export { Formation, type FormNews, type FormStep } from './formation.ts'
+export { assertMarks, assertPromise, assertVote, type Vote, voteOf } from './invariants.ts'
 export { withAddress, withChange } from './membership.ts'
 export type { Credentials, Message, MessageBody } from './messages.ts'
 export { type CoreOptions, DEFAULT_OPTIONS } from './options.ts'

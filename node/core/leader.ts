@@ -1,4 +1,5 @@
 import { onAccept, onChosenNotice } from './acceptor.ts'
+import { assert } from './assert.ts'
 import type { Event } from './effects.ts'
 import { hasMajority, nextConfig, updateFollowers } from './membership.ts'
 import { completeUpTo, learnFrom, merge } from './merging.ts'
@@ -131,7 +132,8 @@ export function canPropose(phase: Leading): boolean {
 export function propose(step: Step, { body, count, votesToAll = false }: Extract<Event, { type: 'propose' }>): void {
   const { state } = step
   const { phase } = state
-  if (phase.type !== 'leading' || !canPropose(phase)) throw new Error('proposed out of turn')
+  const isAllowed = phase.type === 'leading' && canPropose(phase)
+  assert(isAllowed, 'only an established leader without a slot in flight proposes', { role: state.role })
   const slot = phase.chosen + 1
   const next = nextConfig(step, phase, slot)
   const header = { config: phase.ruling, collectable: 0, count }

@@ -28,6 +28,7 @@ import { Addresses } from './addresses.ts'
 import { Capacity } from './capacity.ts'
 import { ClusterTime } from './cluster-time.ts'
 import { Comparison } from './comparison.ts'
+import { DurableWrites } from './durable-writes.ts'
 import { EventLog } from './event-log.ts'
 import { Founding } from './founding.ts'
 import type { EngineHost, EngineOptions, Serve } from './host.ts'
@@ -74,6 +75,7 @@ export class Engine {
   readonly #access: AccessControl
   readonly #news: MemberNews
   readonly #keepAlive: KeepAlive
+  readonly #durable: DurableWrites
   readonly #events: Event[] = []
   #core: Core | null = null
   #config: Config | null = null
@@ -89,6 +91,7 @@ export class Engine {
     this.#options = options
     this.#host = host
     this.#log = new EventLog(options.log)
+    this.#durable = new DurableWrites(options.restored)
     this.#addresses = new Addresses(options.id)
     this.#newcomers = new Newcomers(options, this, this.#addresses, (to, form) => host.send(to, { type: 'form', form }))
     this.#access = new AccessControl(options.view, options.id, options.localAdmin)
@@ -463,11 +466,15 @@ export class Engine {
     if (config !== undefined && config !== this.#config) this.#reconfigured(config)
     if (persist !== null) {
       const { token, writes } = persist
-      this.#host.write(writes, () => this.#step({ type: 'persisted', token }))
+      this.#host.write(writes, () => {
+        this.#guarded(() => this.#durable.add(token, writes))
+        this.#step({ type: 'persisted', token })
+      })
       this.#executor.merged(this.#core?.state.marks.applied ?? 0)
       this.#watching.wrote(writes)
     }
     for (const message of send) {
+      this.#durable.assertCovers(message.body)
       if (message.body.type === 'heartbeatAck' && !this.#host.holdsStorage()) continue
       this.#log.passed(message)
       this.#keepAlive.sent(message)

@@ -2,7 +2,7 @@ import { encoded } from '../../proto/encode.ts'
 import { LogRecord } from '../../proto/gen/decree/v1/record.ts'
 import type { TimeBudget } from '../../proto/time-budget.ts'
 import { isOfKind } from '../codec/session-name.ts'
-import type { Config, Write } from '../core/index.ts'
+import { assert, assertMarks, assertPromise, assertVote, type Config, voteOf, type Write } from '../core/index.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { type Chunk, decodeChunk } from './chunk.ts'
 import { CollectedRevision } from './collected.ts'
@@ -163,6 +163,7 @@ export class Ledger {
     // Decode everything before the first change, so that a write in an unknown format changes nothing.
     const prepared = writes.map(prepare)
     const records = prepared.map((one) => {
+      this.#assertValid(one.write)
       const record = encodeWrite(one.write, this.#journal.accepted)
       this.#apply(one)
       return record
@@ -241,6 +242,15 @@ export class Ledger {
         throw new Error(`the rows of ${table} are not told`)
       },
     }
+  }
+
+  /** Checks the core's invariants against the stored state, before a write that violates one can reach the log. */
+  #assertValid(write: Write | IdentityWrite): void {
+    const { identity, promised, marks } = this.#state
+    if (write.type === 'promised') assertPromise(promised, write.ballot)
+    else if (write.type === 'accepted') assertVote(voteOf(this.#journal.accepted), voteOf(write))
+    else if (write.type === 'marks') assertMarks(marks, write)
+    else if (write.type === 'identity') assert(identity === null, 'a node gets one id', { identity, id: write.id })
   }
 
   #replay(record: Uint8Array): void {

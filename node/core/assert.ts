@@ -1,0 +1,9 @@
+/**
+ * Checks an invariant, in production too. A failure is a bug in Decree, so the node logs the error and stops before it can damage
+ * data. No input from a client or a peer may be able to make the condition false.
+ *
+ * @param values the values that the condition refers to, for the error message
+ */
+export function assert(condition: boolean, invariant: string, values: object): asserts condition {
+  if (!condition) throw new Error(`assertion failed: ${invariant}; ${JSON.stringify(values)}`)
+}

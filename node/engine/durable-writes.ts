@@ -1,0 +1,62 @@
+import {
+  assert,
+  type Ballot,
+  compareBallots,
+  type DurableState,
+  type MessageBody,
+  type Vote,
+  voteOf,
+  type Write,
+} from '../core/index.ts'
+
+/**
+ * Asserts that a node tells its peers only what it would still know after a crash. The core holds such messages back until their
+ * write is durable. This class checks that independently, from the writes that the storage has confirmed.
+ */
+export class DurableWrites {
+  #token = 0
+  #promised: Ballot
+  #vote: Vote
+  #complete: number
+
+  constructor({ promised, accepted, marks }: Pick<DurableState, 'promised' | 'accepted' | 'marks'>) {
+    this.#promised = promised
+    this.#vote = voteOf(accepted)
+    this.#complete = marks.complete
+  }
+
+  /** The storage reports that the writes of `token` are durable. */
+  add(token: number, writes: readonly Write[]): void {
+    assert(token === this.#token + 1, 'writes become durable in order', { token, previous: this.#token })
+    this.#token = token
+    for (const write of writes) {
+      if (write.type === 'promised') this.#promised = write.ballot
+      else if (write.type === 'accepted') this.#vote = voteOf(write)
+      else if (write.type === 'marks') this.#complete = write.complete
+    }
+  }
+
+  /** Call this before a message of the core is sent. */
+  assertCovers(body: MessageBody): void {
+    if (body.type === 'voted') {
+      const durable = this.#vote
+      const isDurable = durable.slot >= body.slot && compareBallots(durable.ballot, body.ballot) >= 0
+      assert(isDurable, 'a vote follows a durable write', { sent: body, durable })
+    }
+    // A candidate that forgot its ballot could use it again for a different decree.
+    if (body.type === 'promise' || body.type === 'prepare' || body.type === 'accept') {
+      const { type, ballot } = body
+      const durable = this.#promised
+      assert(compareBallots(durable, ballot) >= 0, 'a ballot is used after a durable promise', {
+        type,
+        ballot,
+        durable,
+      })
+    }
+    if ('complete' in body) {
+      const { type, complete } = body
+      const durable = this.#complete
+      assert(complete <= durable, 'a node reports only durable slots as complete', { type, complete, durable })
+    }
+  }
+}
