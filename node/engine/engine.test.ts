@@ -16,6 +16,7 @@ const LOG = { debug: () => undefined, info: () => undefined, warn: () => undefin
 async function open(holdsStorage = () => true) {
   const { restored, merged, view } = await openMemoryStore()
   const sent: PeerMessage[] = []
+  const failures: unknown[] = []
   const clock = { nowMs: 0, stepMs: 0 }
   const addresses = CONFIG.members.map(({ address }) => address)
   const engine = new Engine(
@@ -48,6 +49,7 @@ async function open(holdsStorage = () => true) {
       uuid: () => '',
       parse: () => undefined,
       fatal: (why, error) => {
+        failures.push(error)
         throw new Error(why, { cause: error })
       },
     },
@@ -55,7 +57,7 @@ async function open(holdsStorage = () => true) {
   engine.begin()
   const form = { from: 'b', address: 'b:1', addresses, pledge: null, formed: CONFIG, joins: false, to: 'a' }
   engine.receive({ type: 'form', form })
-  return { engine, sent, clock }
+  return { engine, sent, clock, failures }
 }
 
 const HEARTBEAT: PeerMessage = {
@@ -79,6 +81,18 @@ test('a founder that was away since the first start does not take an old cluster
   clock.nowMs = 200
   engine.receive(PING)
   expect(sent.at(-1)).toMatchObject({ type: 'ping', ping: { servedMs: 100 } })
+})
+
+test('a failed assertion stops the node before it responds, and reports the values', async () => {
+  const { engine, sent, failures } = await open()
+  sent.length = 0
+  Object.assign(engine.core!.state, { durableToken: 7 })
+  engine.receive(HEARTBEAT)
+  expect(failures).toEqual([
+    new Error('assertion failed: only writes that were issued become durable; {"durableToken":7,"token":0}'),
+  ])
+  expect(engine.core).toBeNull()
+  expect(sent).toEqual([])
 })
 
 test('a node that may have lost its storage to another process does not speak for it', async () => {

@@ -156,6 +156,15 @@ describeStores('a store', (subject) => {
       })
     })
 
+    it('does not store a promise that is lower than an earlier one', async () => {
+      await subject.store.write([{ type: 'promised', ballot: ballot(5) }])
+      await expect(subject.store.write([{ type: 'promised', ballot: ballot(4) }])).rejects.toThrow(
+        'assertion failed: a promise never decreases',
+      )
+      await subject.reopen()
+      expect(subject.store.restored.promised).toEqual(ballot(5))
+    })
+
     it('takes over the config of an accepted decree', async () => {
       await subject.store.write([{ type: 'formed', config: CONFIG }])
       await subject.store.write([accepted(1, decree(1, {}, LATER))])
