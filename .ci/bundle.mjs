@@ -1,5 +1,5 @@
-// Makes what the package runs: the library for both kinds of modules, the commands and threads, and one script of the server with
-// what it loads at each start (see node/server/server-script.ts). Packages that package.json names as dependencies or peer dependencies
+// Makes what the package runs: the library for both kinds of modules, and the commands and threads.
+// Packages that package.json names as dependencies or peer dependencies
 // are loaded from where they are installed. The code of all others becomes a part of these files.
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix, relative, resolve } from 'node:path'
@@ -11,15 +11,6 @@ import { EXPORTED, LIBRARY, PROGRAMS } from './parts.mjs'
 
 const { dependencies, peerDependencies } = JSON.parse(readFileSync('package.json', 'utf8'))
 const DEPENDENCIES = Object.keys(dependencies)
-
-/** Part of the server's script all the same: finding, reading and compiling their many files takes too long. */
-const IN_SCRIPT = ['@grpc/grpc-js', 'ohm-js']
-
-/** What they load only for functions that a node does not use. */
-const NOT_IN_SCRIPT = ['@grpc/proto-loader']
-
-/** What a node runs, see node/server/server-script.ts. */
-const SCRIPT = 'node/server/server.cjs'
 
 /**
  * Writes the files to `next`, the new dist/. Returns the modules of packages that have become a part of them.
@@ -57,23 +48,6 @@ export async function bundle(next) {
       chunkFileNames: `${LIBRARY}/shared/[name].cjs`,
     },
   })
-  // A function of a `require`, of an object for what server.ts exports, and of an `import.meta`.
-  await build({
-    ...options,
-    input: { [SCRIPT]: 'node/server/server.ts' },
-    external: loaded([...DEPENDENCIES.filter((name) => !IN_SCRIPT.includes(name)), ...NOT_IN_SCRIPT]),
-    transform: { define: { 'import.meta': 'importMeta' } },
-    output: {
-      ...output,
-      format: 'cjs',
-      codeSplitting: false,
-      dynamicImportInCjs: false,
-      entryFileNames: SCRIPT,
-      charset: 'ascii',
-    },
-  })
-  const script = join(next, SCRIPT)
-  writeFileSync(script, `(function (require, exports, importMeta) {'use strict';${readFileSync(script, 'utf8')}\n})\n`)
   return [...modules]
 }
 
@@ -143,7 +117,6 @@ const places = () => ({
   ) {
     // Some bundlers remove `import.meta`.
     const urlOf = (/** @type {string} */ path) => {
-      if (fileName === SCRIPT) return `new URL(${path}, importMeta.url).href`
       if (format === 'cjs') return `new URL(${path}, require("node:url").pathToFileURL(__filename)).href`
       return `(import.meta.url && new URL(${path}, import.meta.url).href)`
     }

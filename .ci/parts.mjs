@@ -13,7 +13,6 @@ export const PROGRAMS = [
   'client/http/thread',
   'client/etcd/thread',
   'node/main',
-  'node/server/server-script',
   'node/parser/worker',
 ]
 
@@ -24,8 +23,6 @@ export const LIBRARY = 'package'
 export const PARTS = [
   LIBRARY,
   ...PROGRAMS.map((name) => `${name}.js`),
-  'node/server/server.cjs',
-  'node/server/server.cjs.compiled',
   'lang/grammar-recipe.js',
   'lang/grammar.ohm',
 ]

@@ -8,7 +8,7 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 import { findPackages, writeLicences } from './licences.mjs'
 import { EXPORTED, LIBRARY, PARTS, PROGRAMS } from './parts.mjs'
 
@@ -88,20 +88,17 @@ const next = 'dist.next'
 
 // What the package consists of. It is not checked, and needs no compiler.
 const sources = digest([...inputs, 'package.json', 'package-lock.json', ...builders])
-// What is compiled is of use only to the Node that has compiled it.
-if (needs(join('dist', LIBRARY, '.stamp'), build ? null : `${process.version} ${sources}`)) {
+if (needs(join('dist', LIBRARY, '.stamp'), build ? null : sources)) {
   say('bundling')
   rmSync(next, { recursive: true, force: true })
   const { bundle } = await import('./bundle.mjs')
   const modules = await bundle(next)
   const { writeTypes } = await import('./types.mjs')
   await writeTypes(EXPORTED, join(next, LIBRARY))
-  const { compileServer } = await import(pathToFileURL(join(root, next, 'node/server/server-script.js')).href)
-  await compileServer()
   writeFileSync(join(next, LIBRARY, '.modules'), JSON.stringify(modules))
   for (const part of PARTS) move(join(next, part), join('dist', part))
   rmSync(next, { recursive: true })
-  writeFileSync(join('dist', LIBRARY, '.stamp'), `${process.version} ${sources}`)
+  writeFileSync(join('dist', LIBRARY, '.stamp'), sources)
 }
 
 // One file for each module, for tests and other tools of this tree.

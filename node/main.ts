@@ -3,5 +3,5 @@ import { StopSignals } from './server/stop-signals.ts'
 
 const signals = new StopSignals()
 // Loading the server takes most of the startup time. The signals are caught before it.
-const { loadServer } = await import('./server/server-script.ts')
-await loadServer().serve(signals)
+const { serve } = await import('./server/server.ts')
+await serve(signals)
