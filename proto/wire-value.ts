@@ -11,7 +11,7 @@ export type WireValue = Uint8Array
 
 export type Value = WireValue
 
-/** Generated code imports this in place of the codec for `decree/v1/value.proto`; see `.ci/ready.mjs`. */
+/** Generated code imports this in place of the codec for `decree/v1/value.proto`; see `scripts/protos.mjs`. */
 export const Value = {
   encode(value: WireValue, writer: BinaryWriter): BinaryWriter {
     return writer.raw(value)

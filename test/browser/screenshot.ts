@@ -2,7 +2,7 @@ import { photograph } from './gallery.ts'
 import { fill, work } from './shop.ts'
 import { Stage } from './stage.ts'
 
-// `node .ci/launch.mjs test/browser/screenshot` takes the screenshots of the web console in docs. With a directory, it takes those of
+// `node scripts/launch.mjs test/browser/screenshot` takes the screenshots of the web console in docs. With a directory, it takes those of
 // every page there.
 
 const VIEW = { viewport: { width: 1_280, height: 760 }, colorScheme: 'light' } as const

@@ -13,7 +13,7 @@ import { SCRIPTS } from './shell.ts'
 import { LIMIT_TABLES, settingRows } from './tables.ts'
 
 const PAGES = pages()
-const DIRECTORIES = ['lang', 'node', 'client', 'proto', 'test', 'bench', 'docs', 'spec', '.ci']
+const DIRECTORIES = ['lang', 'node', 'client', 'proto', 'test', 'bench', 'docs', 'spec', 'scripts', '.ci']
 /** What is made by the build and the tests, and what users make. */
 const MADE = /^(data|dist|node_modules)\b/
 

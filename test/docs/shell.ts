@@ -77,7 +77,7 @@ export async function carryOut(command: string, stage: Stage, cwd: string): Prom
 /** The program that an npm script runs, by its place, and without what npm says. */
 export function onBuild(command: string): string {
   return command.replace(/npm run (?:--silent )?([\w-]+)(?: --)?/g, (_, script: string) => {
-    const program = /^node \.ci\/launch\.mjs (\S+)$/.exec(SCRIPTS[script] ?? '')?.[1]
+    const program = /^node scripts\/launch\.mjs (\S+)$/.exec(SCRIPTS[script] ?? '')?.[1]
     if (program === undefined) throw new Error(`package.json has no script "${script}" that runs what was built`)
     return `'${process.execPath}' '${join(ROOT, 'dist', `${program}.js`)}'`
   })

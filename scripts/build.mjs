@@ -1,0 +1,139 @@
+// Installs packages, generates proto/gen and builds dist/. Each step runs only if its inputs have changed, so every npm
+// script calls this first. See docs/internals/build.md.
+//
+//   --force       Rebuilds everything.
+//   --skip-types  Compiles without checking types.
+//   --for NAME    Builds only what is needed to run dist/NAME.js.
+//   --prepare     Builds only what the package contains. npm runs this after an install and before packing.
+//
+// The scripts are JavaScript with types in comments, because Node.js 20 cannot run TypeScript. Modules that need
+// packages are imported only after the install step.
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { parseArgs } from 'node:util'
+import { installPackages, shouldSkipPrepare } from './install.mjs'
+import { BUNDLE_OUTPUTS, CONSOLE_DIRECTORY, ENTRY_POINTS, PACKAGE_DIRECTORY, SOURCE_DIRECTORIES } from './layout.mjs'
+import { collectPackageModules, writeLicences } from './licences.mjs'
+import { fail, listFiles, logProgress, run, step } from './steps.mjs'
+
+const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
+if (major < 20 || (major === 20 && minor < 19)) {
+  fail(`Decree needs Node 20.19 or newer; this is ${process.versions.node}.`)
+}
+
+const { values: flags } = parseArgs({
+  options: {
+    force: { type: 'boolean', default: false },
+    'skip-types': { type: 'boolean', default: false },
+    for: { type: 'string', default: '' },
+    prepare: { type: 'boolean', default: false },
+  },
+})
+const { force } = flags
+if (flags.prepare && shouldSkipPrepare()) process.exit(0)
+
+process.chdir(fileURLToPath(new URL('..', import.meta.url)))
+
+/**
+ * Steps write here first, so that a failed step leaves dist/ intact. It is next to dist/, so that the relative paths in
+ * source maps stay valid.
+ */
+const STAGING = 'dist.next'
+/** The list of third-party modules in a bundle, from which the licence file is made. */
+const MODULES_FILE = '.modules'
+const PACKAGE_DIST = join('dist', PACKAGE_DIRECTORY)
+const CONSOLE_DIST = join('dist', CONSOLE_DIRECTORY)
+const LICENCES_FILE = join(PACKAGE_DIST, 'THIRD-PARTY-LICENCES.txt')
+
+const manifests = ['package.json', 'package-lock.json']
+await step({ stamp: 'node_modules/.decree', inputs: manifests }, installPackages)
+
+const tools = [...manifests, ...listFiles('scripts', ['.mjs', '.json'])]
+await step({ stamp: 'proto/gen/.stamp', inputs: [...listFiles('proto', ['.proto']), ...tools], force }, generate)
+
+const sources = SOURCE_DIRECTORIES.flatMap((directory) => listFiles(directory, ['.ts', '.ohm']))
+const inputs = [...sources.filter((file) => !file.startsWith(join(CONSOLE_DIRECTORY))), ...tools]
+const didBundle = await step({ stamp: join(PACKAGE_DIST, '.stamp'), inputs, force }, buildPackage)
+
+if (!flags.prepare && !ENTRY_POINTS.includes(flags.for)) {
+  await step({ stamp: 'dist/.stamp', inputs, force }, compileModules)
+}
+
+const consoleInputs = [
+  ...listFiles(CONSOLE_DIRECTORY, ['.ts', '.tsx', '.css', '.html', '.svg', '.json']),
+  // The console's editor includes the language, the help of the command line, and the recipes as examples.
+  ...listFiles('lang', ['.ts', '.ohm']),
+  'client/cli/repl/help.ts',
+  'docs/recipes.md',
+  ...tools,
+]
+const didBuildConsole = await step({ stamp: join(CONSOLE_DIST, '.stamp'), inputs: consoleInputs, force }, buildConsole)
+
+if (didBundle || didBuildConsole || !existsSync(LICENCES_FILE)) {
+  const modules = [PACKAGE_DIST, CONSOLE_DIST].flatMap((directory) =>
+    JSON.parse(readFileSync(join(directory, MODULES_FILE), 'utf8')),
+  )
+  writeLicences(LICENCES_FILE, modules)
+}
+
+async function generate() {
+  logProgress('generating code for proto/')
+  const { generateProtos } = await import('./protos.mjs')
+  generateProtos()
+}
+
+/** Bundles the library, the commands and the library's types. It does not check types. */
+async function buildPackage() {
+  logProgress('bundling')
+  const { bundle } = await import('./bundle.mjs')
+  const { writeTypes } = await import('./types.mjs')
+  rmSync(STAGING, { recursive: true, force: true })
+  const modules = await bundle(STAGING)
+  await writeTypes(join(STAGING, PACKAGE_DIRECTORY))
+  writeFileSync(join(STAGING, PACKAGE_DIRECTORY, MODULES_FILE), JSON.stringify(modules))
+  for (const output of BUNDLE_OUTPUTS) replace(join(STAGING, output), join('dist', output))
+  rmSync(STAGING, { recursive: true })
+}
+
+/** Compiles each module to a separate file, for tests, the simulator and benchmarks. Keeps the other steps' outputs. */
+function compileModules() {
+  logProgress('compiling')
+  rmSync(STAGING, { recursive: true, force: true })
+  const noCheck = flags['skip-types'] ? ['--noCheck'] : []
+  run('node_modules/.bin/tsc', ['-p', 'scripts/tsconfig.dist.json', '--outDir', STAGING, ...noCheck])
+  for (const output of [...BUNDLE_OUTPUTS, CONSOLE_DIRECTORY]) {
+    if (existsSync(join('dist', output))) replace(join('dist', output), join(STAGING, output))
+  }
+  for (const name of readdirSync('dist')) rmSync(join('dist', name), { recursive: true })
+  for (const name of readdirSync(STAGING)) renameSync(join(STAGING, name), join('dist', name))
+  rmSync(STAGING, { recursive: true })
+}
+
+async function buildConsole() {
+  logProgress('building the web console')
+  const vite = await import('vite')
+  rmSync(STAGING, { recursive: true, force: true })
+  /** @type {Set<string>} */
+  const modules = new Set()
+  await vite.build({
+    root: CONSOLE_DIRECTORY,
+    logLevel: 'warn',
+    plugins: [collectPackageModules(modules)],
+    worker: { plugins: () => [collectPackageModules(modules)] },
+    build: { outDir: resolve(STAGING), rolldownOptions: { checks: { pluginTimings: false } } },
+  })
+  writeFileSync(join(STAGING, MODULES_FILE), JSON.stringify([...modules]))
+  replace(STAGING, CONSOLE_DIST)
+}
+
+/**
+ * Moves a file or directory, replacing whatever is at the destination.
+ * @param {string} from
+ * @param {string} to
+ */
+function replace(from, to) {
+  rmSync(to, { recursive: true, force: true })
+  mkdirSync(dirname(to), { recursive: true })
+  renameSync(from, to)
+}

@@ -1,0 +1,130 @@
+// Bundles the library, as ES modules and as CommonJS, and the commands and worker threads. The `dependencies` and
+// `peerDependencies` of package.json stay external. All other imported packages become part of the bundle.
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join, posix, relative, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { build } from 'rolldown'
+import { esmExternalRequirePlugin } from 'rolldown/plugins'
+import { ENTRY_POINTS, EXPORTS, GRAMMAR, PACKAGE_DIRECTORY, REQUIRE_SHIM } from './layout.mjs'
+import { collectPackageModules } from './licences.mjs'
+
+/** @import { BuildOptions, OutputOptions, Plugin } from 'rolldown' */
+
+const manifest = JSON.parse(readFileSync('package.json', 'utf8'))
+const DEPENDENCIES = Object.keys(manifest.dependencies)
+const PEER_DEPENDENCIES = Object.keys(manifest.peerDependencies)
+
+/**
+ * Writes the bundles to `directory`, in the layout of dist/.
+ * @param {string} directory
+ * @returns {Promise<string[]>} The third-party modules that the bundles contain.
+ */
+export async function bundle(directory) {
+  /** @type {Set<string>} */
+  const modules = new Set()
+  const plugins = [await precompileGrammar(directory), preserveModuleUrls(), collectPackageModules(modules)]
+  /** @type {BuildOptions} */
+  const options = { platform: 'node', external: isExternal, checks: { pluginTimings: false }, plugins }
+  /** @type {OutputOptions} */
+  const output = {
+    dir: directory,
+    comments: { legal: false, jsdoc: false },
+    codeSplitting: { groups: await libraryChunks(options) },
+  }
+  const library = Object.fromEntries(EXPORTS.map((name) => [`${PACKAGE_DIRECTORY}/${name}`, `client/${name}.ts`]))
+  await build({
+    ...options,
+    input: { ...library, ...Object.fromEntries(ENTRY_POINTS.map((name) => [name, `${name}.ts`])) },
+    plugins: [...plugins, esmExternalRequirePlugin({ external: DEPENDENCIES })],
+    output: { ...output, format: 'esm', chunkFileNames: `${PACKAGE_DIRECTORY}/shared/[name].js` },
+  })
+  // Node.js can `require` an ES module, but Jest cannot.
+  await build({
+    ...options,
+    input: library,
+    transform: { define: { 'import.meta.resolve': 'undefined' } },
+    output: {
+      ...output,
+      format: 'cjs',
+      dynamicImportInCjs: false,
+      entryFileNames: '[name].cjs',
+      chunkFileNames: `${PACKAGE_DIRECTORY}/shared/[name].cjs`,
+    },
+  })
+  return [...modules]
+}
+
+/**
+ * Peer dependencies are optional, so they are external only for our own code. A bundled package gets a bundled copy.
+ * @param {string} id
+ * @param {string | undefined} importer
+ */
+function isExternal(id, importer = '') {
+  const names = importer.includes('node_modules') ? DEPENDENCIES : [...DEPENDENCIES, ...PEER_DEPENDENCIES]
+  return names.some((name) => id === name || id.startsWith(`${name}/`))
+}
+
+/**
+ * Groups the modules that `import 'decree'` always loads into three chunks. By default there would be dozens, one for
+ * each set of entry points that share a module. The language is separate because the parser's thread needs nothing else.
+ * @param {BuildOptions} options
+ */
+async function libraryChunks(options) {
+  const { output } = await build({ ...options, input: 'client/index.ts', external: /^[^./]/, write: false })
+  // The entry chunk and its static imports. The loop also visits the chunks that it adds.
+  const chunks = new Set([output[0]])
+  for (const { imports } of chunks) {
+    for (const file of output) if (file.type === 'chunk' && imports.includes(file.fileName)) chunks.add(file)
+  }
+  const modules = new Set([...chunks].flatMap(({ moduleIds }) => moduleIds))
+  return [
+    { name: 'require', path: REQUIRE_SHIM, priority: 2 },
+    { name: 'language', path: 'lang', priority: 1 },
+    { name: 'library', path: '.', priority: 0 },
+  ].map(({ path, ...group }) => ({
+    ...group,
+    test: (/** @type {string} */ id) => modules.has(id) && id.startsWith(resolve(path)),
+  }))
+}
+
+/**
+ * Compiles the grammar now, so that Ohm does not have to at each start. Writes the result to `directory` for unbundled
+ * modules, and returns a plugin that puts it into the bundles.
+ * @param {string} directory
+ * @returns {Promise<Plugin>}
+ */
+async function precompileGrammar(directory) {
+  const loader = join(directory, `${GRAMMAR}-loader.mjs`)
+  await build({ input: `${GRAMMAR}.ts`, platform: 'node', external: 'ohm-js', output: { file: loader } })
+  cpSync(`${GRAMMAR}.ohm`, join(directory, `${GRAMMAR}.ohm`))
+  const { shapeGrammar } = await import(pathToFileURL(resolve(loader)).href)
+  rmSync(loader)
+  const code = `export const GRAMMAR_RECIPE = ${JSON.stringify(shapeGrammar.toRecipe())}\n`
+  writeFileSync(join(directory, `${GRAMMAR}-recipe.js`), code)
+  const placeholder = resolve(`${GRAMMAR}-recipe.ts`)
+  return { name: 'precompiled-grammar', load: (id) => (id === placeholder ? code : undefined) }
+}
+
+/**
+ * Makes `import.meta.url` the URL that a module would have in dist/ without bundling, because modules use it to find
+ * worker scripts and the console. A module's chunk is only known at the end, so `transform` leaves a marker.
+ * @returns {Plugin}
+ */
+function preserveModuleUrls() {
+  return {
+    name: 'preserve-module-urls',
+    transform(code, id) {
+      const file = relative('.', id)
+      if (file.includes('node_modules')) return undefined
+      return code.replaceAll('import.meta.url', `__moduleUrl(${JSON.stringify(file.replace(/\.ts$/, '.js'))})`)
+    },
+    renderChunk(code, { fileName }, { format }) {
+      return code.replaceAll(/__moduleUrl\("([^"]+)"\)/g, (_, file) => {
+        const path = JSON.stringify(posix.relative(dirname(fileName), file))
+        if (format === 'cjs') return `new URL(${path}, require("node:url").pathToFileURL(__filename)).href`
+        // An application's bundler may replace `import.meta` with an empty object.
+        return `(import.meta.url && new URL(${path}, import.meta.url).href)`
+      })
+    },
+  }
+}

@@ -1,0 +1,40 @@
+// The paths that the build depends on. Source paths are relative to the repository's root.
+
+/** The directories with TypeScript sources. */
+export const SOURCE_DIRECTORIES = ['lang', 'node', 'client', 'proto', 'test', 'bench']
+
+/** The modules in client/ that the package exports: `index` is `decree`, `local` is `decree/local`, and so on. */
+export const EXPORTS = ['index', 'admin', 'local', 'postgres', 'server', 'extend', 'conformance', 'keyv']
+
+/** The entry points of commands and worker threads. Their paths in dist/ are the same as in the sources. */
+export const ENTRY_POINTS = [
+  'client/main',
+  'client/start',
+  'client/http/thread',
+  'client/etcd/thread',
+  'node/main',
+  'node/parser/worker',
+]
+
+/** The directory in dist/ with the exported modules, and with the chunks that they share with the entry points. */
+export const PACKAGE_DIRECTORY = 'package'
+
+/** The web console's directory, both in the sources and in dist/. */
+export const CONSOLE_DIRECTORY = 'client/console'
+
+/** The language's grammar. `GRAMMAR.ohm` defines it, `GRAMMAR.ts` loads it, and the build replaces `GRAMMAR-recipe.ts`. */
+export const GRAMMAR = 'lang/grammar'
+
+/** The module that generated messages use instead of a codec for `decree.v1.Value`. */
+export const WIRE_VALUE = 'proto/wire-value.ts'
+
+/** The module that must run before grpc-js is loaded, and therefore needs a separate chunk. */
+export const REQUIRE_SHIM = 'proto/require-for-bundles.ts'
+
+/** Everything in dist/ that the bundling step writes. */
+export const BUNDLE_OUTPUTS = [
+  PACKAGE_DIRECTORY,
+  ...ENTRY_POINTS.map((name) => `${name}.js`),
+  `${GRAMMAR}-recipe.js`,
+  `${GRAMMAR}.ohm`,
+]

@@ -1,0 +1,75 @@
+// Collects the licences of bundled packages, which require that their texts are distributed with the code.
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
+
+/** Captures the package directory in a module id. The ids of a bundler's virtual modules start with a zero byte. */
+const PACKAGE_PATH = /^\0?(.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+)[\\/]/
+
+/** Where to find the standard texts of licences, for packages that name a licence but do not include its text. */
+const STANDARD_TEXTS = {
+  MIT: { file: 'LICENSE', start: 'Permission is hereby granted' },
+  'Apache-2.0': { file: 'node_modules/@grpc/grpc-js/LICENSE', start: '' },
+}
+
+/**
+ * A plugin for Rolldown and Vite that adds the paths of all bundled third-party modules to `modules`.
+ * @param {Set<string>} modules
+ * @returns {import('rolldown').Plugin}
+ */
+export function collectPackageModules(modules) {
+  return {
+    name: 'collect-package-modules',
+    generateBundle(_options, files) {
+      const ids = Object.values(files).flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []))
+      for (const id of ids) if (PACKAGE_PATH.test(id)) modules.add(relative('.', id.replace('\0', '')))
+    },
+  }
+}
+
+/**
+ * Writes the licences of the packages that contain `modules`. Packages with identical texts share one section.
+ * @param {string} file
+ * @param {readonly string[]} modules
+ */
+export function writeLicences(file, modules) {
+  /** @type {Map<string, Set<string>>} */
+  const packagesByText = new Map()
+  for (const directory of new Set(modules.map((module) => PACKAGE_PATH.exec(module)?.[1] ?? ''))) {
+    const manifest = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
+    const ownModules = modules.filter((module) => module.startsWith(directory))
+    const text = readLicenceFiles(directory) || composeLicence(manifest, ownModules)
+    packagesByText.set(text, (packagesByText.get(text) ?? new Set()).add(`${manifest.name} ${manifest.version}`))
+  }
+  const sections = [...packagesByText].map(([text, packages]) => `${[...packages].sort().join('\n')}\n\n${text}\n`)
+  const rule = `\n${'='.repeat(80)}\n\n`
+  writeFileSync(file, `Decree contains code of these packages.\n${rule}${sections.sort().join(rule)}`)
+}
+
+/** @param {string} directory */
+function readLicenceFiles(directory) {
+  const files = readdirSync(directory).filter((name) => /^(licen[cs]e|copying|notice)\b/i.test(name))
+  return files.map((name) => readFileSync(join(directory, name), 'utf8').trim()).join('\n\n')
+}
+
+/**
+ * For a package without a licence file: the copyright notices at the top of its modules, or else its author's name,
+ * followed by the standard texts of the licences that its package.json names.
+ * @param {{ name: string, license: string, author?: string | { name: string } }} manifest
+ * @param {readonly string[]} modules
+ */
+function composeLicence({ name, license, author }, modules) {
+  const headers = modules
+    .filter(existsSync)
+    .map((file) => /^(\/\/.*\n)+|^\/\*[\s\S]*?\*\//.exec(readFileSync(file, 'utf8'))?.[0] ?? '')
+  const notices = new Set(headers.filter((header) => header.includes('Copyright')))
+  const holder = typeof author === 'object' ? author.name : author
+  if (notices.size === 0 && holder === undefined) throw new Error(`${name} does not name a copyright holder`)
+  const texts = Object.entries(STANDARD_TEXTS)
+    .filter(([id]) => license.includes(id))
+    .map(([, { file, start }]) => {
+      const text = readFileSync(file, 'utf8')
+      return text.slice(text.indexOf(start))
+    })
+  if (texts.length === 0) throw new Error(`${name} does not include the text of its licence, ${license}`)
+  return [...(notices.size === 0 ? [`Copyright (c) ${holder}`] : notices), ...texts].join('\n\n').trim()
+}

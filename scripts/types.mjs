@@ -1,0 +1,92 @@
+// Bundles the library's type declarations into a few files, which contain only what the exports refer to.
+//
+// Oxc derives the declarations from one module at a time, as with TypeScript's `isolatedDeclarations`. That takes about
+// a second, where the TypeScript compiler takes 13 to 15. The Oxc mode of rolldown-plugin-dts would demand explicit types
+// on all exports of all modules, so `declareModules` replaces it and demands them only where they reach the public API.
+import { readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { build } from 'rolldown'
+import { isolatedDeclarationSync } from 'rolldown/experimental'
+import { dts } from 'rolldown-plugin-dts'
+import { EXPORTS } from './layout.mjs'
+
+/**
+ * Writes the declarations to `directory`, which must already contain the bundled modules.
+ * @param {string} directory
+ */
+export async function writeTypes(directory) {
+  await build({
+    input: Object.fromEntries(EXPORTS.map((name) => [name, `./client/${name}.d.ts`])),
+    external: /^[^./]/,
+    checks: { pluginTimings: false },
+    plugins: [declareModules(), dts({ dtsInput: true, tsconfig: false })],
+    output: { dir: directory, format: 'esm', chunkFileNames: 'shared/[name].d.ts', banner: referenceDirectives },
+  })
+  for (const name of EXPORTS) {
+    const exported = await import(pathToFileURL(resolve(directory, `${name}.js`)).href)
+    writeFileSync(join(directory, `${name}.d.cts`), commonJsDeclarations(`./${name}.js`, exported))
+  }
+}
+
+/**
+ * Provides a virtual `NAME.d.ts` for each `NAME.ts`. Fails if the output contains an export that lacks an explicit type.
+ * @returns {import('rolldown').Plugin}
+ */
+function declareModules() {
+  /** @type {{ file: string, name: string, message: string }[]} */
+  const untyped = []
+  return {
+    name: 'declare-modules',
+    resolveId: {
+      order: 'pre',
+      handler: (path, importer) => resolve(dirname(importer ?? '.'), path.replace(/(\.d)?\.ts$/, '.d.ts')),
+    },
+    load(id) {
+      if (!id.endsWith('.d.ts')) return undefined
+      const file = id.replace(/\.d\.ts$/, '.ts')
+      const source = readFileSync(file, 'utf8')
+      const { code, errors } = isolatedDeclarationSync(file, source, { stripInternal: true })
+      for (const { message, labels } of errors) {
+        const exportsBefore = source.slice(0, labels[0]?.end).matchAll(/^export (?:abstract )?\w+ (\w+)/gm)
+        untyped.push({ file, name: [...exportsBefore].at(-1)?.[1] ?? '', message })
+      }
+      return code
+    },
+    writeBundle(_options, files) {
+      const output = Object.values(files)
+        .map((file) => (file.type === 'chunk' ? file.code : ''))
+        .join('\n')
+      for (const { file, name, message } of untyped) {
+        if (new RegExp(`^declare \\w+ ${name}\\b`, 'm').test(output)) this.error(`${file}, ${name}: ${message}`)
+      }
+    },
+  }
+}
+
+/**
+ * TypeScript 7 includes the types of Node.js only in files that refer to them, and without them it does not know
+ * `AsyncDisposable`.
+ * @param {{ readonly imports: readonly string[] }} chunk
+ */
+function referenceDirectives({ imports }) {
+  const node = imports.some((name) => name.startsWith('node:')) ? '/// <reference types="node" />\n' : ''
+  return `${node}/// <reference lib="esnext.disposable" />`
+}
+
+/**
+ * Declares the CommonJS module in terms of the ES module, so that both have the same types and an application can mix
+ * them. A CommonJS declaration file cannot re-export an ES module's values, so each value is declared separately.
+ * @param {string} module
+ * @param {Record<string, unknown>} exported
+ */
+function commonJsDeclarations(module, exported) {
+  const attributes = "{ 'resolution-mode': 'import' }"
+  const values = Object.entries(exported).map(([name, value]) => {
+    const type = /^class\b/.test(String(value)) ? `export type ${name} = library.${name}\n` : ''
+    return `export declare const ${name}: typeof library.${name}\n${type}`
+  })
+  return `import type * as library from '${module}' with ${attributes}
+export type * from '${module}' with ${attributes}
+${values.join('')}`
+}
