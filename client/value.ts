@@ -1,7 +1,7 @@
 import { isUint8Array } from 'node:util/types'
 import { limits } from '../lang/limits.ts'
 import { shown } from '../lang/shown.ts'
-import { BOOL, BYTES, FLOAT, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from '../proto/value-tags.ts'
+import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../proto/gen/decree/v1/value.tags.ts'
 import { decodeKey, decodeString } from '../proto/wire-text.ts'
 import type { WireValue } from '../proto/wire-value.ts'
 import { DecreeError } from './errors.ts'
@@ -102,21 +102,21 @@ export function decodeValue(wire: WireValue | undefined): Value {
 
 function decode(reader: ValueReader, depth: number): Value {
   switch (reader.kind(depth)) {
-    case NULL:
+    case ValueTag.null:
       return null
-    case BOOL:
+    case ValueTag.bool:
       return reader.bool()
-    case INT:
+    case ValueTag.int:
       return reader.int()
-    case FLOAT:
+    case ValueTag.float:
       return reader.float()
-    case STRING:
+    case ValueTag.string:
       return decodeString(reader.bytes, reader.start, reader.end)
-    case BYTES:
+    case ValueTag.bytes:
       return new Uint8Array(reader.view())
-    case LIST:
+    case ValueTag.list:
       return decodeList(reader, depth)
-    case MAP:
+    case ValueTag.map:
       return decodeMap(reader, depth)
   }
 }
@@ -162,7 +162,7 @@ class Encoder {
     const writer = this.#writer
     if (depth > limits.valueNestingMax) throw tooDeep(this.#path(depth))
     if (typeof value === 'string') {
-      if (!writer.string(STRING, value)) throw invalid(this.#path(depth), LONE_SURROGATE)
+      if (!writer.string(ValueTag.string, value)) throw invalid(this.#path(depth), LONE_SURROGATE)
     } else if (typeof value === 'number') {
       if (Number.isSafeInteger(value) && floats !== true) writer.int(value)
       else if (Number.isFinite(value)) writer.float(value)
@@ -179,16 +179,16 @@ class Encoder {
     else if (isPlain(value)) this.#map(value, depth, floats)
     else if (value instanceof Float) this.#writer.float(value.value + 0)
     // `instanceof` fails for objects from other realms, such as those of node:vm, Jest and Node-RED.
-    else if (isUint8Array(value)) this.#writer.field(BYTES, value)
+    else if (isUint8Array(value)) this.#writer.field(ValueTag.bytes, value)
     else throw invalid(this.#path(depth), `a ${value.constructor?.name ?? 'class instance'}; a map is a plain object`)
   }
 
   #list(list: readonly unknown[], depth: number, floats: Exclude<Floats, true>): void {
     const writer = this.#writer
-    const start = writer.open(LIST)
+    const start = writer.open(ValueTag.list)
     for (let index = 0; index < list.length; index++) {
       this.#steps[depth] = index
-      const item = writer.open(ITEM)
+      const item = writer.open(ValueListTag.items)
       this.value(list[index], depth + 1, floats?.get(index))
       writer.close(item)
     }
@@ -197,14 +197,14 @@ class Encoder {
 
   #map(map: object, depth: number, floats: Exclude<Floats, true>): void {
     const writer = this.#writer
-    const start = writer.open(MAP)
+    const start = writer.open(ValueTag.map)
     for (const key of sortedKeys(map)) {
       const member = (map as Readonly<Record<string, unknown>>)[key]
       if (member === undefined) continue
       this.#steps[depth] = key
-      const pair = writer.open(ITEM)
-      if (key !== '' && !writer.string(KEY, key)) throw invalid(this.#path(depth + 1), LONE_SURROGATE)
-      const value = writer.open(VALUE)
+      const pair = writer.open(ValueMapTag.pairs)
+      if (key !== '' && !writer.string(ValuePairTag.key, key)) throw invalid(this.#path(depth + 1), LONE_SURROGATE)
+      const value = writer.open(ValuePairTag.value)
       this.value(member, depth + 1, floats?.get(key))
       writer.close(value)
       writer.close(pair)

@@ -1,4 +1,5 @@
 import { encoded, encodedBy } from '../proto/encode.ts'
+import { BackupEntryTag, BackupPieceTag } from '../proto/gen/decree/v1/store.tags.ts'
 import { BackupPiece } from '../proto/gen/decree/v1/store.ts'
 import { after, restMs } from './shared/event-loop.ts'
 import type { Store, StoreSnapshot } from './store/index.ts'
@@ -47,12 +48,9 @@ async function snapshotOf(store: Store, revision: number): Promise<StoreSnapshot
   }
 }
 
-/** Tags of `BackupPiece.entries` and `BackupEntry.key` in store.proto. */
-const ENTRY = 18
-const KEY = 42
-
 function encodeRows(rows: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[]): Uint8Array {
   return encodedBy((writer) => {
-    for (const { key, value } of rows) writer.uint32(ENTRY).fork().raw(value).uint32(KEY).bytes(key).join()
+    for (const { key, value } of rows)
+      writer.uint32(BackupPieceTag.entries).fork().raw(value).uint32(BackupEntryTag.key).bytes(key).join()
   })
 }

@@ -3,6 +3,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { WIRE_VALUE } from './layout.mjs'
 import { run } from './steps.mjs'
+import { generateTagModules } from './tags.mjs'
 
 const OUTPUT = 'proto/gen'
 
@@ -43,6 +44,10 @@ export function generateProtos() {
     protoJsonFormat: false,
     snakeToCamel: 'keys',
   })
+
+  for (const { path, code } of generateTagModules(compileDescriptors([...MESSAGE_FILES, 'client.proto']))) {
+    writeFileSync(`${OUTPUT}/${path}`, code)
+  }
 
   // The reflection service returns these descriptors.
   const services = compileDescriptors(['decree/v1/store.proto', 'client.proto', 'health/v1/health.proto'])

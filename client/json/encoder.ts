@@ -13,7 +13,7 @@ import {
 } from '../../lang/json/scanner.ts'
 import { limits } from '../../lang/limits.ts'
 import { isDigit } from '../../lang/literal-text.ts'
-import { BYTES, ITEM, KEY, LIST, MAP, STRING, VALUE } from '../../proto/value-tags.ts'
+import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
 import { PairSorter } from '../wire/key-order.ts'
 import { type ValueWriter, writeValue } from '../wire/writer.ts'
@@ -54,7 +54,7 @@ class JsonEncoder {
   value(depth: number): void {
     if (depth > limits.valueNestingMax) throw new Unstorable()
     const unit = this.#scanner.next()
-    if (unit === QUOTE) this.#string(STRING)
+    if (unit === QUOTE) this.#string(ValueTag.string)
     else if (unit === OBJECT_START) this.#object(depth)
     else if (unit === LIST_START) this.#list(depth)
     else if (unit === TRUE_START || unit === FALSE_START) {
@@ -69,10 +69,10 @@ class JsonEncoder {
   #list(depth: number): void {
     const scanner = this.#scanner
     const writer = this.#writer
-    const list = writer.open(LIST)
+    const list = writer.open(ValueTag.list)
     scanner.at += 1
     for (let hasMore = !scanner.skip(LIST_END); hasMore; hasMore = scanner.hasMore(LIST_END)) {
-      const item = writer.open(ITEM)
+      const item = writer.open(ValueListTag.items)
       this.value(depth + 1)
       writer.close(item)
     }
@@ -85,17 +85,17 @@ class JsonEncoder {
     scanner.at += 1
     let hasMore = !scanner.skip(OBJECT_END)
     if (hasMore && scanner.isAtBytesKey() && this.#bytes()) return
-    const map = writer.open(MAP)
+    const map = writer.open(ValueTag.map)
     const first = this.#pairs.count
     for (; hasMore; hasMore = scanner.hasMore(OBJECT_END)) {
       this.#pairs.add()
-      const pair = writer.open(ITEM)
+      const pair = writer.open(ValueMapTag.pairs)
       scanner.beforeKey()
-      this.#string(KEY)
+      this.#string(ValuePairTag.key)
       // Protocol Buffers leave out an empty key.
       if (writer.length === pair + EMPTY_FIELD_BYTES) writer.length = pair
       scanner.colon()
-      const value = writer.open(VALUE)
+      const value = writer.open(ValuePairTag.value)
       this.value(depth + 1)
       writer.close(value)
       writer.close(pair)
@@ -117,7 +117,7 @@ class JsonEncoder {
     }
     const bytes = decodeBase64(base64)
     if (bytes === undefined) throw new Unstorable()
-    this.#writer.field(BYTES, bytes)
+    this.#writer.field(ValueTag.bytes, bytes)
     return true
   }
 

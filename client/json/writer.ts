@@ -1,6 +1,6 @@
 import { formatFloat } from '../../lang/builtins/number-text.ts'
 import { visible } from '../../lang/tools/visible.ts'
-import { BOOL, BYTES, FLOAT, INT, LIST, MAP, NULL, STRING } from '../../proto/value-tags.ts'
+import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
 import { Output } from '../wire/output.ts'
 import { ValueReader } from '../wire/reader.ts'
@@ -27,28 +27,28 @@ export class JsonWriter extends Output {
   #value(reader: ValueReader, depth: number): number {
     const kind = reader.kind(depth)
     switch (kind) {
-      case NULL:
+      case ValueTag.null:
         this.#ascii('null')
         break
-      case BOOL:
+      case ValueTag.bool:
         this.#ascii(reader.bool() ? 'true' : 'false')
         break
-      case INT:
+      case ValueTag.int:
         this.#int(reader.int())
         break
-      case FLOAT:
+      case ValueTag.float:
         this.#ascii(formatFloat(reader.float()))
         break
-      case STRING:
+      case ValueTag.string:
         this.#string(reader.bytes, reader.start, reader.end)
         break
-      case BYTES:
+      case ValueTag.bytes:
         this.#base64(reader.bytes.toString('base64', reader.start, reader.end))
         break
-      case LIST:
+      case ValueTag.list:
         this.#list(reader, depth)
         break
-      case MAP:
+      case ValueTag.map:
         this.#map(reader, depth)
         break
       default:
@@ -77,7 +77,7 @@ export class JsonWriter extends Output {
       reader.pair()
       this.#string(reader.bytes, reader.keyStart, reader.keyEnd)
       this.#separator(COLON)
-      isOneString = this.#value(reader, depth + 1) === STRING && index === 0
+      isOneString = this.#value(reader, depth + 1) === ValueTag.string && index === 0
     }
     if (isOneString) this.#escapeBytesKey(firstKey)
     this.byte(OBJECT_END)

@@ -1,4 +1,4 @@
-import { FLOAT, LIST, MAP } from '../../proto/value-tags.ts'
+import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import { decodeKey } from '../../proto/wire-text.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
 import { ValueReader } from './reader.ts'
@@ -16,17 +16,17 @@ export function findFloats(wire: WireValue): Floats {
 
 function find(reader: ValueReader, depth: number): Floats {
   const kind = reader.kind(depth)
-  if (kind === FLOAT) return true
-  if (kind !== LIST && kind !== MAP) return undefined
+  if (kind === ValueTag.float) return true
+  if (kind !== ValueTag.list && kind !== ValueTag.map) return undefined
   let found: Map<number | string, Floats> | undefined
   const { start, end } = reader
   for (let at = reader.item(start, end), index = 0; at > 0; at = reader.item(at, end), index++) {
-    if (kind === MAP) reader.pair()
+    if (kind === ValueTag.map) reader.pair()
     const { keyStart, keyEnd } = reader
     const floats = find(reader, depth + 1)
     if (floats === undefined) continue
     found ??= new Map()
-    found.set(kind === MAP ? decodeKey(reader.bytes, keyStart, keyEnd) : index, floats)
+    found.set(kind === ValueTag.map ? decodeKey(reader.bytes, keyStart, keyEnd) : index, floats)
   }
   return found
 }

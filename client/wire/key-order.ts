@@ -1,5 +1,5 @@
 import { compareKeys } from '../../lang/values.ts'
-import { KEY } from '../../proto/value-tags.ts'
+import { ValuePairTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import type { Output } from './output.ts'
 
 // Maps travel in key order. Most maps are small, and for those an insertion sort is several times faster than
@@ -100,7 +100,8 @@ function compareKeysAt(bytes: Buffer, pairA: number, pairB: number): number {
   const keyA = contentsStart(bytes, pairA)
   const keyB = contentsStart(bytes, pairB)
   // A pair with an empty key has no field for it.
-  if (bytes[keyA] !== KEY || bytes[keyB] !== KEY) return Number(bytes[keyA] === KEY) - Number(bytes[keyB] === KEY)
+  if (bytes[keyA] !== ValuePairTag.key || bytes[keyB] !== ValuePairTag.key)
+    return Number(bytes[keyA] === ValuePairTag.key) - Number(bytes[keyB] === ValuePairTag.key)
   let a = contentsStart(bytes, keyA)
   let b = contentsStart(bytes, keyB)
   if (bytes[a] !== bytes[b]) return (bytes[a] ?? 0) - (bytes[b] ?? 0)

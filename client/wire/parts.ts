@@ -1,5 +1,5 @@
 import type { Entry } from '../../proto/gen/decree/v1/store.ts'
-import { BOOL, BYTES, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from '../../proto/value-tags.ts'
+import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import { decodeKey, decodeString } from '../../proto/wire-text.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
 import { type Kind, ValueReader } from './reader.ts'
@@ -15,13 +15,13 @@ export interface Pair {
   readonly value: WireValue
 }
 
-export const NULL_VALUE: WireValue = Buffer.from([NULL, 1])
+export const NULL_VALUE: WireValue = Buffer.from([ValueTag.null, 1])
 
 /** Makes a list of encoded values. */
 export function listValue(items: readonly WireValue[]): WireValue {
   return writeValue((writer) => {
-    const list = writer.open(LIST)
-    for (const item of items) writer.field(ITEM, item)
+    const list = writer.open(ValueTag.list)
+    for (const item of items) writer.field(ValueListTag.items, item)
     writer.close(list)
   })
 }
@@ -29,11 +29,11 @@ export function listValue(items: readonly WireValue[]): WireValue {
 /** Makes a map of encoded values, with its keys in the given order. */
 export function mapValue(entries: readonly Entry[]): WireValue {
   return writeValue((writer) => {
-    const map = writer.open(MAP)
+    const map = writer.open(ValueTag.map)
     for (const { key, value } of entries) {
-      const pair = writer.open(ITEM)
-      if (key !== '') writer.string(KEY, key.toWellFormed())
-      if (value !== undefined) writer.field(VALUE, value)
+      const pair = writer.open(ValueMapTag.pairs)
+      if (key !== '') writer.string(ValuePairTag.key, key.toWellFormed())
+      if (value !== undefined) writer.field(ValuePairTag.value, value)
       writer.close(pair)
     }
     writer.close(map)
@@ -41,34 +41,34 @@ export function mapValue(entries: readonly Entry[]): WireValue {
 }
 
 export function isNull(wire: WireValue | undefined): boolean {
-  return contentsOf(wire, NULL) !== undefined
+  return contentsOf(wire, ValueTag.null) !== undefined
 }
 
 export function asBool(wire: WireValue | undefined): boolean | undefined {
-  return contentsOf(wire, BOOL)?.bool()
+  return contentsOf(wire, ValueTag.bool)?.bool()
 }
 
 export function asInt(wire: WireValue | undefined): bigint | undefined {
-  const reader = contentsOf(wire, INT)
+  const reader = contentsOf(wire, ValueTag.int)
   return reader && BigInt(reader.int())
 }
 
 export function asString(wire: WireValue | undefined): string | undefined {
-  const reader = contentsOf(wire, STRING)
+  const reader = contentsOf(wire, ValueTag.string)
   return reader && decodeString(reader.bytes, reader.start, reader.end)
 }
 
 export function asBytes(wire: WireValue | undefined): Buffer | undefined {
-  return contentsOf(wire, BYTES)?.view()
+  return contentsOf(wire, ValueTag.bytes)?.view()
 }
 
 export function asList(wire: WireValue | undefined): WireValue[] | undefined {
-  const reader = contentsOf(wire, LIST)
+  const reader = contentsOf(wire, ValueTag.list)
   return reader && mapItems(reader, () => reader.view())
 }
 
 export function asPairs(wire: WireValue | undefined): Pair[] | undefined {
-  const reader = contentsOf(wire, MAP)
+  const reader = contentsOf(wire, ValueTag.map)
   if (reader === undefined) return undefined
   return mapItems(reader, () => {
     reader.pair()

@@ -1,17 +1,9 @@
-import { BOOL, BYTES, FLOAT, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from '../../proto/value-tags.ts'
+import { ValueListTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
 import { DecreeError, missingKind } from '../errors.ts'
 
 /** The tag of the field that holds the contents of a value. */
-export type Kind =
-  | typeof NULL
-  | typeof BOOL
-  | typeof INT
-  | typeof FLOAT
-  | typeof STRING
-  | typeof BYTES
-  | typeof LIST
-  | typeof MAP
+export type Kind = ValueTag
 
 /**
  * Navigates an encoded value without allocating anything. `kind`, `item` and `pair` each select a range of the bytes,
@@ -50,10 +42,10 @@ export class ValueReader {
   pair(): void {
     const { start, end } = this
     // The key and the value are nearly always the only fields, in this order.
-    if (start < end && this.#field(start, end) === KEY && this.end < end) {
+    if (start < end && this.#field(start, end) === ValuePairTag.key && this.end < end) {
       this.keyStart = this.start
       this.keyEnd = this.end
-      if (this.#field(this.end, end) === VALUE && this.end === end) return
+      if (this.#field(this.end, end) === ValuePairTag.value && this.end === end) return
     }
     this.#last(start, end, isKey)
     this.keyStart = this.start
@@ -62,11 +54,11 @@ export class ValueReader {
   }
 
   /**
-   * Selects the first item from `from` on, in a list or map that ends at `limit`. The items of a map are its pairs. Returns
-   * the position after the item, or 0 if there is none.
+   * Selects the first item from `from` on, in a list or map that ends at `limit`. The items of a map are its pairs,
+   * which have the same tag. Returns the position after the item, or 0 if there is none.
    */
   item(from: number, limit: number): number {
-    for (let at = from; at < limit; at = this.end) if (this.#field(at, limit) === ITEM) return this.end
+    for (let at = from; at < limit; at = this.end) if (this.#field(at, limit) === ValueListTag.items) return this.end
     return 0
   }
 
@@ -168,19 +160,19 @@ export class ValueReader {
   }
 }
 
-const isKey = (tag: number) => tag === KEY
-const isValue = (tag: number) => tag === VALUE
+const isKey = (tag: number) => tag === ValuePairTag.key
+const isValue = (tag: number) => tag === ValuePairTag.value
 
 function isKind(tag: number): tag is Kind {
   return (
-    tag === STRING ||
-    tag === INT ||
-    tag === MAP ||
-    tag === BOOL ||
-    tag === FLOAT ||
-    tag === LIST ||
-    tag === NULL ||
-    tag === BYTES
+    tag === ValueTag.string ||
+    tag === ValueTag.int ||
+    tag === ValueTag.map ||
+    tag === ValueTag.bool ||
+    tag === ValueTag.float ||
+    tag === ValueTag.list ||
+    tag === ValueTag.null ||
+    tag === ValueTag.bytes
   )
 }
 

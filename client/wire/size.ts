@@ -1,4 +1,4 @@
-import { BYTES, LIST, MAP, STRING } from '../../proto/value-tags.ts'
+import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
 import { ValueReader } from './reader.ts'
 
@@ -12,13 +12,13 @@ export function countedBytes(wire: WireValue | undefined): number {
 
 function count(reader: ValueReader, depth: number): number {
   const kind = reader.kind(depth)
-  if (kind === STRING || kind === BYTES) return HEADER_BYTES + reader.end - reader.start
-  if (kind !== LIST && kind !== MAP) return SCALAR_BYTES
+  if (kind === ValueTag.string || kind === ValueTag.bytes) return HEADER_BYTES + reader.end - reader.start
+  if (kind !== ValueTag.list && kind !== ValueTag.map) return SCALAR_BYTES
   let bytes = HEADER_BYTES
   const { start, end } = reader
   for (let at = reader.item(start, end); at > 0; at = reader.item(at, end)) {
-    if (kind === MAP) reader.pair()
-    bytes += kind === MAP ? PAIR_BYTES + reader.keyEnd - reader.keyStart : ITEM_BYTES
+    if (kind === ValueTag.map) reader.pair()
+    bytes += kind === ValueTag.map ? PAIR_BYTES + reader.keyEnd - reader.keyStart : ITEM_BYTES
     bytes += count(reader, depth + 1)
   }
   return bytes

@@ -1,4 +1,4 @@
-import { BOOL, FLOAT, INT, NULL, STRING } from '../../proto/value-tags.ts'
+import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
 import { Output } from './output.ts'
 
@@ -22,7 +22,7 @@ let idle: ValueWriter | undefined
 export function stringValue(text: string): WireValue {
   const length = Buffer.byteLength(text)
   const value = Buffer.allocUnsafe(1 + varintBytes(length) + length)
-  value[0] = STRING
+  value[0] = ValueTag.string
   const start = putVarint(value, 1, length)
   if (length > LOOP_UNITS_MAX || length > text.length) value.write(text, start)
   else for (let index = 0; index < length; index++) value[start + index] = text.charCodeAt(index)
@@ -46,29 +46,29 @@ export class ValueWriter extends Output {
   }
 
   null(): void {
-    this.#tagged(NULL, 1)
+    this.#tagged(ValueTag.null, 1)
   }
 
   bool(value: boolean): void {
-    this.#tagged(BOOL, value ? 1 : 0)
+    this.#tagged(ValueTag.bool, value ? 1 : 0)
   }
 
   /** `value` must be a safe integer. */
   int(value: number): void {
-    if (Math.abs(value) < 2 ** 52) this.#tagged(INT, value < 0 ? -2 * value - 1 : 2 * value)
+    if (Math.abs(value) < 2 ** 52) this.#tagged(ValueTag.int, value < 0 ? -2 * value - 1 : 2 * value)
     else this.bigint(BigInt(value))
   }
 
   /** `value` must fit in 64 bits. */
   bigint(value: bigint): void {
-    this.byte(INT)
+    this.byte(ValueTag.int)
     let rest = (value << 1n) ^ (value >> 63n)
     for (; rest >= 0x80n; rest >>= 7n) this.byte(Number(rest & 0x7fn) | 0x80)
     this.byte(Number(rest))
   }
 
   float(value: number): void {
-    this.byte(FLOAT)
+    this.byte(ValueTag.float)
     this.length = this.reserve(8).writeDoubleLE(value, this.length)
   }
 

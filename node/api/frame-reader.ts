@@ -1,3 +1,4 @@
+import { ClientFrameTag, ClientHelloTag, OutcomeTag, RequestTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { WireReader } from '../../proto/reader.ts'
 import type { Caller } from '../access/index.ts'
 import { sessionName } from '../codec/session-name.ts'
@@ -51,16 +52,19 @@ export class FrameReader {
     this.#reader = reader
     while (reader.pos < end) {
       const tag = reader.uint32()
-      if (tag === 34) {
+      if (tag === ClientFrameTag.requests) {
         const partEnd = reader.partEnd(end)
         if (this.#places.push(reader.pos, partEnd) > 2 * LIMITS.clientFrameRequestsMax) {
           throw new Error(`it has more than ${LIMITS.clientFrameRequestsMax} requests`)
         }
         reader.pos = partEnd
-      } else if (tag === 16) this.#session = reader.count()
-      else if (tag === 24) this.#acked = reader.count()
-      else if (tag === 40) this.passOn = reader.uint32() !== 0
-      else if (tag === 10) this.protocolVersion = readFirst(reader, reader.partEnd(end), () => reader.uint32())
+      } else if (tag === ClientFrameTag.session) this.#session = reader.count()
+      else if (tag === ClientFrameTag.acked) this.#acked = reader.count()
+      else if (tag === ClientFrameTag.passOn) this.passOn = reader.uint32() !== 0
+      else if (tag === ClientFrameTag.hello)
+        this.protocolVersion = readSoleField(reader, reader.partEnd(end), ClientHelloTag.protocolVersion, () =>
+          reader.uint32(),
+        )
       else reader.pass(tag, end)
     }
     reader.ends(end)
@@ -86,10 +90,10 @@ export class FrameReader {
     let kind: RequestHead['kind'] = null
     while (reader.pos < end) {
       const tag = reader.uint32()
-      if (tag === 8) number = reader.count()
-      else if (tag === 16) givenMs = reader.count()
-      else if (tag === 26 || tag === 34 || tag === 42) {
-        kind = tag === 26 ? 'program' : tag === 34 ? 'open' : 'outcome'
+      if (tag === RequestTag.number) number = reader.count()
+      else if (tag === RequestTag.timeoutMs) givenMs = reader.count()
+      else if (tag === RequestTag.program || tag === RequestTag.open || tag === RequestTag.outcome) {
+        kind = tag === RequestTag.program ? 'program' : tag === RequestTag.open ? 'open' : 'outcome'
         to = reader.partEnd(end)
         from = reader.pos
         reader.pos = to
@@ -132,7 +136,10 @@ export class FrameReader {
         return { type: 'open' }
       case 'outcome':
         try {
-          return { type: 'outcome', number: readFirst(this.#reader, end, () => this.#reader.count()) }
+          return {
+            type: 'outcome',
+            number: readSoleField(this.#reader, end, OutcomeTag.number, () => this.#reader.count()),
+          }
         } catch (error) {
           throw broken(`The question for an outcome cannot be decoded: ${reasonOf(error)}.`)
         }
@@ -149,10 +156,10 @@ export function readerOf(message: Buffer): WireReader {
 }
 
 /** Reads a message with one field, a number, which `read` reads. */
-function readFirst(reader: WireReader, end: number, read: () => number): number {
+function readSoleField(reader: WireReader, end: number, fieldTag: number, read: () => number): number {
   let number = 0
   reader.message(end, (tag) => {
-    if (tag !== 8) return false
+    if (tag !== fieldTag) return false
     number = read()
     return true
   })

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { type handleUnaryCall, Metadata, type Server } from '@grpc/grpc-js'
 import type { Value } from '../../lang/index.ts'
 import { writeJson } from '../../lang/json/write.ts'
+import { RequestTag } from '../../proto/gen/client.tags.ts'
 import { KVService, type Response as WireResponse } from '../../proto/gen/client.ts'
 import type { WireReader } from '../../proto/reader.ts'
 import { sessionName } from '../codec/session-name.ts'
@@ -38,9 +39,9 @@ function readRequest(reader: WireReader, end: number): { id: bigint; timeout: bi
   let [id, timeout] = [0n, 0n]
   let bodyAt: number | null = null
   reader.message(end, (tag) => {
-    if (tag === 8) id = BigInt(reader.int64())
-    else if (tag === 16) timeout = BigInt(reader.uint64())
-    else if (tag === 26) bodyAt = reader.leave(end)
+    if (tag === RequestTag.id) id = BigInt(reader.int64())
+    else if (tag === RequestTag.timeout) timeout = BigInt(reader.uint64())
+    else if (tag === RequestTag.body) bodyAt = reader.leave(end)
     else return false
     return true
   })

@@ -1,5 +1,6 @@
 import type { Value } from '../../lang/index.ts'
 import { limits } from '../../lang/limits.ts'
+import { ParameterTag, ProgramTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import type { WireReader } from '../../proto/reader.ts'
 import { readUntrusted } from '../codec/encoded-value.ts'
 import { BeyondLimit, quoted, shortened, ValueReader } from '../codec/value-reader.ts'
@@ -52,15 +53,15 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
   let omitsReads = false
   while (reader.pos < end) {
     const tag = reader.uint32()
-    if (tag === 18) {
+    if (tag === ProgramTag.parameters) {
       count += 1
       // Each parameter takes at least one token of the text.
       if (count > limits.programTokensMax) throw broken('A request has more parameters than any program can name.')
       readParameter(reader, reader.partEnd(end), values, parameters)
       continue
     }
-    if (tag === 10) textAt = reader.leave(end)
-    else if (tag === 24) omitsReads = reader.bool()
+    if (tag === ProgramTag.text) textAt = reader.leave(end)
+    else if (tag === ProgramTag.omitReads) omitsReads = reader.bool()
     else reader.pass(tag, end)
   }
   reader.ends(end)
@@ -71,8 +72,8 @@ function readParameter(reader: WireReader, end: number, values: ValueReader, par
   let [nameAt, valueAt]: [number | null, number | null] = [null, null]
   while (reader.pos < end) {
     const tag = reader.uint32()
-    if (tag === 10) nameAt = reader.leave(end)
-    else if (tag === 18) valueAt = reader.leave(end)
+    if (tag === ParameterTag.name) nameAt = reader.leave(end)
+    else if (tag === ParameterTag.value) valueAt = reader.leave(end)
     else reader.pass(tag, end)
   }
   reader.ends(end)

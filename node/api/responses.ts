@@ -1,4 +1,5 @@
 import { encoded, encodedBriefly, encodedBy } from '../../proto/encode.ts'
+import { ResponseTag, ServerFrameTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { encodeWhole } from '../codec/result.ts'
 import { failed, type Response } from '../exec/requests.ts'
@@ -28,14 +29,12 @@ export function encodeResponse(response: Response): Uint8Array {
 
 /** The encoded response to request `number`. */
 export function numbered(number: number, response: Uint8Array): Uint8Array {
-  return encodedBy((writer) => writer.uint32(NUMBER).uint64(number).raw(response))
+  return encodedBy((writer) => writer.uint32(ResponseTag.number).uint64(number).raw(response))
 }
 
 /** Encodes a frame with the response to request `number`, which is already encoded without a number. */
 export function encodedAnswer(number: number, response: Uint8Array): Uint8Array {
-  return encodedBriefly((writer) => writer.uint32(RESPONSES).fork().uint32(NUMBER).uint64(number).raw(response).join())
+  return encodedBriefly((writer) =>
+    writer.uint32(ServerFrameTag.responses).fork().uint32(ResponseTag.number).uint64(number).raw(response).join(),
+  )
 }
-
-/** The tags of `ServerFrame.responses` and `Response.number` in store.proto. */
-const RESPONSES = 10
-const NUMBER = 8

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { type handleBidiStreamingCall, type handleUnaryCall, type Server, status } from '@grpc/grpc-js'
+import { ExecuteRequestTag, StatusRequestTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { type StatusRequest, type StatusResponse, StoreService } from '../../proto/gen/decree/v1/store.ts'
 import type { WireReader } from '../../proto/reader.ts'
 import { callerOf } from '../access/index.ts'
@@ -71,9 +72,9 @@ function readExecute(reader: WireReader, end: number) {
   let [programAt, idAt]: [number | null, number | null] = [null, null]
   let timeoutMs = 0
   reader.message(end, (tag) => {
-    if (tag === 10) programAt = reader.leave(end)
-    else if (tag === 16) timeoutMs = reader.count()
-    else if (tag === 26) idAt = reader.leave(end)
+    if (tag === ExecuteRequestTag.program) programAt = reader.leave(end)
+    else if (tag === ExecuteRequestTag.timeoutMs) timeoutMs = reader.count()
+    else if (tag === ExecuteRequestTag.requestId) idAt = reader.leave(end)
     else return false
     return true
   })
@@ -96,8 +97,8 @@ function readExecute(reader: WireReader, end: number) {
 function readStatus(reader: WireReader, end: number): StatusRequest {
   const request = { hash: false, load: false }
   reader.message(end, (tag) => {
-    if (tag === 8) request.hash = reader.bool()
-    else if (tag === 16) request.load = reader.bool()
+    if (tag === StatusRequestTag.hash) request.hash = reader.bool()
+    else if (tag === StatusRequestTag.load) request.load = reader.bool()
     else return false
     return true
   })

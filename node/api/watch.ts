@@ -1,6 +1,7 @@
 import { status } from '@grpc/grpc-js'
 import { limits } from '../../lang/limits.ts'
 import { encodedBy } from '../../proto/encode.ts'
+import { WatchBeginTag, WatchRequestTag, WatchResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import type { WatchBegin } from '../../proto/gen/decree/v1/store.ts'
 import type { WireReader } from '../../proto/reader.ts'
 import { SlicedWork } from '../../proto/sliced-work.ts'
@@ -46,7 +47,10 @@ export class WatchCalls {
         if (isGreeted || cluster === undefined) return call.write(asBuffer(response), written)
         isGreeted = true
         // Protobuf takes fields that follow a message for a part of it.
-        return call.write(Buffer.concat([response, encodedBy((writer) => writer.uint32(26).string(cluster))]), written)
+        return call.write(
+          Buffer.concat([response, encodedBy((writer) => writer.uint32(WatchResponseTag.cluster).string(cluster))]),
+          written,
+        )
       },
       refuse: (why) => {
         this.#streams.delete(stream as ServedCall)
@@ -124,9 +128,9 @@ function* take(
     const reader = readerOf(message)
     while (reader.pos < message.length) {
       const tag = reader.uint32()
-      if (tag === 10) begins.push(readBegin(reader, reader.partEnd(message.length)))
-      else if (tag === 16) ends.push(reader.count())
-      else if (tag === 18) {
+      if (tag === WatchRequestTag.begin) begins.push(readBegin(reader, reader.partEnd(message.length)))
+      else if (tag === WatchRequestTag.endUnpacked) ends.push(reader.count())
+      else if (tag === WatchRequestTag.end) {
         const end = reader.partEnd(message.length)
         while (reader.pos < end) {
           ends.push(reader.count())
@@ -162,10 +166,10 @@ function* take(
 function readBegin(reader: WireReader, end: number): WatchBegin {
   const begin: WatchBegin = { id: 0, prefix: '' }
   reader.message(end, (tag) => {
-    if (tag === 8) begin.id = reader.count()
-    else if (tag === 18) begin.prefix = reader.string()
-    else if (tag === 24) begin.after = reader.count()
-    else if (tag === 34) begin.cluster = reader.string()
+    if (tag === WatchBeginTag.id) begin.id = reader.count()
+    else if (tag === WatchBeginTag.prefix) begin.prefix = reader.string()
+    else if (tag === WatchBeginTag.after) begin.after = reader.count()
+    else if (tag === WatchBeginTag.cluster) begin.cluster = reader.string()
     else return false
     return true
   })

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { limits } from '../../lang/limits.ts'
 import { FIELD_BYTES } from '../../lang/size.ts'
-import { BOOL, BYTES, FLOAT, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from '../../proto/value-tags.ts'
+import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 
 // Protocol Buffers allow many encodings of the same value. The canonical one is what `writeValue` produces: no unknown or
 // repeated fields, the shortest varints, valid UTF-8, no negative zero, and maps in key order. Nodes store only canonical
@@ -19,24 +19,24 @@ function sizeOfValue(bytes: Uint8Array, start: number, end: number, depth: numbe
   const tag = bytes[start]
   const at = start + 1
   switch (tag) {
-    case NULL:
+    case ValueTag.null:
       return end === at + 1 && bytes[at] === 1 ? 2 : Number.NaN
-    case BOOL:
+    case ValueTag.bool:
       return end === at + 1 && (bytes[at] === 0 || bytes[at] === 1) ? 2 : Number.NaN
-    case INT:
+    case ValueTag.int:
       return isVarint(bytes, at, end) ? 11 : Number.NaN
-    case FLOAT:
+    case ValueTag.float:
       return end === at + 8 && isFloat(bytes, at) ? 9 : Number.NaN
     default:
   }
   const length = lengthAt(bytes, at)
   const from = at + varintBytes(length)
   if (length < 0 || from + length !== end) return Number.NaN
-  if (tag === STRING) return isText(bytes, from, end) ? FIELD_BYTES + length : Number.NaN
-  if (tag === BYTES) return FIELD_BYTES + length
+  if (tag === ValueTag.string) return isText(bytes, from, end) ? FIELD_BYTES + length : Number.NaN
+  if (tag === ValueTag.bytes) return FIELD_BYTES + length
   if (length > 0 && depth >= limits.valueNestingMax) return Number.NaN
-  if (tag === LIST) return sizeOfList(bytes, from, end, depth + 1)
-  return tag === MAP ? sizeOfMap(bytes, from, end, depth + 1) : Number.NaN
+  if (tag === ValueTag.list) return sizeOfList(bytes, from, end, depth + 1)
+  return tag === ValueTag.map ? sizeOfMap(bytes, from, end, depth + 1) : Number.NaN
 }
 
 function sizeOfList(bytes: Uint8Array, start: number, end: number, depth: number): number {
@@ -44,7 +44,8 @@ function sizeOfList(bytes: Uint8Array, start: number, end: number, depth: number
   for (let at = start, count = 1; at < end; count++) {
     const length = lengthAt(bytes, at + 1)
     const from = at + 1 + varintBytes(length)
-    if (bytes[at] !== ITEM || length <= 0 || from + length > end || count > limits.elementsMax) return Number.NaN
+    if (bytes[at] !== ValueListTag.items || length <= 0 || from + length > end || count > limits.elementsMax)
+      return Number.NaN
     at = from + length
     size += FIELD_BYTES + sizeOfValue(bytes, from, at, depth)
   }
@@ -57,13 +58,13 @@ function sizeOfMap(bytes: Uint8Array, start: number, end: number, depth: number)
   let previousLength = 0
   for (let at = start, count = 1; at < end; count++) {
     const pairLength = lengthAt(bytes, at + 1)
-    if (bytes[at] !== ITEM || pairLength <= 0 || count > limits.elementsMax) return Number.NaN
+    if (bytes[at] !== ValueMapTag.pairs || pairLength <= 0 || count > limits.elementsMax) return Number.NaN
     at += 1 + varintBytes(pairLength)
     const pairEnd = at + pairLength
     if (pairEnd > end) return Number.NaN
 
     // The empty key has no field.
-    const hasKey = bytes[at] === KEY
+    const hasKey = bytes[at] === ValuePairTag.key
     const keyLength = hasKey ? lengthAt(bytes, at + 1) : 0
     const key = hasKey ? at + 1 + varintBytes(keyLength) : at
     at = key + keyLength
@@ -74,7 +75,7 @@ function sizeOfMap(bytes: Uint8Array, start: number, end: number, depth: number)
 
     const length = lengthAt(bytes, at + 1)
     const from = at + 1 + varintBytes(length)
-    if (bytes[at] !== VALUE || length <= 0 || from + length !== pairEnd) return Number.NaN
+    if (bytes[at] !== ValuePairTag.value || length <= 0 || from + length !== pairEnd) return Number.NaN
     size += 3 * FIELD_BYTES + keyLength + sizeOfValue(bytes, from, pairEnd, depth)
     at = pairEnd
   }
@@ -87,12 +88,12 @@ function sizeOfMap(bytes: Uint8Array, start: number, end: number, depth: number)
  */
 export function isDeeperThan(levels: number, bytes: Uint8Array, start = 0, end = bytes.length): boolean {
   const tag = bytes[start]
-  if ((tag !== LIST && tag !== MAP) || end - start <= (levels + 1) * LEVEL_BYTES_MIN) return false
+  if ((tag !== ValueTag.list && tag !== ValueTag.map) || end - start <= (levels + 1) * LEVEL_BYTES_MIN) return false
   if (levels <= 0) return true
   for (let at = contentOf(bytes, start); at < end; at = endOf(bytes, at)) {
     let item = at
-    if (tag === MAP) item = contentOf(bytes, item)
-    if (tag === MAP && bytes[item] === KEY) item = endOf(bytes, item)
+    if (tag === ValueTag.map) item = contentOf(bytes, item)
+    if (tag === ValueTag.map && bytes[item] === ValuePairTag.key) item = endOf(bytes, item)
     if (isDeeperThan(levels - 1, bytes, contentOf(bytes, item), endOf(bytes, item))) return true
   }
   return false

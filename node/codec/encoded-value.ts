@@ -2,8 +2,8 @@ import { limits } from '../../lang/limits.ts'
 import { type Container, Encoded, opened, type Value } from '../../lang/value.ts'
 import { isEmpty } from '../../lang/values.ts'
 import { encodedBriefly } from '../../proto/encode.ts'
+import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import { WireReader } from '../../proto/reader.ts'
-import { LIST, MAP } from '../../proto/value-tags.ts'
 import { canonicalSize, isDeeperThan } from './canonical.ts'
 import { LevelReader } from './level.ts'
 import { asBuffer } from './records.ts'
@@ -34,7 +34,7 @@ class EncodedValue extends Encoded {
   }
 
   get type(): 'list' | 'map' {
-    return this.#source[this.#start] === LIST ? 'list' : 'map'
+    return this.#source[this.#start] === ValueTag.list ? 'list' : 'map'
   }
 
   get byteLength(): number {
@@ -90,7 +90,7 @@ class EncodedValue extends Encoded {
 
 /** Whether a non-empty list or map lies between the reader's position and `end`, if it is in canonical form. */
 function isContainer({ source, pos }: WireReader, end: number): boolean {
-  return (source[pos] === LIST || source[pos] === MAP) && end - pos > 2
+  return (source[pos] === ValueTag.list || source[pos] === ValueTag.map) && end - pos > 2
 }
 
 /** Reads the value between the reader's position and `end`. The result keeps no reference to the source. */

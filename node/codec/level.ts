@@ -1,6 +1,6 @@
 import { FIELD_BYTES } from '../../lang/size.ts'
 import type { Container, Value } from '../../lang/value.ts'
-import { BOOL, BYTES, FLOAT, INT, KEY, LIST, MAP, NULL, STRING } from '../../proto/value-tags.ts'
+import { ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import { decodeKey, decodeString } from '../../proto/wire-text.ts'
 import { contentOf, endOf } from './canonical.ts'
 import { copyOf, NO_ITEMS, NO_PAIRS } from './value-reader.ts'
@@ -25,7 +25,7 @@ export class LevelReader {
 
   read(start: number, end: number): Container {
     const from = contentOf(this.#source, start)
-    return this.#source[start] === LIST ? this.#list(from, end) : this.#map(from, end)
+    return this.#source[start] === ValueTag.list ? this.#list(from, end) : this.#map(from, end)
   }
 
   #list(start: number, end: number): Container {
@@ -41,7 +41,7 @@ export class LevelReader {
     for (let pair = start; pair < end; pair = endOf(source, pair)) {
       const first = contentOf(source, pair)
       // The empty key has no field.
-      const field = source[first] === KEY ? endOf(source, first) : first
+      const field = source[first] === ValuePairTag.key ? endOf(source, first) : first
       const key = field === first ? first : contentOf(source, first)
       this.size += field - key
       map.set(decodeKey(source, key, field), this.#value(field, end))
@@ -57,27 +57,27 @@ export class LevelReader {
     const end = endOf(source, field)
     if (end <= start || end > limit) throw new Error('a stored value is malformed')
     switch (source[start]) {
-      case NULL:
+      case ValueTag.null:
         this.size += 2
         return null
-      case BOOL:
+      case ValueTag.bool:
         this.size += 2
         return source[start + 1] === 1
-      case INT:
+      case ValueTag.int:
         this.size += 11
         return intOf(source, start + 1, end)
-      case FLOAT:
+      case ValueTag.float:
         this.size += 9
         return source.readDoubleLE(start + 1)
-      case STRING:
+      case ValueTag.string:
         this.size += FIELD_BYTES + end - contentOf(source, start)
         return decodeString(source, contentOf(source, start), end)
-      case BYTES:
+      case ValueTag.bytes:
         this.size += FIELD_BYTES + end - contentOf(source, start)
         return copyOf(source.subarray(contentOf(source, start), end))
-      case LIST:
+      case ValueTag.list:
         return end - start > 2 ? this.#nested(start, end) : NO_ITEMS
-      case MAP:
+      case ValueTag.map:
         return end - start > 2 ? this.#nested(start, end) : NO_PAIRS
       default:
         throw new Error('a stored value has no kind')

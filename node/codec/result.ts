@@ -3,6 +3,7 @@ import type { LanguageErrorCode } from '../../lang/errors.ts'
 import type { Note, Value } from '../../lang/index.ts'
 import { encoded, encodedBriefly } from '../../proto/encode.ts'
 import type { CallErrorCode } from '../../proto/error-codes.ts'
+import { AbortedTag, CommittedTag, ResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { Notes, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { writeEntry, writeValueField } from './value-writer.ts'
 
@@ -62,27 +63,27 @@ export function encodeWhole(result: Result): Uint8Array {
 }
 
 function writeCommitted(writer: BinaryWriter, { revision, reads, value, complete, notes }: Committed): void {
-  writer.uint32(COMMITTED).fork()
-  if (revision !== 0) writer.uint32(8).uint64(revision)
+  writer.uint32(ResponseTag.committed).fork()
+  if (revision !== 0) writer.uint32(CommittedTag.revision).uint64(revision)
   writeReads(writer, reads)
-  writeValueField(writer, 26, value)
-  if (complete) writer.uint32(32).bool(true)
-  if (notes !== undefined) Notes.encode({ notes: [...notes] }, writer.uint32(42).fork()).join()
+  writeValueField(writer, CommittedTag.value, value)
+  if (complete) writer.uint32(CommittedTag.complete).bool(true)
+  if (notes !== undefined) Notes.encode({ notes: [...notes] }, writer.uint32(CommittedTag.notes).fork()).join()
   writer.join()
 }
 
 function writeAborted(writer: BinaryWriter, { value, reads, notes }: Aborted): void {
-  writer.uint32(ABORTED).fork()
-  writeValueField(writer, 10, value)
+  writer.uint32(ResponseTag.aborted).fork()
+  writeValueField(writer, AbortedTag.value, value)
   writeReads(writer, reads)
-  if (notes !== undefined) Notes.encode({ notes: [...notes] }, writer.uint32(26).fork()).join()
+  if (notes !== undefined) Notes.encode({ notes: [...notes] }, writer.uint32(AbortedTag.notes).fork()).join()
   writer.join()
 }
 
 /** The field has the same number in both kinds of results. */
 function writeReads(writer: BinaryWriter, reads: ReadonlyMap<string, Value>): void {
   for (const [key, value] of reads) {
-    writer.uint32(18).fork()
+    writer.uint32(CommittedTag.reads).fork()
     writeEntry(writer, key, value)
     writer.join()
   }
@@ -90,10 +91,6 @@ function writeReads(writer: BinaryWriter, reads: ReadonlyMap<string, Value>): vo
 
 type Committed = Extract<Result, { type: 'committed' }>
 type Aborted = Extract<Result, { type: 'aborted' }>
-
-/** Tags of the fields in `Response`. */
-const COMMITTED = 18
-const ABORTED = 26
 
 /** Number 0 is not encoded. The code that sends the response puts the request's number in front. */
 const NO_NUMBER = 0

@@ -2,8 +2,8 @@ import type { Value } from '../../lang/index.ts'
 import { type Limit, limits } from '../../lang/limits.ts'
 import { FIELD_BYTES } from '../../lang/size.ts'
 import { compareKeys } from '../../lang/values.ts'
+import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import type { WireReader } from '../../proto/reader.ts'
-import { BOOL, BYTES, FLOAT, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from '../../proto/value-tags.ts'
 import { finite } from './values.ts'
 
 type ParameterLimit = Extract<Limit, 'parametersBytesMax' | 'valueNestingMax' | 'elementsMax'>
@@ -59,34 +59,34 @@ export class ValueReader {
       const tag = reader.uint32()
       // If there are several kinds, the last one counts, as Protocol Buffers specify.
       switch (tag) {
-        case NULL:
+        case ValueTag.null:
           reader.bool()
           this.spend(2)
           value = null
           break
-        case BOOL:
+        case ValueTag.bool:
           this.spend(2)
           value = reader.bool()
           break
-        case INT:
+        case ValueTag.int:
           this.spend(11)
           value = BigInt(reader.sint64())
           break
-        case FLOAT:
+        case ValueTag.float:
           this.spend(9)
           // Adding zero turns negative zero into zero.
           value = finite(reader.double()) + 0
           break
-        case STRING:
+        case ValueTag.string:
           value = this.#string(end)
           break
-        case BYTES:
+        case ValueTag.bytes:
           value = this.#copy(reader.partEnd(end))
           break
-        case LIST:
+        case ValueTag.list:
           value = this.#list(reader.partEnd(end), depth)
           break
-        case MAP:
+        case ValueTag.map:
           value = this.#map(reader.partEnd(end), depth)
           break
         default:
@@ -106,7 +106,7 @@ export class ValueReader {
     const items: Value[] = []
     while (reader.pos < end) {
       const tag = reader.uint32()
-      if (tag === ITEM) {
+      if (tag === ValueListTag.items) {
         this.spend(FIELD_BYTES)
         checkElements(items.length)
         items.push(this.#value(reader.partEnd(end), depth + 1))
@@ -126,7 +126,7 @@ export class ValueReader {
     let isOrdered = true
     while (reader.pos < end) {
       const tag = reader.uint32()
-      if (tag !== ITEM) {
+      if (tag !== ValueMapTag.pairs) {
         reader.pass(tag, end)
         continue
       }
@@ -148,8 +148,8 @@ export class ValueReader {
     let value: Value | undefined
     while (reader.pos < end) {
       const tag = reader.uint32()
-      if (tag === KEY) key = this.#string(end)
-      else if (tag === VALUE) value = this.#value(reader.partEnd(end), depth + 1)
+      if (tag === ValuePairTag.key) key = this.#string(end)
+      else if (tag === ValuePairTag.value) value = this.#value(reader.partEnd(end), depth + 1)
       else reader.pass(tag, end)
     }
     reader.ends(end)

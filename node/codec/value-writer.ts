@@ -1,6 +1,6 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { Encoded, type Value } from '../../lang/value.ts'
-import { BOOL, BYTES, FLOAT, INT, ITEM, KEY, LIST, MAP, NULL, STRING, VALUE } from '../../proto/value-tags.ts'
+import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import { checkDepth, finite, inKeyOrder } from './values.ts'
 
 // Written by hand because this encodes every transaction. Generated code needs an object for each nested message, and
@@ -16,22 +16,22 @@ import { checkDepth, finite, inKeyOrder } from './values.ts'
 export function writeValue(writer: BinaryWriter, value: Value, depth = 0): void {
   checkDepth(depth)
   if (value === null) {
-    writer.uint32(NULL).bool(true)
+    writer.uint32(ValueTag.null).bool(true)
     return
   }
   switch (typeof value) {
     case 'string':
-      writer.uint32(STRING).string(value)
+      writer.uint32(ValueTag.string).string(value)
       return
     case 'bigint':
       if (BigInt.asIntN(64, value) !== value) throw new Error(`an int beyond 64 bits: ${value}`)
-      writer.uint32(INT).sint64(value)
+      writer.uint32(ValueTag.int).sint64(value)
       return
     case 'boolean':
-      writer.uint32(BOOL).bool(value)
+      writer.uint32(ValueTag.bool).bool(value)
       return
     case 'number':
-      writer.uint32(FLOAT).double(finite(value) + 0)
+      writer.uint32(ValueTag.float).double(finite(value) + 0)
       return
     default:
       return writeObject(writer, value, depth)
@@ -47,8 +47,8 @@ export function writeValueField(writer: BinaryWriter, tag: number, value: Value,
 
 /** Writes a key and its value, as in maps, the entries of a result and parameters. */
 export function writeEntry(writer: BinaryWriter, key: string, value: Value, depth = 0): void {
-  if (key !== '') writer.uint32(KEY).string(key)
-  writeValueField(writer, VALUE, value, depth)
+  if (key !== '') writer.uint32(ValuePairTag.key).string(key)
+  writeValueField(writer, ValuePairTag.value, value, depth)
 }
 
 function writeObject(writer: BinaryWriter, value: Value & object, depth: number): void {
@@ -58,20 +58,20 @@ function writeObject(writer: BinaryWriter, value: Value & object, depth: number)
     return
   }
   if (value instanceof Uint8Array) {
-    writer.uint32(BYTES).bytes(value)
+    writer.uint32(ValueTag.bytes).bytes(value)
     return
   }
   if (value instanceof Map) {
-    writer.uint32(MAP).fork()
+    writer.uint32(ValueTag.map).fork()
     for (const [key, item] of inKeyOrder([...(value as ReadonlyMap<string, Value>)])) {
-      writer.uint32(ITEM).fork()
+      writer.uint32(ValueMapTag.pairs).fork()
       writeEntry(writer, key, item, depth + 1)
       writer.join()
     }
     writer.join()
     return
   }
-  writer.uint32(LIST).fork()
-  for (const item of value as readonly Value[]) writeValueField(writer, ITEM, item, depth + 1)
+  writer.uint32(ValueTag.list).fork()
+  for (const item of value as readonly Value[]) writeValueField(writer, ValueListTag.items, item, depth + 1)
   writer.join()
 }

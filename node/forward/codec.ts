@@ -1,7 +1,14 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Value } from '../../lang/index.ts'
 import { encodedBriefly, encodedBy } from '../../proto/encode.ts'
+import {
+  ForwardAnswersTag,
+  ForwardedRequestTag,
+  ForwardedResponseTag,
+  ForwardFrameTag,
+} from '../../proto/gen/decree/v1/peer.tags.ts'
 import { ForwardedRequest } from '../../proto/gen/decree/v1/peer.ts'
+import { ProgramTag, RequestTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import {
   type Program as WireProgram,
   Request as WireRequest,
@@ -36,10 +43,10 @@ export function encodePassed(id: number, request: Request, nowMs: number, backin
   const token = request.caller?.secret ?? ''
   const timeoutMs = Math.max(1, Math.ceil(deadlineMs - nowMs))
   return encodedBy((writer) => {
-    const passed = writer.uint32(REQUESTS).fork()
+    const passed = writer.uint32(ForwardFrameTag.requests).fork()
     const { node = '', promised } = backing ?? {}
     ForwardedRequest.encode({ id, session, acked, request: undefined, lane, token, node, promised }, passed)
-    WireRequest.encode({ number, timeoutMs, kind: encodeKind(kind) }, writer.uint32(REQUEST).fork())
+    WireRequest.encode({ number, timeoutMs, kind: encodeKind(kind) }, writer.uint32(ForwardedRequestTag.request).fork())
     if (kind.type === 'program') writeProgram(writer, kind)
     writer.join().join()
   })
@@ -65,7 +72,14 @@ export function decodePassed(
 /** Encodes `ForwardAnswers` with one response. `result`: the encoded response, if it already exists. */
 export function encodeAnswer(id: number, response: Response, result = encodeResponse(response)): Uint8Array {
   return encodedBriefly((writer) =>
-    writer.uint32(RESPONSES).fork().uint32(ID).uint64(id).uint32(RESPONSE).bytes(result).join(),
+    writer
+      .uint32(ForwardAnswersTag.responses)
+      .fork()
+      .uint32(ForwardedResponseTag.id)
+      .uint64(id)
+      .uint32(ForwardedResponseTag.response)
+      .bytes(result)
+      .join(),
   )
 }
 
@@ -82,27 +96,17 @@ export function* decodeAnswers(frame: Uint8Array): Generator<ForwardedAnswer> {
   const reader = new WireReader(frame)
   while (reader.pos < frame.length) {
     const tag = reader.uint32()
-    if (tag === RESPONSES) yield decodeAnswer(reader, reader.partEnd(frame.length))
+    if (tag === ForwardAnswersTag.responses) yield decodeAnswer(reader, reader.partEnd(frame.length))
     else reader.pass(tag, frame.length)
   }
 }
-
-/** The tags of `ForwardFrame.requests`, `ForwardedRequest.request` and `Request.program`. */
-const REQUESTS = 18
-const REQUEST = 34
-const PROGRAM = 26
-
-/** The tags of `ForwardAnswers.responses`, `ForwardedResponse.id` and `ForwardedResponse.response` in peer.proto. */
-const RESPONSES = 10
-const ID = 8
-const RESPONSE = 18
 
 function decodeAnswer(reader: WireReader, end: number): ForwardedAnswer {
   let id = 0
   let encoded: Uint8Array = new Uint8Array()
   reader.message(end, (tag) => {
-    if (tag === ID) id = reader.count()
-    else if (tag === RESPONSE) encoded = reader.bytes()
+    if (tag === ForwardedResponseTag.id) id = reader.count()
+    else if (tag === ForwardedResponseTag.response) encoded = reader.bytes()
     else return false
     return true
   })
@@ -130,13 +134,13 @@ function encodeKind(kind: Request['kind']): WireRequest['kind'] {
 }
 
 function writeProgram(writer: BinaryWriter, { text, parameters, omitsReads }: ProgramCall): void {
-  writer.uint32(PROGRAM).fork().uint32(10).string(text)
+  writer.uint32(RequestTag.program).fork().uint32(ProgramTag.text).string(text)
   for (const [name, value] of parameters) {
-    writer.uint32(18).fork()
+    writer.uint32(ProgramTag.parameters).fork()
     writeEntry(writer, name, value)
     writer.join()
   }
-  if (omitsReads === true) writer.uint32(24).bool(true)
+  if (omitsReads === true) writer.uint32(ProgramTag.omitReads).bool(true)
   writer.join()
 }
 

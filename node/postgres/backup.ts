@@ -1,4 +1,5 @@
 import { encoded, encodedBy } from '../../proto/encode.ts'
+import { BackupEntryTag, BackupPieceTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import { behindAll } from '../shared/sorted-keys.ts'
@@ -10,9 +11,6 @@ import { endsRange, toBytes, toName, writeState } from './rows.ts'
 const ROWS_MAX = 1_000
 /** How long the count of all entries may take, ms. */
 const COUNT_MS_MAX = 600_000
-/** Tags of `BackupPiece.entries` and `BackupEntry.key` in store.proto. */
-const ENTRY = 18
-const KEY = 42
 /** Entries here belong to no slot, and an entry of a backup must have one. */
 const SLOT = 1
 
@@ -55,9 +53,9 @@ function encodeRows(rows: readonly Row[]): Uint8Array {
     for (const row of rows) {
       const { key, value } = row
       if (!Buffer.isBuffer(key) || !Buffer.isBuffer(value)) throw new Error('an entry in the database is no bytea')
-      writer.uint32(ENTRY).fork().uint32(8).uint64(SLOT)
+      writer.uint32(BackupPieceTag.entries).fork().uint32(BackupEntryTag.slot).uint64(SLOT)
       writeState(writer, row)
-      writer.uint32(KEY).bytes(key).join()
+      writer.uint32(BackupEntryTag.key).bytes(key).join()
     }
   })
 }

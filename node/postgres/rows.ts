@@ -1,6 +1,7 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Value } from '../../lang/index.ts'
 import { encodedBy } from '../../proto/encode.ts'
+import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { trustedValue } from '../codec/encoded-value.ts'
 import { writeValue } from '../codec/value-writer.ts'
 import type { Entry } from '../store/index.ts'
@@ -40,9 +41,9 @@ export function endsRange(rows: readonly Row[], rowsMax: number): boolean {
 
 /** Writes the fields that `KeyChange` and `BackupEntry` have in common. A deleted key only has its revision. */
 export function writeState(writer: BinaryWriter, { value, version, revision, expires }: Row): void {
-  writer.uint32(16).uint64(Number(revision))
+  writer.uint32(KeyChangeTag.revision).uint64(Number(revision))
   if (!Buffer.isBuffer(value)) return
-  if (Number(version) > 0) writer.uint32(24).uint64(Number(version))
-  writer.uint32(34).bytes(value)
-  if (expires !== null) writer.uint32(48).uint64(Number(expires))
+  if (Number(version) > 0) writer.uint32(KeyChangeTag.version).uint64(Number(version))
+  writer.uint32(KeyChangeTag.value).bytes(value)
+  if (expires !== null) writer.uint32(KeyChangeTag.expiresMs).uint64(Number(expires))
 }

@@ -1,5 +1,6 @@
 import { later } from '../../lang/keys.ts'
 import { encodedBy } from '../../proto/encode.ts'
+import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { behind, behindAll, FIRST_NAMED } from '../shared/sorted-keys.ts'
 import { type Batch, EncodedBatches, type Progress, type StreamedWatch } from '../watch/index.ts'
 import type { ChangeReader } from './change-reader.ts'
@@ -151,7 +152,7 @@ function batchOf(revision: number, rows: readonly Row[]): Batch {
 /** An encoded `KeyChange`. */
 function changeOf(row: Row): Uint8Array {
   return encodedBy((writer) => {
-    writer.uint32(10).string(toName(row.key))
+    writer.uint32(KeyChangeTag.key).string(toName(row.key))
     writeState(writer, row)
   })
 }

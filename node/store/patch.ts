@@ -2,6 +2,7 @@ import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Value } from '../../lang/index.ts'
 import { encodedBy } from '../../proto/encode.ts'
 import { formatFor, isKnownFormat, TRACKED_FORMAT } from '../../proto/entries-format.ts'
+import { PatchEntryTag, PatchTag, RecordedResultTag, SessionUpdateTag } from '../../proto/gen/decree/v1/record.tags.ts'
 import { WireReader } from '../../proto/reader.ts'
 import { keptValueReader, type ReadValue } from '../codec/encoded-value.ts'
 import { writeValueField } from '../codec/value-writer.ts'
@@ -33,40 +34,36 @@ export type SessionUpdate = Omit<Session, 'slot' | 'timeMs'>
 export function encodePatch(patch: Patch): Uint8Array {
   const { revision, timeMs, entries, sessions, replaced = [], isWhole = false } = patch
   return encodedBy((writer) => {
-    writer.uint32(8).uint32(Math.max(formatFor(entries), formatFor(replaced)))
-    writeCount(writer, 16, revision)
-    writeCount(writer, 24, timeMs)
-    for (const [key, entry] of entries) writeEntry(writer, ENTRY, key, entry)
+    writer.uint32(PatchTag.format).uint32(Math.max(formatFor(entries), formatFor(replaced)))
+    writeCount(writer, PatchTag.revision, revision)
+    writeCount(writer, PatchTag.timeMs, timeMs)
+    for (const [key, entry] of entries) writeEntry(writer, PatchTag.entries, key, entry)
     for (const [id, update] of sessions) writeSession(writer, id, update)
-    for (const [key, entry] of replaced) writeEntry(writer, REPLACED, key, entry)
-    if (isWhole) writer.uint32(56).bool(true)
+    for (const [key, entry] of replaced) writeEntry(writer, PatchTag.replaced, key, entry)
+    if (isWhole) writer.uint32(PatchTag.whole).bool(true)
   })
 }
-
-/** Tags of the fields `entries` and `replaced`. */
-const ENTRY = 34
-const REPLACED = 50
 
 function writeEntry(writer: BinaryWriter, tag: number, key: string, entry: PatchEntry): void {
   const { revision, version, value } = entry
   writer.uint32(tag).fork()
-  if (key !== '') writer.uint32(10).string(key)
-  writeCount(writer, 16, revision)
-  writeCount(writer, 24, version)
-  if (value !== null) writeValueField(writer, 34, value)
+  if (key !== '') writer.uint32(PatchEntryTag.key).string(key)
+  writeCount(writer, PatchEntryTag.revision, revision)
+  writeCount(writer, PatchEntryTag.version, version)
+  if (value !== null) writeValueField(writer, PatchEntryTag.value, value)
   writeTraits(writer, entry)
   writer.join()
 }
 
 function writeSession(writer: BinaryWriter, id: string, { dropped, acked, results }: SessionUpdate): void {
-  writer.uint32(42).fork()
-  if (id !== '') writer.uint32(10).string(id)
-  if (dropped) writer.uint32(16).bool(true)
-  writeCount(writer, 24, acked)
+  writer.uint32(PatchTag.sessions).fork()
+  if (id !== '') writer.uint32(SessionUpdateTag.id).string(id)
+  if (dropped) writer.uint32(SessionUpdateTag.dropped).bool(true)
+  writeCount(writer, SessionUpdateTag.acked, acked)
   for (const [number, result] of inOrder(results)) {
-    writer.uint32(34).fork()
-    writeCount(writer, 8, number)
-    if (result.length > 0) writer.uint32(18).bytes(result)
+    writer.uint32(SessionUpdateTag.results).fork()
+    writeCount(writer, RecordedResultTag.number, number)
+    if (result.length > 0) writer.uint32(RecordedResultTag.result).bytes(result)
     writer.join()
   }
   writer.join()
@@ -84,13 +81,13 @@ export function decodePatch(bytes: Uint8Array, readValue = keptValueReader()): P
   let [format, revision, timeMs] = [0, 0, 0]
   let isWhole = false
   reader.message(bytes.length, (tag) => {
-    if (tag === ENTRY) entries.set(...readEntry(reader, reader.partEnd(bytes.length), readValue))
-    else if (tag === REPLACED) replaced.push(readEntry(reader, reader.partEnd(bytes.length), readValue))
-    else if (tag === 56) isWhole = reader.bool()
-    else if (tag === 42) readSession(reader, reader.partEnd(bytes.length), sessions)
-    else if (tag === 8) format = reader.uint32()
-    else if (tag === 16) revision = reader.count()
-    else if (tag === 24) timeMs = reader.count()
+    if (tag === PatchTag.entries) entries.set(...readEntry(reader, reader.partEnd(bytes.length), readValue))
+    else if (tag === PatchTag.replaced) replaced.push(readEntry(reader, reader.partEnd(bytes.length), readValue))
+    else if (tag === PatchTag.whole) isWhole = reader.bool()
+    else if (tag === PatchTag.sessions) readSession(reader, reader.partEnd(bytes.length), sessions)
+    else if (tag === PatchTag.format) format = reader.uint32()
+    else if (tag === PatchTag.revision) revision = reader.count()
+    else if (tag === PatchTag.timeMs) timeMs = reader.count()
     else return false
     return true
   })
@@ -105,13 +102,13 @@ function readEntry(reader: WireReader, end: number, readValue: ReadValue): Repla
   let value: Value = null
   while (reader.pos < end) {
     const tag = reader.uint32()
-    if (tag === 10) key = reader.string()
-    else if (tag === 16) revision = reader.count()
-    else if (tag === 24) version = reader.count()
-    else if (tag === 34) value = readValue(reader, reader.partEnd(end))
-    else if (tag === 48) expiresMs = reader.count()
-    else if (tag === 56) created = reader.count()
-    else if (tag === 66) owner = reader.string()
+    if (tag === PatchEntryTag.key) key = reader.string()
+    else if (tag === PatchEntryTag.revision) revision = reader.count()
+    else if (tag === PatchEntryTag.version) version = reader.count()
+    else if (tag === PatchEntryTag.value) value = readValue(reader, reader.partEnd(end))
+    else if (tag === PatchEntryTag.expiresMs) expiresMs = reader.count()
+    else if (tag === PatchEntryTag.created) created = reader.count()
+    else if (tag === PatchEntryTag.owner) owner = reader.string()
     else reader.pass(tag, end)
   }
   reader.ends(end)
@@ -126,10 +123,10 @@ function readSession(reader: WireReader, end: number, sessions: Map<string, Sess
   const [memory, shift] = [copy.buffer, copy.byteOffset - reader.pos]
   while (reader.pos < end) {
     const tag = reader.uint32()
-    if (tag === 34) readResult(reader, reader.partEnd(end), results, memory, shift)
-    else if (tag === 10) id = reader.string()
-    else if (tag === 16) dropped = reader.bool()
-    else if (tag === 24) acked = reader.count()
+    if (tag === SessionUpdateTag.results) readResult(reader, reader.partEnd(end), results, memory, shift)
+    else if (tag === SessionUpdateTag.id) id = reader.string()
+    else if (tag === SessionUpdateTag.dropped) dropped = reader.bool()
+    else if (tag === SessionUpdateTag.acked) acked = reader.count()
     else reader.pass(tag, end)
   }
   reader.ends(end)
@@ -148,8 +145,8 @@ function readResult(
   let result: Uint8Array = NO_RESULT
   while (reader.pos < end) {
     const tag = reader.uint32()
-    if (tag === 8) number = reader.count()
-    else if (tag === 18) {
+    if (tag === RecordedResultTag.number) number = reader.count()
+    else if (tag === RecordedResultTag.result) {
       const resultEnd = reader.partEnd(end)
       result = new Uint8Array(memory, reader.pos + shift, resultEnd - reader.pos)
       reader.pos = resultEnd

@@ -1,6 +1,7 @@
 import { BinaryReader, type BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Value } from '../../lang/index.ts'
 import { encoded, encodedBy } from '../../proto/encode.ts'
+import { EntryRowTag, SessionRowTag } from '../../proto/gen/decree/v1/record.tags.ts'
 import { type EntryRow, type RecordedResult, SessionRow } from '../../proto/gen/decree/v1/record.ts'
 import { WireReader } from '../../proto/reader.ts'
 import { type ReadValue, readTrusted, trustedValue } from '../codec/encoded-value.ts'
@@ -62,20 +63,20 @@ export function entryOfRow({ slot, revision, version, value, expiresMs, created,
 export function encodeEntry(entry: Entry): Uint8Array {
   const { slot, revision, version, value } = entry
   return encodedBy((writer) => {
-    writeCount(writer, 8, slot)
-    writeCount(writer, 16, revision)
-    writeCount(writer, 24, version)
+    writeCount(writer, EntryRowTag.slot, slot)
+    writeCount(writer, EntryRowTag.revision, revision)
+    writeCount(writer, EntryRowTag.version, version)
     if (value === null) return
-    writeValueField(writer, 34, value)
+    writeValueField(writer, EntryRowTag.value, value)
     writeTraits(writer, entry)
   })
 }
 
 /** The fields have the same numbers in all messages and records with entries. */
 export function writeTraits(writer: BinaryWriter, { expiresMs = 0, created = 0, owner = '' }: Traits): void {
-  writeCount(writer, 48, expiresMs)
-  writeCount(writer, 56, created)
-  if (owner !== '') writer.uint32(66).string(owner)
+  writeCount(writer, EntryRowTag.expiresMs, expiresMs)
+  writeCount(writer, EntryRowTag.created, created)
+  if (owner !== '') writer.uint32(EntryRowTag.owner).string(owner)
 }
 
 /** Decodes an `EntryRow`. Throws an Error on bytes that are not an entry. Keeps no reference to the bytes. */
@@ -87,13 +88,13 @@ export function decodeEntry(bytes: Uint8Array, readValue: ReadValue = readTruste
   let value: Value = null
   while (reader.pos < end) {
     const tag = reader.uint32()
-    if (tag === 8) slot = reader.count()
-    else if (tag === 16) revision = reader.count()
-    else if (tag === 24) version = reader.count()
-    else if (tag === 34) value = readValue(reader, reader.partEnd(end))
-    else if (tag === 48) expiresMs = reader.count()
-    else if (tag === 56) created = reader.count()
-    else if (tag === 66) owner = reader.string()
+    if (tag === EntryRowTag.slot) slot = reader.count()
+    else if (tag === EntryRowTag.revision) revision = reader.count()
+    else if (tag === EntryRowTag.version) version = reader.count()
+    else if (tag === EntryRowTag.value) value = readValue(reader, reader.partEnd(end))
+    else if (tag === EntryRowTag.expiresMs) expiresMs = reader.count()
+    else if (tag === EntryRowTag.created) created = reader.count()
+    else if (tag === EntryRowTag.owner) owner = reader.string()
     else reader.pass(tag, end)
   }
   reader.ends(end)
@@ -142,19 +143,22 @@ export function decodeSession(bytes: Uint8Array): Session {
   return sessionOfRow(checked(SessionRow.decode(bytes)))
 }
 
-/** Reads only the slot of a row of any table. Throws an Error on bytes that are not a row. */
+/** Reads only the slot, which has the same tag in all tables. Throws an Error on bytes that are not a row. */
 export function slotOf(bytes: Uint8Array): number {
-  return checked({ slot: Number(fieldOf(bytes, SLOT)?.uint64() ?? 0) }).slot
+  return checked({ slot: Number(fieldOf(bytes, EntryRowTag.slot)?.uint64() ?? 0) }).slot
 }
 
 /** Reads only the time of a session's latest change. Throws an Error on bytes that are not a session. */
 export function timeOf(bytes: Uint8Array): number {
-  return Number(fieldOf(bytes, SESSION_TIME)?.uint64() ?? 0)
+  return Number(fieldOf(bytes, SessionRowTag.timeMs)?.uint64() ?? 0)
 }
 
 /** Reads only when an entry ends (see `endOf`). Throws an Error on bytes that are not an entry. */
 export function endOfRow(bytes: Uint8Array): number | string | undefined {
-  return fieldOf(bytes, ENTRY_OWNER)?.string() ?? (Number(fieldOf(bytes, ENTRY_EXPIRES)?.uint64() ?? 0) || undefined)
+  return (
+    fieldOf(bytes, EntryRowTag.owner)?.string() ??
+    (Number(fieldOf(bytes, EntryRowTag.expiresMs)?.uint64() ?? 0) || undefined)
+  )
 }
 
 /** When an entry expires, or the key with which it ends; undefined: neither. */
@@ -164,24 +168,16 @@ export function endOf(entry: Traits | undefined): number | string | undefined {
 
 /** Whether the row is a tombstone. Throws an Error on bytes that are not a row. */
 export function isDeadRow(table: 'entries' | 'sessions', bytes: Uint8Array): boolean {
-  if (table === 'entries') return fieldOf(bytes, ENTRY_VALUE) === null
-  return fieldOf(bytes, SESSION_DROPPED) !== null
+  if (table === 'entries') return fieldOf(bytes, EntryRowTag.value) === null
+  return fieldOf(bytes, SessionRowTag.dropped) !== null
 }
 
-// Field numbers in record.proto. The slot has the same number in all rows.
-const SLOT = 1
-const SESSION_TIME = 2
-const SESSION_DROPPED = 3
-const ENTRY_VALUE = 4
-const ENTRY_EXPIRES = 6
-const ENTRY_OWNER = 8
-
 /** A reader positioned at the value of the field; null if the record lacks the field. */
-function fieldOf(bytes: Uint8Array, field: number): BinaryReader | null {
+function fieldOf(bytes: Uint8Array, tag: number): BinaryReader | null {
   const reader = new BinaryReader(bytes)
   while (reader.pos < reader.len) {
     const [number, type] = reader.tag()
-    if (number === field) return reader
+    if (number === tag >>> 3) return reader
     reader.skip(type)
   }
   return null

@@ -1,4 +1,5 @@
 import { encodedBy } from '../../proto/encode.ts'
+import { WatchBatchTag, WatchResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { WireReader } from '../../proto/reader.ts'
 
 /** A `WatchBatch` without the id of its watch. */
@@ -22,20 +23,6 @@ export type Progress<Result = EncodedBatches> =
   /** Its client knows all changes so far. */
   | 'idle'
 
-/** Tags of `WatchResponse` and `WatchBatch` in store.proto. */
-const TAGS = {
-  batch: 10,
-  watch: 8,
-  revision: 16,
-  change: 26,
-  merged: 32,
-  reset: 40,
-  more: 48,
-  again: 56,
-  also: 66,
-  refused: 74,
-}
-
 /** Consecutive batches of a watch. They are encoded without the id of the watch, so that several watches can share them. */
 export class EncodedBatches {
   readonly count: number
@@ -55,12 +42,12 @@ export class EncodedBatches {
     this.more = batches.at(-1)?.more === true
     this.#encoded = encodedBy((writer) => {
       for (const { revision, changes, merged, reset, more, again } of batches) {
-        writer.fork().uint32(TAGS.revision).uint64(revision)
-        for (const change of changes) writer.uint32(TAGS.change).bytes(change)
-        if (merged) writer.uint32(TAGS.merged).bool(true)
-        if (reset) writer.uint32(TAGS.reset).bool(true)
-        if (more) writer.uint32(TAGS.more).bool(true)
-        if (again) writer.uint32(TAGS.again).bool(true)
+        writer.fork().uint32(WatchBatchTag.revision).uint64(revision)
+        for (const change of changes) writer.uint32(WatchBatchTag.changes).bytes(change)
+        if (merged) writer.uint32(WatchBatchTag.merged).bool(true)
+        if (reset) writer.uint32(WatchBatchTag.reset).bool(true)
+        if (more) writer.uint32(WatchBatchTag.more).bool(true)
+        if (again) writer.uint32(WatchBatchTag.again).bool(true)
         writer.join()
       }
     })
@@ -76,9 +63,9 @@ export class EncodedBatches {
     if (this.#latest?.ids === key) return this.#latest.encoded
     const [first = 0, ...also] = ids
     const head = encodedBy((writer) => {
-      writer.uint32(TAGS.watch).uint64(first)
+      writer.uint32(WatchBatchTag.watch).uint64(first)
       if (also.length === 0) return
-      writer.uint32(TAGS.also).fork()
+      writer.uint32(WatchBatchTag.also).fork()
       for (const id of also) writer.uint64(id)
       writer.join()
     })
@@ -86,7 +73,7 @@ export class EncodedBatches {
       for (const reader = new WireReader(this.#encoded); reader.pos < this.bytes; ) {
         const batch = reader.bytes()
         writer
-          .uint32(TAGS.batch)
+          .uint32(WatchResponseTag.batches)
           .uint32(head.length + batch.length)
           .raw(head)
           .raw(batch)
@@ -101,6 +88,13 @@ export class EncodedBatches {
 /** Encodes a `WatchResponse` that rejects a watch. */
 export function encodeRefusal(id: number, why: string): Uint8Array {
   return encodedBy((writer) =>
-    writer.uint32(TAGS.batch).fork().uint32(TAGS.watch).uint64(id).uint32(TAGS.refused).string(why).join(),
+    writer
+      .uint32(WatchResponseTag.batches)
+      .fork()
+      .uint32(WatchBatchTag.watch)
+      .uint64(id)
+      .uint32(WatchBatchTag.refused)
+      .string(why)
+      .join(),
   )
 }

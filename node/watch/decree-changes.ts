@@ -1,3 +1,4 @@
+import { PatchEntryTag, PatchTag } from '../../proto/gen/decree/v1/record.tags.ts'
 import { WireReader } from '../../proto/reader.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { isOwnRecord } from '../shared/sorted-keys.ts'
@@ -154,7 +155,7 @@ export function revisionOf(body: Uint8Array): number {
   const reader = new WireReader(body)
   while (reader.pos < body.length) {
     const tag = reader.uint32()
-    if (tag === REVISION) return reader.count()
+    if (tag === PatchTag.revision) return reader.count()
     reader.pass(tag, body.length)
   }
   return 0
@@ -168,11 +169,11 @@ function* readBody(body: Uint8Array, { rowsAtOnce }: Bounds) {
   const end = body.length
   for (let rows = 1; reader.pos < end; rows += 1) {
     const tag = reader.uint32()
-    if (tag === ENTRY) addNamed(entries, readEntry(reader, reader.partEnd(end)))
-    else if (tag === REPLACED) addNamed(replaced, readEntry(reader, reader.partEnd(end)))
-    else if (tag === REVISION) revision = reader.count()
-    else if (tag === WHOLE) isWhole = reader.bool()
-    else if (tag === SESSION) reader.pos = reader.partEnd(end)
+    if (tag === PatchTag.entries) addNamed(entries, readEntry(reader, reader.partEnd(end)))
+    else if (tag === PatchTag.replaced) addNamed(replaced, readEntry(reader, reader.partEnd(end)))
+    else if (tag === PatchTag.revision) revision = reader.count()
+    else if (tag === PatchTag.whole) isWhole = reader.bool()
+    else if (tag === PatchTag.sessions) reader.pos = reader.partEnd(end)
     else reader.pass(tag, end)
     if (rows % rowsAtOnce === 0) yield rowsAtOnce
   }
@@ -191,17 +192,10 @@ function readEntry(reader: WireReader, end: number): Change {
   // Key and revision are the first fields; the value need not be read.
   while (reader.pos < end && revision === 0) {
     const tag = reader.uint32()
-    if (tag === 10) key = reader.string()
-    else if (tag === 16) revision = reader.count()
+    if (tag === PatchEntryTag.key) key = reader.string()
+    else if (tag === PatchEntryTag.revision) revision = reader.count()
     else reader.pass(tag, end)
   }
   reader.pos = end
   return { key, revision, start, end }
 }
-
-/** Tags in `Patch` of record.proto. */
-const REVISION = 16
-const ENTRY = 34
-const SESSION = 42
-const REPLACED = 50
-const WHOLE = 56

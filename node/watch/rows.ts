@@ -1,4 +1,6 @@
 import { encodedBy } from '../../proto/encode.ts'
+import { EntryRowTag } from '../../proto/gen/decree/v1/record.tags.ts'
+import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { WireReader } from '../../proto/reader.ts'
 
 /** The merged entries with their tombstones, as encoded rows. `MergedRows` of the store has them. */
@@ -14,14 +16,14 @@ export const ROW_BYTES = 1_024
 /** What a watch needs to know of an `EntryRow`. `restAt`: where the fields after the slot begin; they are those of a `KeyChange`. */
 export function headOf(row: Uint8Array) {
   const reader = new WireReader(row)
-  if (reader.uint32() !== 8) throw new Error('a row does not begin with its slot')
+  if (reader.uint32() !== EntryRowTag.slot) throw new Error('a row does not begin with its slot')
   const slot = reader.count()
   const restAt = reader.pos
   let [revision, isDead] = [0, true]
   while (reader.pos < row.length && isDead) {
     const tag = reader.uint32()
-    if (tag === 16) revision = reader.count()
-    else if (tag === 34) isDead = false
+    if (tag === EntryRowTag.revision) revision = reader.count()
+    else if (tag === EntryRowTag.value) isDead = false
     else reader.pass(tag, row.length)
   }
   return { slot, revision, isDead, restAt }
@@ -29,10 +31,12 @@ export function headOf(row: Uint8Array) {
 
 /** The `KeyChange` that leads to this row. */
 export function changeTo(key: string, row: Uint8Array, { restAt }: { readonly restAt: number }): Uint8Array {
-  return encodedBy((writer) => writer.uint32(10).string(key).raw(row.subarray(restAt)))
+  return encodedBy((writer) => writer.uint32(KeyChangeTag.key).string(key).raw(row.subarray(restAt)))
 }
 
 /** The `KeyChange` of a delete whose tombstone is gone. */
 export function deletion(key: string, revision: number): Uint8Array {
-  return encodedBy((writer) => writer.uint32(10).string(key).uint32(16).uint64(revision))
+  return encodedBy((writer) =>
+    writer.uint32(KeyChangeTag.key).string(key).uint32(KeyChangeTag.revision).uint64(revision),
+  )
 }

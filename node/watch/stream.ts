@@ -1,4 +1,5 @@
 import { encodedBy } from '../../proto/encode.ts'
+import { WatchResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import type { SlicedWork } from '../../proto/sliced-work.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { type EncodedBatches, encodeRefusal } from './batch.ts'
@@ -181,7 +182,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
   #send(messages: readonly Uint8Array[], revision = this.#revision): void {
     const response = encodedBy((writer) => {
       for (const message of messages) writer.raw(message)
-      if (revision > 0) writer.uint32(16).uint64(revision)
+      if (revision > 0) writer.uint32(WatchResponseTag.revision).uint64(revision)
     })
     this.#unreadBytes += response.length
     this.#call.write(response, () => {
