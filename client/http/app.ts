@@ -15,7 +15,6 @@ import { tokenOf } from './calls.ts'
 import { certificateOptions, protect } from './certificates.ts'
 import { closeInTime } from './connections.ts'
 import { addConsole } from './console.ts'
-import { serveDirectly } from './direct.ts'
 import { addDkvRoutes } from './dkv.ts'
 import { addEntryRoutes } from './entries.ts'
 import { addHandOffRoute } from './hand-off.ts'
@@ -30,7 +29,6 @@ import { HttpError, type Problem, problemOf, problemOfRepeat } from './problem.t
 import { addProgramRoutes } from './programs.ts'
 import { checkQueries } from './queries.ts'
 import { JSON_WANTED, refusalIn, refuseConnection, violationError } from './refusals.ts'
-import { API_HEADERS, COMPRESSED_BYTES_MIN, SAFETY_HEADERS, sendProblem } from './reply.ts'
 import type { AddRoutes } from './schema-types.ts'
 import { CHANGES, ENTRY, LIST, PROBLEM, RESULT } from './schemas.ts'
 import { addStatusRoute, STATUS, TOP } from './status.ts'
@@ -54,6 +52,9 @@ const ROUTES: readonly AddRoutes[] = [
 
 /** The APIs of other stores. */
 const OTHERS: readonly AddRoutes[] = [addOgorodRoutes, addDkvRoutes]
+
+/** Shorter bodies are never compressed. */
+const COMPRESSED_BYTES_MIN = 1_024
 
 /**
  * Builds the HTTP server of a node. It begins to listen with `listen`, and ends with `close`. `callNode` passes a call to the node if
@@ -88,8 +89,8 @@ export async function createApp(
   }) as unknown as FastifyInstance
   app.server.maxConnections = options.connectionsMax
   app.server.headersTimeout = limits.headersMs
-  const isRefused = tls === null ? () => false : protect(app, tls, log)
-  const isClosing = closeInTime(app)
+  if (tls !== null) protect(app, tls, log)
+  closeInTime(app)
   app.addHook('onClose', async () => sessions.close())
 
   app.setValidatorCompiler(schemaCompiler)
@@ -105,27 +106,17 @@ export async function createApp(
     const mayRepeat = method !== 'GET' && headers['idempotency-key'] !== undefined
     return sendProblem(reply, mayRepeat ? problemOfRepeat(problem) : problem)
   })
-  await app.register(compress, {
-    threshold: COMPRESSED_BYTES_MIN,
-    onUnsupportedRequestEncoding: unknownEncoding,
-  })
+  await app.register(compress, { threshold: COMPRESSED_BYTES_MIN, onUnsupportedRequestEncoding: unknownEncoding })
   app.setNotFoundHandler((request) => {
     throw notFound(request)
   })
   // The hooks that every request passes are no async functions, which would cost more than what they do.
   app.addHook('onRequest', (_request, reply, done) => {
-    reply.headers(SAFETY_HEADERS)
+    // A browser must neither render a value as a page, nor show the console inside another page.
+    reply.header('x-content-type-options', 'nosniff').header('x-frame-options', 'DENY')
     done()
   })
-  const noPage = guardOrigins(app, options)
-  serveDirectly(app, {
-    sessions,
-    limits,
-    headers: { ...SAFETY_HEADERS, ...noPage.headers, ...API_HEADERS },
-    isWelcome: ({ socket, headers }) => !isRefused(socket) && noPage.isWelcome(headers),
-    isClosing,
-    describe,
-  })
+  guardOrigins(app, options)
   // Whoever may not do anything here cannot keep the thread busy with a large body.
   app.addHook('onRequest', (request, _reply, done) => {
     if (request.is404) throw notFound(request)
@@ -156,7 +147,7 @@ export async function createApp(
   })
   await app.register(async (api) => {
     api.addHook('onRequest', (_request, reply, done) => {
-      reply.headers(API_HEADERS)
+      reply.header('cache-control', 'no-store')
       done()
     })
     const refuse = refuseOtherMethods(api)
@@ -172,6 +163,12 @@ export async function createApp(
   })
   await app.register(addConsole)
   return app
+}
+
+function sendProblem(reply: FastifyReply, problem: Problem): FastifyReply {
+  if (problem.status === 401) reply.header('www-authenticate', 'Bearer')
+  if (problem.retryAfterMs !== undefined) reply.header('retry-after', Math.ceil(problem.retryAfterMs / 1_000))
+  return reply.code(problem.status).type('application/problem+json').send(JSON.stringify(problem))
 }
 
 function notFound({ url, method }: FastifyRequest): HttpError {

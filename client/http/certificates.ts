@@ -23,10 +23,9 @@ export function certificateOptions({ certifiesClients }: TlsSettings) {
 
 /**
  * Refuses clients without a valid certificate if they need one, and uses new files when they change. Call it before the
- * first route is added. Returns a function that tells whether it refuses a connection. Throws a `TlsError` if a file is missing
- * or wrong.
+ * first route is added. Throws a `TlsError` if a file is missing or wrong.
  */
-export function protect(app: FastifyInstance, settings: TlsSettings, log: ServingLog): (socket: Socket) => boolean {
+export function protect(app: FastifyInstance, settings: TlsSettings, log: ServingLog): void {
   const server = tlsServerOf(app.server)
   const reports = new Reports((address, why) => log.warn({ address, why }, 'no connection by TLS'))
   /** Why the client at the other end is not served. */
@@ -53,7 +52,6 @@ export function protect(app: FastifyInstance, settings: TlsSettings, log: Servin
     throw new HttpError('not_allowed', 403, `This node refuses the connection: ${why}. ${remedy}.`)
   })
   renewIdentity(server, settings, log, refuse, dismiss)
-  return (socket) => refusals.has(socket)
 }
 
 function tlsServerOf(server: Server): TlsServer {

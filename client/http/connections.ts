@@ -14,10 +14,8 @@ const ENDING_MS_MAX = 1_000
  * - One that is silent for long, unless its client waits for a response. A client that does not read its response makes the connection
  *   silent, too.
  * - All when the server closes, but requests in progress may end before. Event streams never end.
- *
- * Returns a function that tells whether the server has begun to close.
  */
-export function closeInTime(app: FastifyInstance): () => boolean {
+export function closeInTime(app: FastifyInstance): void {
   /** The latest response of each connection. */
   const latest = new Map<Socket, ServerResponse>()
   const listen = ({ socket }: IncomingMessage, response: ServerResponse) => {
@@ -29,13 +27,10 @@ export function closeInTime(app: FastifyInstance): () => boolean {
     const isWaiting = latest.get(socket)?.closed === false
     if (!isWaiting || socket.writableLength > 0) socket.destroy()
   })
-  let isClosing = false
   app.addHook('preClose', async () => {
-    isClosing = true
     const open = [...latest.values()].filter((response) => !response.closed && !isEventStream(response))
     await within(ENDING_MS_MAX, Promise.all(open.map(closed)))
   })
-  return () => isClosing
 }
 
 function isEventStream(response: ServerResponse): boolean {

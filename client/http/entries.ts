@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import type { FastifyRequest } from 'fastify'
+import type { FastifyReply, FastifyRequest } from 'fastify'
 import { TTL_MS_MAX } from '../../lang/ttl.ts'
 import type { WireValue } from '../../proto/wire-value.ts'
 import { formatValue, type Parsed } from '../json/value.ts'
@@ -12,7 +12,6 @@ import { type Asked, type HttpProgram, runCall } from './calls.ts'
 import { bodyType, decodeText, mayBeJson, parseBody } from './json-body.ts'
 import { CHECK, etagOf, isCurrent, preconditionOf } from './preconditions.ts'
 import { HttpError, invalid } from './problem.ts'
-import type { Reply } from './reply.ts'
 import type { Api } from './schema-types.ts'
 import {
   DELETED,
@@ -73,7 +72,7 @@ export const RAW = {
 function runWrite(
   sessions: SessionPool,
   request: Asked,
-  reply: Reply,
+  reply: FastifyReply,
   name: keyof typeof WRITES,
   parameters: HttpProgram['parameters'],
 ): Promise<ProgramResult> {
@@ -92,8 +91,8 @@ export async function readEntry(
   sessions: SessionPool,
   key: string,
   request: ReadRequest,
-  reply: Reply,
-): Promise<Reply> {
+  reply: FastifyReply,
+): Promise<FastifyReply> {
   const answer = await runCall(sessions, request, reply, { name: 'read', text: READ, parameters: { key }, reads: true })
   const quoted = JSON.stringify(key)
   const [version, revision] = listOf(answer.value.value).map(asInt)
@@ -116,7 +115,7 @@ export async function readEntry(
 const RAW_WANTED = /^\s*(?:text\/plain|application\/octet-stream)\s*(?:[,;]|$)/i
 
 /** A string is sent as text, bytes as they are, and everything else as JSON. */
-function sendRaw(reply: Reply, value: WireValue): Reply {
+function sendRaw(reply: FastifyReply, value: WireValue): FastifyReply {
   const text = asString(value)
   if (text !== undefined) return reply.type('text/plain; charset=utf-8').send(text)
   const bytes = asBytes(value)
@@ -125,7 +124,7 @@ function sendRaw(reply: Reply, value: WireValue): Reply {
 }
 
 /** Reads the value that a body stands for: with `raw` the text or the bytes that it has, otherwise what its type says. */
-export function parseEntry(request: Pick<FastifyRequest, 'headers' | 'query'>, body: Buffer): Parsed | undefined {
+function parseEntry(request: FastifyRequest, body: Buffer): Parsed | undefined {
   const type = bodyType(request)
   const isRaw = (request.query as ReadRequest['query']).raw !== undefined
   if (!isRaw && mayBeJson(type)) return parseBody(body, 0, '; add ?raw to write the body as it is')
@@ -134,12 +133,12 @@ export function parseEntry(request: Pick<FastifyRequest, 'headers' | 'query'>, b
 }
 
 /** Writes the body as the value of the key, and responds with the revision. */
-export async function writeEntry(
+async function writeEntry(
   sessions: SessionPool,
   key: string,
   request: WriteRequest,
-  reply: Reply,
-): Promise<Reply> {
+  reply: FastifyReply,
+): Promise<FastifyReply> {
   const { body: value } = request
   const ttl = ttlFor(request.query)
   if (value === undefined) throw invalid('The body is missing. It must be the value, as JSON.')
@@ -168,11 +167,11 @@ export function addEntryRoutes(app: Api, sessions: SessionPool): void {
 }
 
 function addRoutes(app: Api, sessions: SessionPool): void {
-  const read = (key: string, request: ReadRequest, reply: Reply) => readEntry(sessions, key, request, reply)
+  const read = (key: string, request: ReadRequest, reply: FastifyReply) => readEntry(sessions, key, request, reply)
 
-  const write = (key: string, request: WriteRequest, reply: Reply) => writeEntry(sessions, key, request, reply)
+  const write = (key: string, request: WriteRequest, reply: FastifyReply) => writeEntry(sessions, key, request, reply)
 
-  const remove = async (key: string, request: Asked, reply: Reply) => {
+  const remove = async (key: string, request: Asked, reply: FastifyReply) => {
     const answer = await runWrite(sessions, request, reply, 'delete', { key })
     const { revision, existed } = writtenBy(answer)
     return reply.type('application/json').send(`{"revision":${revision},"existed":${existed}}`)

@@ -1,4 +1,3 @@
-import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import { hostname } from 'node:os'
 import cors from '@fastify/cors'
@@ -8,17 +7,6 @@ import type { ServingOptions } from '../serving/options.ts'
 import { ASSETS } from './console.ts'
 import { HttpError } from './problem.ts'
 
-/** The headers of responses that pages of other origins may read. */
-const EXPOSED = 'etag, retry-after, www-authenticate'
-
-/** How the guard treats requests that come from no web page. */
-export interface NoPage {
-  /** Whether the request is one of these, and names a host of this node. */
-  isWelcome(headers: IncomingHttpHeaders): boolean
-  /** What it adds to their responses. */
-  readonly headers: Readonly<Record<string, string>>
-}
-
 /**
  * Keeps web pages of other origins from reading and writing. A browser on the operator's machine can reach the node, and would
  * otherwise act for any page that it shows.
@@ -27,7 +15,7 @@ export interface NoPage {
  * - `Host` tells for which name the browser has taken this server. A foreign page could have its own name resolved to the
  *   address of the node, and would then be of the same origin.
  */
-export function guardOrigins(app: FastifyInstance, { address, servers, origins }: ServingOptions): NoPage {
+export function guardOrigins(app: FastifyInstance, { address, servers, origins }: ServingOptions): void {
   const allowed: ReadonlySet<string> = new Set(origins)
   const hosts: ReadonlySet<string> = new Set([
     'localhost',
@@ -65,13 +53,9 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
     app.register(cors, {
       origin: [...origins],
       methods: ['GET', 'PUT', 'POST', 'DELETE'],
-      exposedHeaders: EXPOSED,
+      exposedHeaders: ['etag', 'retry-after', 'www-authenticate'],
       maxAge: 600,
     })
-  }
-  return {
-    isWelcome: ({ host = '', origin, 'sec-fetch-site': site }) => (origin ?? site) === undefined && isOwnHost(host),
-    headers: origins.length > 0 ? { vary: 'Origin', 'access-control-expose-headers': EXPOSED } : {},
   }
 }
 
