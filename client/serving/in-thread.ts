@@ -1,6 +1,5 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { whyDeaf } from '../../proto/deaf.ts'
-import { keepTicksFast } from '../../proto/fast-ticks.ts'
 import type { CallNode } from './node-channel.ts'
 import type { ServingLog, ServingNews, ServingOptions } from './options.ts'
 
@@ -13,7 +12,6 @@ export async function serveInThread(
 ): Promise<void> {
   const port = parentPort
   if (port === null) throw new Error('this is started by a node, as a thread')
-  keepTicksFast()
   const tell = (news: ServingNews) => port.postMessage(news)
   const logAt = (level: keyof ServingLog) => (fields: object, message: string) =>
     tell({ type: 'log', level, fields: readable(fields), message })

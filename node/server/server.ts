@@ -1,6 +1,5 @@
 import { format } from 'node:util'
 import type { Logger } from 'pino'
-import { keepTicksFast } from '../../proto/fast-ticks.ts'
 import { rehearseLoss } from '../peer/index.ts'
 import { parseSettings, type Settings, UsageError } from '../settings/index.ts'
 import { reasonOf } from '../shared/reason.ts'
@@ -20,7 +19,6 @@ const ERROR = 50
  * was removed from the cluster.
  */
 export async function serve(signals: StopSignals): Promise<void> {
-  keepTicksFast()
   keepHeapHeadroom()
   try {
     const settings = parseSettings(process.argv.slice(2), process.env)
