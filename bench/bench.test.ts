@@ -198,7 +198,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
       expect(mean).toBeCloseTo(shares.reduce((sum, share) => sum + share) / 3, 1)
       expect(own.map((mebibytes, n) => mebibytes > 0 && mebibytes < (resident[n] ?? 0))).toEqual([true, true, true])
     }
-    // Nodes that have just started are still warming up their parser.
+    // Even idle nodes exchange heartbeats.
     expect(Number(rests[0]?.[1])).toBeGreaterThan(0)
     const sizes = programs.map(([name, tokens]) => `${name} ${Math.round(Number(tokens) / 100) * 100}`)
     expect(sizes).toEqual(

@@ -1,2 +1,1 @@
 export { Parser } from './parser.ts'
-export { warmParser } from './warm-up.ts'

@@ -16,7 +16,7 @@ import { Engine, type EngineOptions } from '../engine/engine.ts'
 import { storageOf } from '../engine-storage.ts'
 import type { Request, Respond } from '../exec/index.ts'
 import type { Observer } from '../metrics/index.ts'
-import { Parser, warmParser } from '../parser/index.ts'
+import { Parser } from '../parser/index.ts'
 import type { PeerMessage, PeerTransport, PeerTransportFactory } from '../peer/index.ts'
 import { after } from '../shared/event-loop.ts'
 import type { Store } from '../store/index.ts'
@@ -134,7 +134,6 @@ export class Node implements ApiHandler {
       restTicks: () => this.engine.restTicks,
     })
     this.engine.begin()
-    warmParser(() => this.#hasFailed || this.stopping)
   }
 
   get stopping(): boolean {
