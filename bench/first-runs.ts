@@ -29,8 +29,8 @@ const CONDITIONS = [
 const recordOf = (n: number) => `"user/${n}" {name: "User ${n}", age: ${20 + (n % 50)}, tags: ["new"]}`
 
 /**
- * The program of each kind with `count` records or rules. A node parses parts of one structure only once, so the kinds are its easiest
- * cases and its hardest one.
+ * The program of each kind with `count` records or rules. A node parses statements of one structure only once, so `import` is its easiest
+ * case.
  */
 const PROGRAMS: Readonly<Record<string, (count: number) => string>> = {
   import: (count) => linesOf(count, (n) => `put ${recordOf(n)};`),

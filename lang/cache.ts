@@ -1,7 +1,7 @@
 import { blaming } from './blame.ts'
 import { TokenError } from './errors.ts'
 import { Lru } from './lru.ts'
-import { type ParseJob, type ParseOutcome, parseParts, parseShape, treeOf } from './parse.ts'
+import { type ParseJob, type ParseOutcome, parseShape, parseStatements, treeOf } from './parse.ts'
 import { BoundProgram, type Program } from './program.ts'
 import { type Scanned, scan } from './scan.ts'
 import { type Shape, shapeOfTree } from './shape.ts'
@@ -73,7 +73,7 @@ export class ProgramCache {
       if (!isNew || !isSlow) return this.#fromScan(text, scanned)
       const job: ParseJob = { type: 'parse', shape }
       const mayBeQuick = tokens <= REPEATED_TOKENS_HERE_MAX && nesting <= NESTING_HERE_MAX
-      const outcome = mayBeQuick ? parseParts(shape, TOKENS_HERE_MAX) : null
+      const outcome = mayBeQuick ? parseStatements(shape, TOKENS_HERE_MAX) : null
       return outcome === null ? job : this.#fromScan(text, scanned, outcome)
     })
   }

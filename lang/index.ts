@@ -4,7 +4,7 @@ export { LanguageError, type LanguageErrorCode, type LimitDetails } from './erro
 export { type Limit, limits } from './limits.ts'
 export { Lru } from './lru.ts'
 export type { Note } from './notes.ts'
-export { type ParseJob, type ParseOutcome, parseInTurns, parseShape } from './parse.ts'
+export { type ParseJob, type ParseOutcome, parseShape } from './parse.ts'
 export { compile, type Program } from './program.ts'
 export type { Guard, ProgramView, RunOptions, RunResult, ScanRange, ViewEntry, Written } from './run.ts'
 export { valueBytes } from './size.ts'

@@ -1,43 +1,35 @@
 import { expect, test } from 'vitest'
-import { type ParseJob, parseInTurns, parseParts } from './parse.ts'
+import { parseShape, parseStatements } from './parse.ts'
 import { scan } from './scan.ts'
 import { parseDirectly } from './testing/parse.ts'
 
-const jobOf = (text: string): ParseJob => ({ type: 'parse', shape: scan(text).shape })
 const times = (count: number, text: (n: number) => string) => Array.from({ length: count }, (_, n) => text(n)).join('')
-const sumOf = (terms: number) => `x = -1${' + 1'.repeat(terms)};`
 
-test('any number of different statements is parsed in turns, one in each', () => {
-  const turns = parseInTurns(jobOf(times(50, sumOf)))
-  expect([...(turns ?? [])]).toHaveLength(50)
+test.each([
+  ['assignments', (n: number) => `a${n}.b${n}[${n}] += f${n}($p${n}, "${n}");`],
+  ['maps', (n: number) => `put k${n} {m${n}: ${n}, get: $ttl, ttl: _${n}} ttl ${n};`],
+  ['loops', (n: number) => `for k${n}, v${n} in $_${n} { put k${n} ${n}.5 }`],
+])('statements that differ only in names and literals are parsed once: %s', (_, statement) => {
+  const text = times(20, statement)
+  expect(parseStatements(scan(text).shape, scan(statement(0)).tokens)).toEqual(parseDirectly(text))
 })
 
-test('a statement that is too large for a turn is left to another thread', () => {
-  expect(parseInTurns(jobOf(`get "a"; ${sumOf(97)}`))).not.toBeNull()
-  expect(parseInTurns(jobOf(`get "a"; ${sumOf(98)}`))).toBeNull()
+test('the token limit applies to all distinct statements together', () => {
+  const { shape } = scan('get "a"; put "a" 1; get "b";')
+  expect(parseStatements(shape, 7)).toMatchObject({ type: 'tree' })
+  expect(parseStatements(shape, 6)).toBeNull()
 })
 
 test.each([
-  ['block', `if $a { ${times(100, (n) => `put k${n} [${n}, $p${n}];`)} } else { for k, v in m { break } } get "z";`],
-  ['list', `put k [${times(100, (n) => `"a" + n${n},`)} 1.5] ttl 5;`],
-  ['map', `put k {${times(20, (n) => `get${n}: [${times(20, (item) => `${item},`)}],`)}}; return m[1];`],
-])('a large %s costs the parser only as much as its different parts', (_, text) => {
-  expect(parseParts(scan(text).shape, 50)).toEqual(parseDirectly(text))
-})
-
-test.each([
-  ['a list as an index', `x = y[${times(40, () => '1,')}];`],
-  ['a map as a block', `if x {${times(40, () => 'a: 1,')}}`],
-  ['a block as a map', `x = {${times(40, () => 'break;')}};`],
-  ['two commas', `x = [${times(40, () => '1,')},];`],
-  [
-    'an item that only a block could have',
-    `if x { break; ${times(40, () => 'x = 1;')} } x = [${times(40, () => '1,')} x = 1];`,
-  ],
-  ['another closing bracket', `x = [${times(40, () => '1,')}};`],
-  ['no closing bracket', `x = [${times(40, () => '1,')}`],
-  ['no semicolon behind a map', `if x { ${times(40, () => 'break;')} x = {a: 1} get k; }`],
-])('what is wrong in large brackets is not overlooked: %s', (_, text) => {
-  expect(parseDirectly(text).type).toBe('fault')
-  expect(parseParts(scan(text).shape)).toBeNull()
+  ['no semicolon after a map', 'get k; x = {a: 1} get k;'],
+  ['no semicolon after a map that is valid at the end', 'x = {a: 1} get k; x = {a: 1}'],
+  ['an else without an if', 'if x { } get k; else { }'],
+  ['a semicolon in a list', 'get k; x = [1; 2]; get k;'],
+  ['a wrong closing bracket', 'get k; x = [1, 2}; get k;'],
+  ['an extra closing bracket', 'get k; } get k; { get k;'],
+  ['an empty statement', 'get k;; get k;'],
+])('splitting neither hides nor moves a syntax error: %s', (_, text) => {
+  const { shape } = scan(text)
+  expect(parseStatements(shape)).toBeNull()
+  expect(parseShape({ type: 'parse', shape })).toEqual({ ...parseDirectly(text), type: 'fault' })
 })

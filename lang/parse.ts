@@ -1,10 +1,9 @@
-import type { ProgramNode } from './ast.ts'
+import type { Block, ProgramNode, Statement } from './ast.ts'
 import { type LanguageErrorCode, TokenError } from './errors.ts'
 import { shapeGrammar } from './grammar.ts'
-import { joinParts, type PartTree } from './joined-parts.ts'
-import { type Part, partsOf, tokensOf } from './parts.ts'
+import { instantiate, splitStatements } from './split.ts'
 import { syntaxFault } from './syntax-fault.ts'
-import { Tokens } from './tokens.ts'
+import { Tokens, tokensOf } from './tokens.ts'
 import { TreeBuilder } from './tree-builder.ts'
 
 /** A shape to parse. Plain data, so that it can be posted to another thread. */
@@ -24,13 +23,13 @@ export type ParseOutcome =
     }
 
 /**
- * Parses a shape, which takes about 30 µs per token and blocks the calling thread. Its parts are parsed one by one, which saves
- * a third, and those that the shape repeats only once. The shape must come from `scan`, which has checked its nesting.
+ * Parses a shape on the calling thread, which takes about 30 µs per token. The shape must come from `scan`, which has checked its
+ * nesting.
  */
 export function parseShape({ shape }: ParseJob): ParseOutcome {
-  const split = splitShape(shape)
-  const outcome = split.all.length > 1 ? atOnce(parsing(split)) : null
+  const outcome = parseStatements(shape)
   if (outcome !== null) return outcome
+  // The message and position of a syntax error depend on the whole shape.
   const tokens = Tokens.ofShape(shape)
   const match = shapeGrammar.match(shape)
   if (match.succeeded()) return { type: 'tree', tree: shapeBuilder.build(match, tokens) }
@@ -45,87 +44,32 @@ export function treeOf(outcome: ParseOutcome): ProgramNode {
 }
 
 /**
- * Parses a shape by its parts, at once. Null if the different ones have more than `tokensMax` tokens, and for an invalid shape,
- * because the error depends on the whole of it. `innerTokensMin`: see `partsOf`.
+ * Parses a shape statement by statement. Statements that differ only in names and literals are parsed once. Returns null if the shape
+ * is invalid, or if its distinct statements have more than `tokensMax` tokens together.
  */
-export function parseParts(
-  shape: string,
-  tokensMax = Number.POSITIVE_INFINITY,
-  innerTokensMin?: number,
-): ParseOutcome | null {
-  const split = splitShape(shape, innerTokensMin)
-  return tokensIn(split.different) > tokensMax ? null : atOnce(parsing(split))
-}
-
-/**
- * Parses a shape a part at a time, so that the calling thread can do other work in between. Null if a part takes so long that
- * another thread should do it.
- */
-export function parseInTurns({ shape }: ParseJob): Turns | null {
-  const split = splitShape(shape)
-  const isQuick = split.different.every(
-    (part) => part.numbers.length <= TURN_TOKENS_MAX && part.depth <= TURN_DEPTH_MAX,
-  )
-  return isQuick ? parsing(split) : null
-}
-
-type Turns = Generator<undefined, ParseOutcome | null>
-
-function atOnce(turns: Turns): ParseOutcome | null {
-  for (;;) {
-    const { done, value } = turns.next()
-    if (done) return value
+export function parseStatements(shape: string, tokensMax = Number.POSITIVE_INFINITY): ParseOutcome | null {
+  const segments = splitStatements(tokensOf(shape))
+  const distinct = new Map(segments.map(({ template, tokenCount }) => [template, tokenCount]))
+  if ([...distinct.values()].reduce((sum, count) => sum + count, 0) > tokensMax) return null
+  const trees = new Map<string, Block>()
+  const body: Statement[] = []
+  for (const segment of segments) {
+    const tree = trees.get(segment.template) ?? parseTemplate(segment.template)
+    if (tree === null || (segment.needsBlock && !endsWithBlock(tree))) return null
+    trees.set(segment.template, tree)
+    body.push(...instantiate(tree, segment))
   }
+  return { type: 'tree', tree: Object.freeze({ type: 'program', body: Object.freeze(body), at: 0 }) }
 }
 
-interface SplitShape {
-  readonly tokens: readonly string[]
-  readonly parts: readonly Part[]
-  /** The parts, and those within them. */
-  readonly all: readonly Part[]
-  /** One part of each structure. */
-  readonly different: readonly Part[]
+function parseTemplate(template: string): Block | null {
+  const match = shapeGrammar.match(template)
+  return match.succeeded() ? shapeBuilder.build(match, Tokens.ofShape(template)).body : null
 }
 
-function splitShape(shape: string, innerTokensMin?: number): SplitShape {
-  const tokens = tokensOf(shape)
-  const parts = partsOf(tokens, innerTokensMin)
-  const all = [...parts]
-  // The loop also visits what it adds.
-  for (const { inner } of all) for (const within of inner.values()) all.push(...within)
-  return { tokens, parts, all, different: [...new Map(all.map((part) => [keyOf(part), part])).values()] }
+function endsWithBlock(statements: Block): boolean {
+  const type = statements.at(-1)?.type
+  return type === 'if' || type === 'for'
 }
-
-/** The same tokens can be valid by one rule and invalid by another. */
-function keyOf({ rule, structure }: Part): string {
-  return rule + structure
-}
-
-function* parsing({ tokens, parts, all, different }: SplitShape): Turns {
-  const trees = new Map<string, PartTree>()
-  for (const part of different) {
-    const match = shapeGrammar.match(part.structure, part.rule)
-    if (!match.succeeded()) return null
-    trees.set(keyOf(part), shapeBuilder.build(match, Tokens.ofShape(part.structure)).body)
-    yield
-  }
-  const treeOfPart = (part: Part) => trees.get(keyOf(part)) ?? []
-  // Alone, a statement needs no semicolon.
-  if (all.some((part) => part.needsBlock && !endsWithBlock(treeOfPart(part)))) return null
-  return { type: 'tree', tree: Object.freeze({ type: 'program', body: joinParts(parts, tokens, treeOfPart), at: 0 }) }
-}
-
-function endsWithBlock(tree: PartTree): boolean {
-  const last = tree.at(-1)
-  return last !== undefined && 'type' in last && (last.type === 'if' || last.type === 'for')
-}
-
-function tokensIn(parts: readonly Part[]): number {
-  return parts.reduce((sum, { numbers }) => sum + numbers.length, 0)
-}
-
-/** A turn takes up to 10 ms, as the parser needs up to 45 µs for a token, and more for nested brackets. */
-const TURN_TOKENS_MAX = 200
-const TURN_DEPTH_MAX = 12
 
 const shapeBuilder = new TreeBuilder(shapeGrammar)

@@ -36,7 +36,7 @@ export type TokenKind = 'word' | 'parameter' | 'string' | 'int' | 'float' | 'sig
  * that are too long or have too many tokens take too much time, and deep nesting would overflow the stack. Errors in
  * single characters and literals are also found here, with clearer messages than the parser's.
  *
- * This is the only hand-written part of the parser. Tests compare it with the lexical rules of the grammar.
+ * Tests compare this scanner with the lexical rules of the grammar.
  *
  * Throws a TextFault, after `listener` has received everything before the error.
  */

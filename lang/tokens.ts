@@ -1,5 +1,9 @@
-import { tokensOf } from './parts.ts'
 import { LITERAL_MARKS, SEPARATOR } from './shape-writer.ts'
+
+/** The tokens of a shape. */
+export function tokensOf(shape: string): readonly string[] {
+  return shape === '' ? [] : shape.split(SEPARATOR)
+}
 
 /** The positions of a text's tokens, by number, and which of them are literals. */
 export class Tokens {

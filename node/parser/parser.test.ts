@@ -8,10 +8,10 @@ import { Parser } from './parser.ts'
 
 const BUILT = fileURLToPath(new URL('../../dist/', import.meta.url))
 
-/** A program with so long a statement that it is parsed in the thread. */
+/** A program with one long statement. */
 const large = (last: string) => `x = ${Array(600).fill('1').join('+')}; put "a" ${last};`
 
-/** A program that is parsed here, a few statements at a time. */
+/** A program with many distinct statements. */
 const long = (last: string) => `${differentStatements(80)} put "a" ${last};`
 
 /** The job that an empty cache creates for this program. */

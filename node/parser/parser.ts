@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
-import { type ParseJob, type ParseOutcome, parseInTurns, parseShape } from '../../lang/index.ts'
+import { type ParseJob, type ParseOutcome, parseShape } from '../../lang/index.ts'
 
 /**
  * Heap limit of the thread: several times what the largest program needs. If the thread exceeds it, only the thread
@@ -11,9 +11,8 @@ const HEAP_MIB_MAX = 1024
 type Done = (outcome: ParseOutcome | null) => void
 
 /**
- * Parses the shapes of large programs without blocking the event loop: on this thread, a part in each turn. Invalid ones and
- * those with a very large part are parsed in a thread of their own. That takes 0.2 s to start, which it does with the first job.
- * It does not keep the process alive, and is restarted after it has died.
+ * Parses the shapes of large programs in a worker thread, so that they do not block the event loop. The thread starts with the first
+ * job, which takes 0.2 s. It does not keep the process alive, and is restarted after it has died.
  */
 export class Parser {
   readonly #onDeath: (error: unknown) => void
@@ -22,8 +21,6 @@ export class Parser {
   #worker: Worker | null = null
   /** The callback of the current job. */
   #done: Done | null = null
-  /** Whether the thread has the current job. */
-  #isInThread = false
 
   /** `onDeath` is called with the reason if the thread dies. */
   constructor(onDeath: (error: unknown) => void) {
@@ -36,19 +33,15 @@ export class Parser {
    */
   parse(job: ParseJob, done: Done): void {
     if (this.#done !== null) throw new Error('a parser was given a second job')
-    const turns = parseInTurns(job)
     this.#done = done
-    this.#isInThread = false
-    if (turns === null) return this.#parseInThread(job)
-    const turn = () => {
-      if (this.#done !== done) return
-      const { done: isOver, value } = turns.next()
-      if (!isOver) setImmediate(turn)
-      // Only the whole program shows what is wrong with it.
-      else if (value === null) this.#parseInThread(job)
-      else this.#finish(value)
+    if (this.#script === null) {
+      setImmediate(() => {
+        if (this.#done === done) this.#finish(parseShape(job))
+      })
+      return
     }
-    setImmediate(turn)
+    this.#worker ??= this.#start(this.#script)
+    this.#worker.postMessage(job)
   }
 
   /** Ends what is under way, and the thread. The next job that needs the thread starts it again. */
@@ -57,16 +50,6 @@ export class Parser {
     this.#worker = null
     this.#done = null
     await worker?.terminate()
-  }
-
-  #parseInThread(job: ParseJob): void {
-    if (this.#script === null) {
-      setImmediate(() => this.#finish(parseShape(job)))
-      return
-    }
-    this.#isInThread = true
-    this.#worker ??= this.#start(this.#script)
-    this.#worker.postMessage(job)
   }
 
   #start(script: URL): Worker {
@@ -89,7 +72,7 @@ export class Parser {
       if (worker !== this.#worker) return
       this.#worker = null
       this.#onDeath(why ?? new Error(`it ended with the code ${code}`))
-      if (this.#isInThread) this.#finish(null)
+      this.#finish(null)
     })
     // Last, because adding a listener undoes `unref`.
     worker.unref()

@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ProgramCache } from '../../lang/cache.ts'
 import { LanguageError, TextFault } from '../../lang/errors.ts'
-import { type ParseOutcome, parseParts, parseShape } from '../../lang/parse.ts'
+import { type ParseOutcome, parseShape, parseStatements } from '../../lang/parse.ts'
 import { compile, type Program } from '../../lang/program.ts'
 import { scan } from '../../lang/scan.ts'
 import { parseDirectly } from '../../lang/testing/parse.ts'
@@ -28,11 +28,6 @@ const HARMLESS: ReadonlySet<Change> = new Set(['literal', 'kind', 'sign', 'space
 /** By way of the shape, as programs are parsed in earnest. */
 function parse(text: string): ParseOutcome | 'refused' {
   return refusing(() => parseShape({ type: 'parse', shape: scan(text).shape }))
-}
-
-/** With parts for the contents of all blocks, lists and maps, as large ones have. */
-function parseFinely(text: string): ParseOutcome | null {
-  return parseParts(scan(text).shape, Number.POSITIVE_INFINITY, 1)
 }
 
 /** By the grammar of record, on the text itself. */
@@ -88,8 +83,7 @@ describe('a text in whatever style', () => {
     fc.assert(
       fc.property(randomCases(true, 30), ({ text, program }) => {
         expectSame(text, parseByRecord(text), { type: 'tree', tree: program })
-        expectSame(text, parseParts(scan(text).shape), { type: 'tree', tree: program })
-        expectSame(text, parseFinely(text), { type: 'tree', tree: program })
+        expectSame(text, parseStatements(scan(text).shape), { type: 'tree', tree: program })
         // Repeated statements are parsed once.
         const twice = `${text} ${text}`
         expectSame(twice, parse(twice), parseByRecord(twice))
@@ -114,7 +108,7 @@ describe('of two programs that differ a little, the shape cache confuses nothing
         expectSame(other, outcome, parseByRecord(other))
         if (outcome !== 'refused') {
           const tree = outcome.type === 'tree' ? outcome : null
-          expectSame(other, [parseParts(scan(other).shape), parseFinely(other)], [tree, tree])
+          expectSame(other, parseStatements(scan(other).shape), tree)
         }
         accepted[outcome === 'refused' ? 'refused' : outcome.type === 'tree' ? 'parsed' : 'failed'] += 1
         // Each may be the first of its shape, and each comes again when its shape is known.
