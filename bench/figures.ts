@@ -4,38 +4,12 @@ import type { Workload } from '../test/harness/callers/workloads.ts'
 import type { Table } from '../test/harness/page.ts'
 import { ratio, type Spread, spreadOf } from '../test/harness/statistics.ts'
 import type { Run, Times } from './measure.ts'
-import { type Column, type Findings, type Say, tableOf } from './report.ts'
+import { type Column, type Figures, type Findings, type Ratio, type Say, type Subject, tableOf } from './report.ts'
 import type { Contestant } from './stage.ts'
-
-/** What a run measures. */
-interface Subject {
-  readonly contestant: string
-  readonly workload: Workload
-  readonly callers: number
-}
 
 /** All runs with the same subject, one per round. */
 interface Series extends Subject {
   readonly runs: readonly Run[]
-}
-
-/** Medians over the rounds, with their spread. Null: not available. */
-export type Figures = Subject & {
-  readonly [Measure in keyof Run]: null extends Run[Measure] ? Spread | null : Spread
-} & { readonly rounds: number }
-
-/** How many times as fast Decree is as another system: calculated for each round, then summarized. */
-export interface Ratio {
-  readonly workload: Workload
-  readonly callers: number
-  /** The other contestant. */
-  readonly with: string
-  /** Decree's transactions per second, divided by the other's. */
-  readonly throughput: Spread
-  /** Decree's p50, divided by the other's. */
-  readonly p50: Spread
-  /** The CPU time of Decree's servers per transaction, divided by the other's. Null: not available. */
-  readonly serversUs: Spread | null
 }
 
 /** Runs all combinations in each round. The contestants take turns, in reverse order in every second round. */

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { InvalidArgumentError } from 'commander'
 import type { Workload } from '../test/harness/callers/workloads.ts'
-import type { Figures } from './figures.ts'
+import type { Figures } from './report.ts'
 
 /** Accepted increase in the cost of a transaction, as a share of the earlier cost. */
 const DEARER_MAX = 0.1

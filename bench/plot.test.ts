@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Workload } from '../test/harness/callers/workloads.ts'
-import { type Figures, figuresOf } from './figures.ts'
+import { figuresOf } from './figures.ts'
+import type { Figures } from './report.ts'
 import { drawPlot } from './plot.ts'
 
 function figures(contestant: string, workload: Workload, callers: number): Figures {

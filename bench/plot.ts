@@ -1,4 +1,4 @@
-import type { Figures } from './figures.ts'
+import type { Figures } from './report.ts'
 
 const WIDTH = 820
 const HEIGHT = 360

@@ -1,6 +1,8 @@
 import { basename } from 'node:path'
 import type { Page, Table } from '../test/harness/page.ts'
-import type { Figures, Ratio } from './figures.ts'
+import type { Workload } from '../test/harness/callers/workloads.ts'
+import type { Spread } from '../test/harness/statistics.ts'
+import type { Run } from './measure.ts'
 
 /** Reports progress. */
 export type Say = (what: string) => void
@@ -12,6 +14,32 @@ export type Column<Row> = readonly [head: string, cellOf: (row: Row) => string |
 export function tableOf<Row>(labels: number, columns: readonly Column<Row>[], rows: readonly Row[]): Table {
   const heads = columns.map(([head]) => head)
   return { labels, heads, rows: rows.map((row) => columns.map(([, cellOf]) => String(cellOf(row)))) }
+}
+
+/** What a run measures. */
+export interface Subject {
+  readonly contestant: string
+  readonly workload: Workload
+  readonly callers: number
+}
+
+/** Medians over the rounds, with their spread. Null: not available. */
+export type Figures = Subject & {
+  readonly [Measure in keyof Run]: null extends Run[Measure] ? Spread | null : Spread
+} & { readonly rounds: number }
+
+/** How many times as fast Decree is as another system: calculated for each round, then summarized. */
+export interface Ratio {
+  readonly workload: Workload
+  readonly callers: number
+  /** The other contestant. */
+  readonly with: string
+  /** Decree's transactions per second, divided by the other's. */
+  readonly throughput: Spread
+  /** Decree's p50, divided by the other's. */
+  readonly p50: Spread
+  /** The CPU time of Decree's servers per transaction, divided by the other's. Null: not available. */
+  readonly serversUs: Spread | null
 }
 
 /** The results of a benchmark. */

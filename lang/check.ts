@@ -1,6 +1,6 @@
 import type { Block, Call, Expression, Get, MapNode, ProgramNode, Scan, Statement, Step } from './ast.ts'
 import { builtins } from './builtins/index.ts'
-import { isChange } from './compile/change.ts'
+import { isChange } from './compile/in-place.ts'
 import { type Doubt, Doubts } from './doubts.ts'
 import { TokenError } from './errors.ts'
 import { adviceOnConstant, adviceOnFunction } from './foreign-names.ts'

@@ -16,7 +16,7 @@ import { compareKeys, type Spend, spendBytes, tooDeep } from './values.ts'
 export class Frame implements CallContext {
   /** By slot. A variable that was not assigned in this execution is undefined here, and null for the program. */
   readonly variables: (Value | undefined)[]
-  /** By slot. The lists and maps to which only their variable refers; see `compile/change.ts`. */
+  /** By slot. The lists and maps to which only their variable refers; see `compile/in-place.ts`. */
   readonly owned: (Value | undefined)[]
   /** By slot. */
   readonly literals: readonly Value[]

@@ -4,7 +4,6 @@ import { tlsTrouble } from '../../proto/tls/trouble.ts'
 import { OWN_CONNECTION_OPTIONS } from '../limits.ts'
 import { plainTrouble } from '../session/network-trouble.ts'
 import { unary } from '../session/unary.ts'
-import type { AbsentNode } from './status.ts'
 
 /** How operators reach a cluster. */
 export interface ClusterAccess {
@@ -24,6 +23,13 @@ export type ServerStatus =
       readonly unhashed?: string
     }
   | NoStatus
+
+/** A node that has not responded. */
+export interface AbsentNode {
+  readonly address: string
+  readonly reached: false
+  readonly why: string
+}
 
 /** A server that gave no status. */
 export interface NoStatus extends AbsentNode {

@@ -1,6 +1,6 @@
 import type { NodeStatus as OwnStatus } from '../../node/api/status.ts'
 import type { HeldStatus, StatusResponse } from '../../proto/gen/decree/v1/store.ts'
-import { absenceOf, type ServerStatus } from './ask.ts'
+import { type AbsentNode, absenceOf, type ServerStatus } from './ask.ts'
 import { type Health, highestApplied, judge } from './health.ts'
 import { changeOf } from './member-list.ts'
 import { hasFaults } from './remarks.ts'
@@ -13,13 +13,6 @@ export interface ClusterStatus extends Omit<Health, 'isHealthy' | 'standstill'> 
   readonly change: OwnStatus['change']
   /** Sorted by address. */
   readonly nodes: readonly (NodeStatus | AbsentNode)[]
-}
-
-/** A node that has not responded. */
-export interface AbsentNode {
-  readonly address: string
-  readonly reached: false
-  readonly why: string
 }
 
 /** What the status of a cluster takes over from that of a node. */

@@ -1,13 +1,22 @@
 import { invalid } from '../arguments.ts'
-import type { Database } from '../database.ts'
 import type { Deleted, Written } from '../program/entries.ts'
 import { withJson } from '../program/result.ts'
 import type { ScanEntry, ScanOptions } from '../program/scan.ts'
 import type { ChangeOptions, PutOptions } from '../program/ttl.ts'
 import type { CallOptions } from '../session/call.ts'
-import type { Value } from '../value.ts'
+import type { Input, Value } from '../value.ts'
 import type { WatchBatch, WatchOptions } from '../watch/options.ts'
 import { decodeBy, encodeBy, isSchema, type Schema } from './schema.ts'
+
+/** The methods of `Database` on which a collection is built. */
+interface Untyped {
+  get(key: string, options?: CallOptions): Promise<Value>
+  put(key: string, value: Input, options?: PutOptions): Promise<Written>
+  delete(key: string, options?: CallOptions): Promise<Deleted>
+  change(key: string, next: (old: Value) => Promise<Input>, options?: ChangeOptions): Promise<Value>
+  scan(prefix: string, options?: ScanOptions): AsyncIterable<ScanEntry>
+  watch(prefix: string, options?: WatchOptions): AsyncIterable<WatchBatch>
+}
 
 /**
  * The entries with a prefix, whose values are checked by a schema and typed as `T`. Made by `Database.collection`. All keys
@@ -18,11 +27,11 @@ import { decodeBy, encodeBy, isSchema, type Schema } from './schema.ts'
  */
 export class Collection<T> {
   readonly prefix: string
-  readonly #db: Database
+  readonly #db: Untyped
   readonly #schema: Schema<T>
 
   /** @internal */
-  constructor(db: Database, prefix: string, schema: Schema<T>) {
+  constructor(db: Untyped, prefix: string, schema: Schema<T>) {
     if (typeof prefix !== 'string') throw invalid('the prefix must be a string')
     if (!isSchema(schema)) throw invalid('the schema must be one of a library that supports Standard Schema')
     this.#db = db

@@ -1,5 +1,5 @@
 import type { Block, Expression, For, Get, If, Statement, Step } from '../ast.ts'
-import { isCallOfChange } from '../compile/change.ts'
+import { isCallOfChange } from '../compile/in-place.ts'
 import { costs } from '../limits.ts'
 
 /**

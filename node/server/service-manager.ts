@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { fstatSync } from 'node:fs'
 import { promisify } from 'node:util'
-import type { ServerLog } from './log.ts'
+import type { Log } from '../runtime/node.ts'
 
 /** systemd's command waits until the message was read. */
 const NOTIFY_MS_MAX = 10_000
@@ -10,7 +10,7 @@ const NOTIFY_MS_MAX = 10_000
  * Tells systemd that the service has started, once `serves` resolves. Does nothing if systemd does not wait for it, which
  * it does with `Type=notify`. Node.js cannot write to the socket that systemd reads, so a command of systemd does it.
  */
-export async function notifyReady(serves: Promise<void>, log: ServerLog): Promise<void> {
+export async function notifyReady(serves: Promise<void>, log: Log): Promise<void> {
   if (!process.env.NOTIFY_SOCKET) return
   await serves
   try {

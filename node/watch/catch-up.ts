@@ -2,7 +2,7 @@ import { behind, FIRST_NAMED } from '../shared/sorted-keys.ts'
 import type { Batch, Progress } from './batch.ts'
 import { type ChangeBlock, NAME_ROWS } from './change-block.ts'
 import type { DecreeChanges } from './decree-changes.ts'
-import type { WatchHub } from './hub.ts'
+import type { HubState } from './hub-state.ts'
 import { changeTo, deletion, headOf, ROW_BYTES } from './rows.ts'
 
 /**
@@ -14,7 +14,7 @@ import { changeTo, deletion, headOf, ROW_BYTES } from './rows.ts'
  */
 export class CatchUp {
   readonly #prefix: string
-  readonly #source: WatchHub
+  readonly #source: HubState
   /** Rows of revisions above this one are wanted; null: all entries. */
   #after: number | null
   /** Where the next piece of the rows begins; null: there are no more. */
@@ -40,7 +40,7 @@ export class CatchUp {
    */
   constructor(
     prefix: string,
-    source: WatchHub,
+    source: HubState,
     known: { readonly slot: number; readonly revision: number } | null,
     isAgain: boolean,
   ) {

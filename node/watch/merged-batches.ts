@@ -2,7 +2,7 @@ import { partition } from '../shared/sorted-keys.ts'
 import { EncodedBatches } from './batch.ts'
 import { type ChangeBlock, NAME_ROWS } from './change-block.ts'
 import type { DecreeChanges } from './decree-changes.ts'
-import type { WatchHub } from './hub.ts'
+import type { HubState } from './hub-state.ts'
 import { changeTo, headOf, ROW_BYTES } from './rows.ts'
 
 /** A block of a decree. */
@@ -27,14 +27,14 @@ const PART_BYTES = 300
 
 /** The merged batches for lagging watches, within a bound on their memory. */
 export class MergedBatches {
-  readonly #hub: WatchHub
+  readonly #hub: HubState
   /** Oldest first. */
   readonly #all = new Set<MergedBatch>()
   /** For each prefix, the batch that further watches can still join. */
   readonly #latest = new Map<string, MergedBatch>()
   #bytes = 0
 
-  constructor(hub: WatchHub) {
+  constructor(hub: HubState) {
     this.#hub = hub
   }
 
@@ -113,10 +113,10 @@ class MergedBatch {
   start: Position
   bytes = 0
   readers = 0
-  readonly #hub: WatchHub
+  readonly #hub: HubState
   readonly #keys = new Set<string>()
 
-  constructor(prefix: string, hub: WatchHub) {
+  constructor(prefix: string, hub: HubState) {
     this.prefix = prefix
     this.#hub = hub
     this.slot = hub.recent.slot

@@ -2,8 +2,17 @@ import { EncodedBatches, type Progress } from './batch.ts'
 import { CatchUp } from './catch-up.ts'
 import { NAME_ROWS } from './change-block.ts'
 import type { DecreeChanges } from './decree-changes.ts'
-import type { WatchHub } from './hub.ts'
-import type { MergedReader } from './merged-batches.ts'
+import type { HubState } from './hub-state.ts'
+import type { BatchCache } from './batch-cache.ts'
+import type { MergedBatches, MergedReader } from './merged-batches.ts'
+
+/** What a watch needs from its hub. */
+interface WatchSource extends HubState {
+  readonly cache: BatchCache
+  readonly mergedBatches: MergedBatches
+  readonly isReady: boolean
+  isShared(prefix: string): boolean
+}
 
 /**
  * One client's interest in the keys with a prefix, and how far the client knows their changes. Its owner calls `read`
@@ -11,7 +20,7 @@ import type { MergedReader } from './merged-batches.ts'
  */
 export class Watch {
   readonly prefix: string
-  readonly #source: WatchHub
+  readonly #source: WatchSource
   /** Call it when `read` is worth another call. */
   readonly wake: () => void
   /** The client knows the changes of slots up to this one; null: the slot is not known yet. */
@@ -37,7 +46,7 @@ export class Watch {
    * `after`: the client knows the changes up to this revision; 0: it wants all entries first; null: it wants changes from
    * now on.
    */
-  constructor(prefix: string, after: number | null, source: WatchHub, wake: () => void) {
+  constructor(prefix: string, after: number | null, source: WatchSource, wake: () => void) {
     this.prefix = prefix
     this.#source = source
     this.wake = wake

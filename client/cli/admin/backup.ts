@@ -13,7 +13,7 @@ import { type Done, type Progress, showing, tellDone } from '../done.ts'
 import { clusterOf, type Define, patienceOf, refuse, type SharedOptions, type Streams, timeoutOf } from '../given.ts'
 import { removeOnSignal } from '../signals.ts'
 import { parseCount, UsageError } from '../usage.ts'
-import { restorePrefix } from './prefix.ts'
+import { type RestoreGiven, restorePrefix } from './prefix.ts'
 import { withStoredData } from './stored-data.ts'
 
 interface BackupGiven extends SharedOptions {
@@ -21,13 +21,6 @@ interface BackupGiven extends SharedOptions {
   readonly survivors?: boolean
   readonly every?: string
   readonly keep?: string
-}
-
-export interface RestoreGiven extends SharedOptions {
-  readonly directory?: string
-  readonly check?: boolean
-  readonly exact?: boolean
-  readonly undo?: boolean
 }
 
 /** How many of the latest backups are kept by default. */

@@ -7,8 +7,15 @@ import { confirm, type Done, type Progress, tellDone } from '../done.ts'
 import { clusterOf, type Define, patienceOf, type SharedOptions, type Streams } from '../given.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
-import type { RestoreGiven } from './backup.ts'
 import { withStoredData } from './stored-data.ts'
+
+/** The options of `restore`. */
+export interface RestoreGiven extends SharedOptions {
+  readonly directory?: string
+  readonly check?: boolean
+  readonly exact?: boolean
+  readonly undo?: boolean
+}
 
 /** `restore FILE PREFIX`. */
 export async function restorePrefix(

@@ -9,7 +9,8 @@ import { DecreeError } from '../../errors.ts'
 import { type Done, type Progress, showing, tellDone } from '../done.ts'
 import { clusterOf, type Define, patienceOf, type SharedOptions, type Streams } from '../given.ts'
 import { UsageError } from '../usage.ts'
-import { type DataEnd, type DataSource, openPlace, openSource } from './place.ts'
+import type { DataSource } from './data-source.ts'
+import { type DataEnd, openPlace, openSource } from './place.ts'
 
 interface CopyGiven extends SharedOptions {
   readonly undo?: boolean

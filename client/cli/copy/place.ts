@@ -8,17 +8,7 @@ import { examined, LeaderClient } from '../../admin/leader-client.ts'
 import { timeAheadMs } from '../../admin/remarks.ts'
 import { addressesIn } from '../given.ts'
 import { UsageError } from '../usage.ts'
-
-/** Where `copy` reads all entries. */
-export interface DataSource {
-  /** As it was typed, without a password. */
-  readonly name: string
-  /** All entries as they are now: first the state, then the entries in key order. Throws a DecreeError. */
-  read(): AsyncIterable<BackupPiece>
-  /** Whether keys that expire can get more time without a new revision. */
-  readonly renewsSilently?: boolean
-  close(): Promise<void>
-}
+import type { DataSource } from './data-source.ts'
 
 /** Where `copy` reads or writes all entries. */
 export interface DataEnd extends DataSource {

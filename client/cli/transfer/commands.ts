@@ -1,30 +1,9 @@
 import { Option } from 'commander'
 import { connecting } from '../connect-aloud.ts'
-import { type Define, patienceOf, refuse, type SharedOptions, type Streams, timeoutOf } from '../given.ts'
+import { type Define, patienceOf, refuse, type Streams, timeoutOf } from '../given.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
-import type { ReadOptions } from './source.ts'
-
-const IMPORT_FORMATS = ['json', 'jsonl', 'csv', 'tsv', 'etcd', 'consul'] as const
-export type ImportFormat = (typeof IMPORT_FORMATS)[number]
-
-const EXPORT_FORMATS = ['jsonl', 'json', 'csv', 'tsv'] as const
-export type ExportFormat = (typeof EXPORT_FORMATS)[number]
-
-export interface ImportGiven extends SharedOptions, Partial<Omit<ReadOptions, keyof SharedOptions>> {
-  readonly prefix?: string
-  readonly rejects?: string
-  readonly resume?: boolean
-}
-
-export interface ExportGiven extends SharedOptions {
-  readonly from?: string
-  readonly format: ExportFormat
-  /** The fields that get columns of their own. Undefined: one column has the whole value. */
-  readonly columns?: readonly string[]
-  /** Whether a table has text that spreadsheets run as formulas without quotation marks, as other programs expect it. */
-  readonly plain?: boolean
-}
+import { EXPORT_FORMATS, type ExportGiven, IMPORT_FORMATS, type ImportGiven } from './options.ts'
 
 // The commands are loaded when they are used, because other commands start faster without them.
 

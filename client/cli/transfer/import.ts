@@ -12,10 +12,10 @@ import { NO_PROGRESS, progressOn } from '../done.ts'
 import type { Streams } from '../given.ts'
 import { tellFailure } from '../output.ts'
 import { UsageError } from '../usage.ts'
-import type { ImportGiven } from './commands.ts'
+import type { ImportGiven, ReadOptions } from './options.ts'
 import { digits, Pace } from './pace.ts'
 import { PROGRESS_PREFIX } from './record.ts'
-import { type Origin, type ReadOptions, type Source, sourceOf } from './source.ts'
+import { type Origin, type Source, sourceOf } from './source.ts'
 
 interface ImportOptions extends Pick<ImportGiven, 'rejects' | 'resume' | 'json'> {
   readonly reading: ReadOptions

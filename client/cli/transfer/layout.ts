@@ -2,10 +2,9 @@ import { extname } from 'node:path'
 import { type JsonPiece, JsonPieces, type Shape } from '../../../lang/json/pieces.ts'
 import { shown } from '../../../lang/shown.ts'
 import { UsageError } from '../usage.ts'
-import type { ImportFormat } from './commands.ts'
+import type { ImportFormat, ReadOptions } from './options.ts'
 import { isConsulEntry } from './consul.ts'
 import { EXPIRES, KEY, VALUE } from './record.ts'
-import type { ReadOptions } from './source.ts'
 import { findHead, type Head } from './table-head.ts'
 
 /** How a file is to be read. */

@@ -3,22 +3,14 @@ import { createReadStream } from 'node:fs'
 import type { Readable } from 'node:stream'
 import type { Input } from '../../value.ts'
 import { UsageError } from '../usage.ts'
-import { type CellOptions, readingRows } from './columns.ts'
-import type { ImportFormat } from './commands.ts'
+import { readingRows } from './columns.ts'
+import type { ImportFormat, ReadOptions } from './options.ts'
 import { readEtcd, readJson, readLines } from './json-reader.ts'
 import { layoutOf } from './layout.ts'
 import { withoutNullMarks } from './null-marks.ts'
 import { type Found, notingOnce } from './record.ts'
 import { readTable } from './table-reader.ts'
 import { decodeStream } from './text-stream.ts'
-
-export interface ReadOptions extends CellOptions {
-  readonly format?: ImportFormat | undefined
-  /** The column or field with the key. */
-  readonly key?: string | undefined
-  /** Of files without a byte-order mark. */
-  readonly encoding?: string | undefined
-}
 
 /** How much text, in UTF-16 units, is read before the format is decided. */
 const SAMPLE_UNITS = 2 ** 18

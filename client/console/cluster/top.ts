@@ -1,4 +1,5 @@
-import type { AbsentNode, ClusterStatus, NodeStatus } from '../../admin/status.ts'
+import type { AbsentNode } from '../../admin/ask.ts'
+import type { ClusterStatus, NodeStatus } from '../../admin/status.ts'
 import type { ProgramRate } from '../../admin/top/interval.ts'
 
 /** What `GET /v1/top` tells each second. A value is null if it is unknown. */

@@ -1,0 +1,31 @@
+import type { SharedOptions } from '../given.ts'
+import type { CellOptions } from './columns.ts'
+
+export const IMPORT_FORMATS = ['json', 'jsonl', 'csv', 'tsv', 'etcd', 'consul'] as const
+export type ImportFormat = (typeof IMPORT_FORMATS)[number]
+
+export const EXPORT_FORMATS = ['jsonl', 'json', 'csv', 'tsv'] as const
+export type ExportFormat = (typeof EXPORT_FORMATS)[number]
+
+export interface ReadOptions extends CellOptions {
+  readonly format?: ImportFormat | undefined
+  /** The column or field with the key. */
+  readonly key?: string | undefined
+  /** Of files without a byte-order mark. */
+  readonly encoding?: string | undefined
+}
+
+export interface ImportGiven extends SharedOptions, Partial<Omit<ReadOptions, keyof SharedOptions>> {
+  readonly prefix?: string
+  readonly rejects?: string
+  readonly resume?: boolean
+}
+
+export interface ExportGiven extends SharedOptions {
+  readonly from?: string
+  readonly format: ExportFormat
+  /** The fields that get columns of their own. Undefined: one column has the whole value. */
+  readonly columns?: readonly string[]
+  /** Whether a table has text that spreadsheets run as formulas without quotation marks, as other programs expect it. */
+  readonly plain?: boolean
+}

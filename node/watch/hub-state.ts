@@ -1,0 +1,13 @@
+import type { WatchOptions } from './options.ts'
+import type { RecentChanges } from './recent-changes.ts'
+import type { WatchedRows } from './rows.ts'
+
+/** The state of a `WatchHub` from which watches build their batches. */
+export interface HubState {
+  readonly options: WatchOptions
+  readonly recent: RecentChanges
+  readonly rows: WatchedRows
+  readonly ticks: number
+  /** The rows may show effects of slots up to this one. */
+  readonly shown: number
+}
