@@ -154,13 +154,21 @@ describe('a large new shape', () => {
     expect(written(program)).toEqual(entries.map(([key, value]) => [key, { value, version: 0 }]))
   })
 
-  test('that repeats a few statements is a job all the same if it has more than a thousand of them', () => {
-    expect(jobOf(new ProgramCache(2 ** 20).prepare('put "a" 1; '.repeat(1_001)))).toMatchObject({ type: 'parse' })
+  test('that repeats a few statements is a job all the same if it has very many of them', () => {
+    expect(jobOf(new ProgramCache(2 ** 20).prepare('put "a" 1; '.repeat(1_250)))).toMatchObject({ type: 'parse' })
   })
 
   test('that repeats a few statements is a job all the same if one of them is wrong', () => {
     const wrong = `${'put "a" 1; '.repeat(900)} put "a";`
     expect(jobOf(new ProgramCache(2 ** 20).prepare(wrong))).toMatchObject({ type: 'parse' })
+  })
+
+  test('is parsed here up to about 200 tokens if it is valid, and up to 100 otherwise', () => {
+    const prepare = (items: number, end: string) => new ProgramCache(0).prepare(`x = [${'1,'.repeat(items)}${end}`)
+    expect(prepare(93, '];')).toHaveProperty('run')
+    expect(prepare(94, '];')).toHaveProperty('shape')
+    expect(() => prepare(48, ';')).toThrow(LanguageError)
+    expect(prepare(49, ';')).toHaveProperty('shape')
   })
 
   test('is parsed here by compile', () => {

@@ -68,13 +68,11 @@ export class ProgramCache {
       const scanned = scan(text)
       const { shape, tokens, nesting } = scanned
       const isNew = this.#shapes.get(shape) === undefined && this.#faults.get(shape) === undefined
-      // Whether parsing would block the event loop for more than about 10 ms. The parser backtracks on nested brackets.
-      const isSlow = tokens > TOKENS_HERE_MAX || nesting > NESTING_HERE_MAX
-      if (!isNew || !isSlow) return this.#fromScan(text, scanned)
-      const job: ParseJob = { type: 'parse', shape }
-      const mayBeQuick = tokens <= REPEATED_TOKENS_HERE_MAX && nesting <= NESTING_HERE_MAX
-      const outcome = mayBeQuick ? parseStatements(shape, TOKENS_HERE_MAX) : null
-      return outcome === null ? job : this.#fromScan(text, scanned, outcome)
+      const isShallow = nesting <= NESTING_HERE_MAX
+      if (!isNew || (isShallow && tokens <= SMALL_TOKENS_MAX)) return this.#fromScan(text, scanned)
+      const budget = PARSED_TOKENS_HERE_MAX - tokens / COPIED_PER_PARSED_TOKEN
+      const outcome = isShallow && budget > 0 ? parseStatements(shape, budget) : null
+      return outcome === null ? { type: 'parse', shape } : this.#fromScan(text, scanned, outcome)
     })
   }
 
@@ -144,9 +142,16 @@ interface KnownShape {
 /** An error of a shape does not depend on literals, so all texts of the shape have it. */
 type ShapeFault = Pick<TokenError, 'code' | 'message' | 'at'>
 
-const TOKENS_HERE_MAX = 100
-/** Parts that repeat cost little, but in a new process the largest program would still delay heartbeats. */
-const REPEATED_TOKENS_HERE_MAX = 4_000
+// These thresholds keep `prepare` below about 50 ms in a new process, where the parser is several times slower than later. Followers
+// suspect their leader after 150 ms.
+
+/** A program of up to this many tokens is parsed immediately even if it is invalid, which takes two or three passes. */
+const SMALL_TOKENS_MAX = 100
+/** A valid program is parsed immediately if its distinct statements have up to this many tokens. */
+const PARSED_TOKENS_HERE_MAX = 200
+/** Repeated statements count too: copying and compiling this many tokens takes as long as parsing one. */
+const COPIED_PER_PARSED_TOKEN = 25
+/** The parser backtracks on nested brackets. */
 const NESTING_HERE_MAX = 12
 
 /** Shares of the cache's memory. The rest is for errors. */

@@ -1,7 +1,7 @@
 import type { Block, ProgramNode, Statement } from './ast.ts'
 import { type LanguageErrorCode, TokenError } from './errors.ts'
 import { shapeGrammar } from './grammar.ts'
-import { instantiate, splitStatements } from './split.ts'
+import { instantiate, type Segment, splitStatements } from './split.ts'
 import { syntaxFault } from './syntax-fault.ts'
 import { Tokens, tokensOf } from './tokens.ts'
 import { TreeBuilder } from './tree-builder.ts'
@@ -27,7 +27,8 @@ export type ParseOutcome =
  * nesting.
  */
 export function parseShape({ shape }: ParseJob): ParseOutcome {
-  const outcome = parseStatements(shape)
+  const segments = splitStatements(tokensOf(shape))
+  const outcome = segments.length > 1 ? parseSegments(segments) : null
   if (outcome !== null) return outcome
   // The message and position of a syntax error depend on the whole shape.
   const tokens = Tokens.ofShape(shape)
@@ -50,7 +51,11 @@ export function treeOf(outcome: ParseOutcome): ProgramNode {
 export function parseStatements(shape: string, tokensMax = Number.POSITIVE_INFINITY): ParseOutcome | null {
   const segments = splitStatements(tokensOf(shape))
   const distinct = new Map(segments.map(({ template, tokenCount }) => [template, tokenCount]))
-  if ([...distinct.values()].reduce((sum, count) => sum + count, 0) > tokensMax) return null
+  const tokens = [...distinct.values()].reduce((sum, count) => sum + count, 0)
+  return tokens > tokensMax ? null : parseSegments(segments)
+}
+
+function parseSegments(segments: readonly Segment[]): ParseOutcome | null {
   const trees = new Map<string, Block>()
   const body: Statement[] = []
   for (const segment of segments) {
