@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import type { Workload } from '../test/harness/callers/workloads.ts'
 import { figuresOf } from './figures.ts'
-import type { Figures } from './report.ts'
 import { drawPlot } from './plot.ts'
+import type { Figures } from './report.ts'
 
 function figures(contestant: string, workload: Workload, callers: number): Figures {
   const run = {

@@ -1,6 +1,6 @@
 import { basename } from 'node:path'
-import type { Page, Table } from '../test/harness/page.ts'
 import type { Workload } from '../test/harness/callers/workloads.ts'
+import type { Page, Table } from '../test/harness/page.ts'
 import type { Spread } from '../test/harness/statistics.ts'
 import type { Run } from './measure.ts'
 

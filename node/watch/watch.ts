@@ -1,9 +1,9 @@
 import { EncodedBatches, type Progress } from './batch.ts'
+import type { BatchCache } from './batch-cache.ts'
 import { CatchUp } from './catch-up.ts'
 import { NAME_ROWS } from './change-block.ts'
 import type { DecreeChanges } from './decree-changes.ts'
 import type { HubState } from './hub-state.ts'
-import type { BatchCache } from './batch-cache.ts'
 import type { MergedBatches, MergedReader } from './merged-batches.ts'
 
 /** What a watch needs from its hub. */
