@@ -1,5 +1,6 @@
-import { afterAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import { compile, LanguageError, limits, ProgramCache, parseShape, type Value } from './index.ts'
+import { leastCpuMs } from './testing/cpu-time.ts'
 import { errorOf } from './testing/errors.ts'
 import { Memory } from './testing/memory.ts'
 
@@ -238,33 +239,27 @@ const keys: readonly Nasty[] = [
   },
 ]
 
-const times: string[] = []
+/** How many times as long as a loop of plain arithmetic any program may take until a limit stops it. */
+const SLOWDOWN_MAX = 25
 
-/** The CPU time of this process, which other processes affect less than elapsed time. */
-function processorMs(): number {
-  const { user, system } = process.cpuUsage()
-  return (user + system) / 1_000
-}
-
-describe('no program holds the event loop or fills the memory', () => {
+describe('a limit stops a runaway program, in a time comparable to that of plain arithmetic', () => {
   const given: Readonly<Record<string, Value>> = { many, thirty, large, wide: nulls(30_000), keys: numbered(30_000) }
+  let boundMs = 0
 
-  test.each([...cost, ...strings, ...containers, ...keys])('$what', ({ what, text, limit, parameters, store }) => {
+  /** Returns a function that runs the program and checks which limit stops it. */
+  function runner({ text, limit, parameters, store }: Omit<Nasty, 'what'>): () => void {
     const view = store?.() ?? new Memory()
     const program = compile(text)
     const all = new Map(Object.entries({ ...given, ...parameters }).filter(([name]) => program.parameters.has(name)))
-    let leastMs = Number.POSITIVE_INFINITY
-    for (let round = 0; round < 5; round++) {
-      const startMs = performance.now()
-      expect(limitOf(() => program.run(view, all))).toBe(limit)
-      leastMs = Math.min(leastMs, performance.now() - startMs)
-    }
-    times.push(`${leastMs.toFixed(1).padStart(6)} ms  ${what}`)
+    return () => expect(limitOf(() => program.run(view, all))).toBe(limit)
+  }
+
+  beforeAll(() => {
+    boundMs = SLOWDOWN_MAX * leastCpuMs(runner({ text: 'for i in $many { x = i * 3 + 1; }', limit: 'costMax' }))
   })
 
-  afterAll(() => {
-    const text = times.sort().reverse().slice(0, 12).join('\n')
-    process.stdout.write(`the longest of ${times.length}, time up to their limits:\n${text}\n`)
+  test.each([...cost, ...strings, ...containers, ...keys])('$what', (nasty) => {
+    expect(leastCpuMs(runner(nasty), boundMs)).toBeLessThan(boundMs)
   })
 })
 
@@ -290,16 +285,18 @@ describe('no text takes the parser long', () => {
     expect(error.position?.column).toBeGreaterThan(most.length)
   })
 
-  test('the slowest takes the parser about a third of a second', () => {
-    const brackets = `x=${'('.repeat(63)}1${')'.repeat(63)};`
-    const text = brackets.repeat(Math.floor(programTokensMax / 130))
-    const job = prepare(text)
-    if (!('shape' in job)) throw new Error('it was parsed at once')
-    const startMs = processorMs()
-    expect(parseShape(job)).toMatchObject({ type: 'tree' })
-    // The limit is generous, for slow and busy machines.
-    expect(processorMs() - startMs).toBeLessThan(3_000)
-  }, 60_000)
+  test('the deepest nesting takes at most five times as long as a flat list of as many tokens', () => {
+    const depth = limits.nestingMax - 1
+    // One statement each, because repeated statements are parsed only once.
+    const parser = (item: string, count: number) => {
+      const job = prepare(`x = [${`${item},`.repeat(count)}];`)
+      if (!('shape' in job)) throw new Error('it was parsed immediately')
+      return () => expect(parseShape(job).type).toBe('tree')
+    }
+    const boundMs = 5 * leastCpuMs(parser('1', 8 * (depth + 1)))
+    const nested = parser(`${'('.repeat(depth)}1${')'.repeat(depth)}`, 8)
+    expect(leastCpuMs(nested, boundMs)).toBeLessThan(boundMs)
+  })
 })
 
 describe('what is within the limits', () => {

@@ -1,14 +1,15 @@
-import { describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import { LanguageError, limits, type ParseJob, type Program, ProgramCache, parseShape } from '../../lang/index.ts'
+import { scan } from '../../lang/scan.ts'
+import { leastCpuMs } from '../../lang/testing/cpu-time.ts'
 import { Memory } from '../../lang/testing/memory.ts'
 import { filled, nests, sized } from './extremes.ts'
 
 /**
- * How long one call may keep the thread: the aim is 20 ms on a machine that does nothing else; the bound leaves room for
- * slow and busy ones.
+ * No call on the main thread may take longer than parsing a list of this many tokens. That is about 30 ms on the machine on which the
+ * limits were measured.
  */
-const BOUND_MS = 400
-const TRIES = 3
+const REFERENCE_TOKENS = 1_000
 
 /** An error that needs more than a screen is no help. */
 const MESSAGE_UNITS_MAX = 600
@@ -35,17 +36,6 @@ const texts: readonly (readonly [string, string])[] = [
   ['a large string in a small program', filled('put "a" "', 'é', '"; put "b" 1;')],
 ]
 
-/** The least of a few times: what other processes take does not count. `act` makes what it needs anew. */
-function leastMs(act: () => () => unknown): number {
-  const times = Array.from({ length: TRIES }, () => {
-    const call = act()
-    const startMs = performance.now()
-    answer(call)
-    return performance.now() - startMs
-  })
-  return Math.min(...times)
-}
-
 /** What the call gives; undefined if it is refused with an error of the language, in few words. */
 function answer<T>(call: () => T): T | undefined {
   try {
@@ -61,40 +51,30 @@ function isJob(prepared: Program | ParseJob): prepared is ParseJob {
   return 'type' in prepared
 }
 
-const newCache = () => new ProgramCache(8_000_000)
+describe('no text blocks the main thread for long', () => {
+  let boundMs = 0
 
-describe('no text holds the thread for long', () => {
-  const held: { readonly call: string; readonly ms: number }[] = []
-
-  test.each(texts)('%s', { timeout: 120_000 }, (name, text) => {
-    expect(Buffer.byteLength(text)).toBeLessThanOrEqual(limits.programBytesMax)
-    // The first time warms up.
-    const prepared = answer(() => newCache().prepare(text))
-    const prepareMs = leastMs(() => {
-      const cache = newCache()
-      return () => cache.prepare(text)
-    })
-    held.push({ call: `prepare ${name}`, ms: prepareMs })
-    expect(prepareMs).toBeLessThan(BOUND_MS)
-    if (prepared === undefined) return
-    if (!isJob(prepared)) {
-      answer(() => prepared.run(new Memory(), new Map()))
-      return
-    }
-    const outcome = parseShape(prepared)
-    const program = answer(() => newCache().finish(text, prepared, outcome))
-    const finishMs = leastMs(() => {
-      const cache = newCache()
-      return () => cache.finish(text, prepared, outcome)
-    })
-    held.push({ call: `finish ${name}`, ms: finishMs })
-    expect(finishMs).toBeLessThan(BOUND_MS)
-    answer(() => program?.run(new Memory(), new Map()))
+  beforeAll(() => {
+    const { shape } = scan(`x = [${'1,'.repeat(REFERENCE_TOKENS / 2)}];`)
+    boundMs = leastCpuMs(() => parseShape({ type: 'parse', shape }))
   })
 
-  test('the longest are these', () => {
-    const worst = [...held].sort((a, b) => b.ms - a.ms).slice(0, 10)
-    console.log(worst.map(({ call, ms }) => `${ms.toFixed(1).padStart(6)} ms  ${call}`).join('\n'))
-    expect(worst.length).toBeGreaterThan(0)
+  /** Checks the time of a call on an empty cache, and returns its result. */
+  function quickly<T>(call: (cache: ProgramCache) => T): T | undefined {
+    const act = () => answer(() => call(new ProgramCache(8_000_000)))
+    const result = act()
+    expect(leastCpuMs(act, boundMs)).toBeLessThan(boundMs)
+    return result
+  }
+
+  test.each(texts)('%s', (_, text) => {
+    expect(Buffer.byteLength(text)).toBeLessThanOrEqual(limits.programBytesMax)
+    const finish = (job: ParseJob) => {
+      const outcome = parseShape(job)
+      return quickly((cache) => cache.finish(text, job, outcome))
+    }
+    const prepared = quickly((cache) => cache.prepare(text))
+    const program = prepared !== undefined && isJob(prepared) ? finish(prepared) : prepared
+    answer(() => program?.run(new Memory(), new Map()))
   })
 })

@@ -1,0 +1,18 @@
+/**
+ * Measures the CPU time of `act` in ms. Other processes affect it less than elapsed time. Compilation and garbage collection can only
+ * add to it, so this returns the least of several runs, and stops as soon as one is below `enoughMs`.
+ *
+ * Compare the result with that of a reference workload, never with a constant, so that the test does not depend on the machine.
+ */
+export function leastCpuMs(act: () => unknown, enoughMs = 0): number {
+  let leastMs = Number.POSITIVE_INFINITY
+  for (let run = 0; run < RUNS_MAX && leastMs >= enoughMs; run++) {
+    const before = process.cpuUsage()
+    act()
+    const { user, system } = process.cpuUsage(before)
+    leastMs = Math.min(leastMs, (user + system) / 1_000)
+  }
+  return leastMs
+}
+
+const RUNS_MAX = 5
