@@ -82,14 +82,14 @@ describe('a shape that is no program', () => {
   })
 
   test('takes no more than a small part of the room, and none of that of programs', () => {
-    const cache = new ProgramCache(2 ** 20)
+    const bytesMax = 32_000
+    const cache = new ProgramCache(bytesMax)
     cache.compile(text('a'))
     const { bytes } = cache.stats
-    for (let number = 0; number < 1_000; number++) {
-      expect(() => cache.compile(`x = ${'y+'.repeat(40)};${'z=1;'.repeat(number % 8)} n${number} = ;`)).toThrow()
-    }
+    // Together these errors are larger than the whole cache.
+    for (let number = 0; number < 100; number++) expect(() => cache.compile(`n${number} = ;`)).toThrow(LanguageError)
     expect(cache.stats.bytes - bytes).toBeGreaterThan(0)
-    expect(cache.stats.bytes - bytes).toBeLessThanOrEqual(0.05 * 2 ** 20)
+    expect(cache.stats.bytes - bytes).toBeLessThanOrEqual(0.05 * bytesMax)
     const { misses } = cache.stats
     cache.compile(text('b'))
     expect(cache.stats).toMatchObject({ misses, shapes: 1 })

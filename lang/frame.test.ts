@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { rounds } from '../test/support/rounds.ts'
 import { compareKeys, limits, type Value } from './index.ts'
 import { errorOf } from './testing/errors.ts'
 import { Memory } from './testing/memory.ts'
@@ -231,7 +232,7 @@ describe('scan', () => {
           expect(store.run(`found = []; ${text.join(' ')} return found;`, parameters).value).toEqual(expected)
         }
       }),
-      { numRuns: 100 },
+      { numRuns: rounds(100, 20) },
     )
   })
 })

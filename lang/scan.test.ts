@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { rounds } from '../test/support/rounds.ts'
 import { TokenError } from './errors.ts'
 import { grammar } from './grammar.ts'
 import { parseShape } from './parse.ts'
@@ -63,7 +64,7 @@ describe('the scanner and the grammar', () => {
         const value: unknown = JSON.parse(Array.from(text, (one) => (one < ' ' ? ' ' : one)).join(''))
         return isScanned(text) === !SURROGATE.test(String(value))
       }),
-      { numRuns: 1_000 },
+      { numRuns: rounds(1_000, 200) },
     )
   })
 
@@ -77,7 +78,7 @@ describe('the scanner and the grammar', () => {
         // The scanner must accept every program that the grammar accepts.
         return !grammar.match(program).succeeded() || SURROGATE.test(program) || isScanned(program)
       }),
-      { numRuns: 1_000 },
+      { numRuns: rounds(1_000, 200) },
     )
   })
 

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { rounds } from '../../test/support/rounds.ts'
 import { limits, type Value } from '../index.ts'
 import { anyText, anyValue, call, faultOf, mapOf } from '../testing/builtins.ts'
 
@@ -33,7 +34,7 @@ test('set puts an entry at its place, unset takes it away', () => {
       expect(entries(call('set', [map, k, v]))).toEqual(entries(mapOf([...map, [k, v]])))
       expect(entries(call('unset', [map, k]))).toEqual(entries(map).filter(([other]) => other !== k))
     }),
-    { numRuns: 1_000 },
+    { numRuns: rounds(1_000, 200) },
   )
 })
 

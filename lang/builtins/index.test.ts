@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { rounds } from '../../test/support/rounds.ts'
 import { TokenError } from '../errors.ts'
 import { compareKeys, limits, type Value } from '../index.ts'
 import { anyValue, call, faultOf, Spent } from '../testing/builtins.ts'
@@ -76,7 +77,7 @@ describe('for any arguments', () => {
         expect(args).toEqual(before)
         if (!(value instanceof TokenError)) expectLegal(value)
       }),
-      { numRuns: 2_000 },
+      { numRuns: rounds(2_000, 400) },
     )
   })
 

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { rounds } from '../../test/support/rounds.ts'
 import { limits, type Value, valueBytes } from '../index.ts'
 import { anyText, anyValue, call, faultOf } from '../testing/builtins.ts'
 
@@ -110,7 +111,7 @@ test('what is written is read back', () => {
     fc.property(anyValue, (value) => {
       expect(call('json', [call('text', [value])])).toEqual(value)
     }),
-    { numRuns: 1_000 },
+    { numRuns: rounds(1_000, 200) },
   )
 })
 
@@ -159,7 +160,7 @@ test('what JavaScript reads is read alike, and nothing else is', () => {
         if (!/twice|surrogate|base64|beyond the range|nesting/.test(String(error))) throw error
       }
     }),
-    { numRuns: 3_000 },
+    { numRuns: rounds(3_000, 600) },
   )
 })
 

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { rounds } from '../../test/support/rounds.ts'
 import type { Value } from '../index.ts'
 import { anyBytes, anyFloat, anyInt, anyText, call, faultOf } from '../testing/builtins.ts'
 import { compareKeys, equalValues } from '../values.ts'
@@ -205,7 +206,7 @@ describe('order', () => {
           expect(typeof element).toBe(typeof model[index])
         })
       }),
-      { numRuns: 1_000 },
+      { numRuns: rounds(1_000, 200) },
     )
   })
 

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { rounds } from '../../test/support/rounds.ts'
 import { limits, type Value } from '../index.ts'
 import { anyBytes, anyText, anyValue, call, costOf, faultOf, smallText } from '../testing/builtins.ts'
 
@@ -87,7 +88,7 @@ describe('slice', () => {
       fc.property(text, index, optional, (s, from, to) => {
         expect(slice(s, from, to)).toBe(characters(s).slice(from, to).join(''))
       }),
-      { numRuns: 1_000 },
+      { numRuns: rounds(1_000, 200) },
     )
   })
 
@@ -121,7 +122,7 @@ describe('searching', () => {
         expect(call('split', [s, a])).toEqual(s.split(a))
         expect(call('replace', [s, a, b])).toBe(s.replaceAll(a, () => b))
       }),
-      { numRuns: 2_000 },
+      { numRuns: rounds(2_000, 400) },
     )
   })
 
@@ -140,7 +141,7 @@ describe('searching', () => {
         expect(call('split', [s, a])).toEqual(s.split(a))
         expect(call('replace', [s, a, b])).toBe(s.replaceAll(a, () => b))
       }),
-      { numRuns: 1_000 },
+      { numRuns: rounds(1_000, 200) },
     )
   })
 

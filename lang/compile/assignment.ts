@@ -8,10 +8,10 @@ import type { Frame } from '../frame.ts'
 import { opened, type Value } from '../value.ts'
 import { isList } from '../values.ts'
 import { compileChange, isOwned, own } from './change.ts'
-import { isCallOfChange } from './in-place.ts'
 import { elementOf, memberOf } from './containers.ts'
 import type { Evaluate } from './evaluate.ts'
 import { compileExpression, slotOf } from './expressions.ts'
+import { isCallOfChange } from './in-place.ts'
 import { OPERATIONS } from './operators.ts'
 
 /** Compiles an assignment, without its step. */

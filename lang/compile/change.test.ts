@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { rounds } from '../../test/support/rounds.ts'
 import { compile, LanguageError } from '../index.ts'
 import { Memory } from '../testing/memory.ts'
 
@@ -54,7 +55,7 @@ test('what is changed in place gives what copies give', () => {
       fc.pre(copied !== 'limit_exceeded')
       expect(changed).toEqual(copied)
     }),
-    { numRuns: 200 },
+    { numRuns: rounds(200, 20) },
   )
 })
 

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { compile, limits } from '../index.ts'
 import { errorOf } from '../testing/errors.ts'
 import { format } from './format.ts'
 
@@ -199,7 +200,9 @@ if a { // opens
   })
 
   test('a program is not made too large to run', () => {
-    const dense = `${'if true{'.repeat(20)}${'a=1;'.repeat(1_900)}${'}'.repeat(20)}`
+    // The text fits exactly, until the formatter adds spaces and line breaks.
+    const dense = `a="${'x'.repeat(limits.programBytesMax - 5)}";`
+    expect(compile(dense).canWrite).toBe(false)
     expect(errorOf(() => format(dense))).toMatchObject({ code: 'limit_exceeded', limit: { name: 'programBytesMax' } })
-  }, 120_000)
+  })
 })
