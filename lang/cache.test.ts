@@ -163,10 +163,10 @@ describe('a large new shape', () => {
     expect(jobOf(new ProgramCache(2 ** 20).prepare(wrong))).toMatchObject({ type: 'parse' })
   })
 
-  test('is parsed here up to about 200 tokens if it is valid, and up to 100 otherwise', () => {
+  test('is parsed here up to about 150 tokens if it is valid, and up to 100 otherwise', () => {
     const prepare = (items: number, end: string) => new ProgramCache(0).prepare(`x = [${'1,'.repeat(items)}${end}`)
-    expect(prepare(93, '];')).toHaveProperty('run')
-    expect(prepare(94, '];')).toHaveProperty('shape')
+    expect(prepare(70, '];')).toHaveProperty('run')
+    expect(prepare(71, '];')).toHaveProperty('shape')
     expect(() => prepare(48, ';')).toThrow(LanguageError)
     expect(prepare(49, ';')).toHaveProperty('shape')
   })

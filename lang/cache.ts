@@ -148,9 +148,9 @@ type ShapeFault = Pick<TokenError, 'code' | 'message' | 'at'>
 /** A program of up to this many tokens is parsed immediately even if it is invalid, which takes two or three passes. */
 const SMALL_TOKENS_MAX = 100
 /** A valid program is parsed immediately if its distinct statements have up to this many tokens. */
-const PARSED_TOKENS_HERE_MAX = 200
+const PARSED_TOKENS_HERE_MAX = 150
 /** Repeated statements count too: copying and compiling this many tokens takes as long as parsing one. */
-const COPIED_PER_PARSED_TOKEN = 25
+const COPIED_PER_PARSED_TOKEN = 32
 /** The parser backtracks on nested brackets. */
 const NESTING_HERE_MAX = 12
 
