@@ -82,14 +82,14 @@ describe('a shape that is no program', () => {
   })
 
   test('takes no more than a small part of the room, and none of that of programs', () => {
-    const cache = new ProgramCache(2 ** 20)
+    const bytesMax = 32_000
+    const cache = new ProgramCache(bytesMax)
     cache.compile(text('a'))
     const { bytes } = cache.stats
-    for (let number = 0; number < 1_000; number++) {
-      expect(() => cache.compile(`x = ${'y+'.repeat(40)};${'z=1;'.repeat(number % 8)} n${number} = ;`)).toThrow()
-    }
+    // Together these errors are larger than the whole cache.
+    for (let number = 0; number < 100; number++) expect(() => cache.compile(`n${number} = ;`)).toThrow(LanguageError)
     expect(cache.stats.bytes - bytes).toBeGreaterThan(0)
-    expect(cache.stats.bytes - bytes).toBeLessThanOrEqual(0.05 * 2 ** 20)
+    expect(cache.stats.bytes - bytes).toBeLessThanOrEqual(0.05 * bytesMax)
     const { misses } = cache.stats
     cache.compile(text('b'))
     expect(cache.stats).toMatchObject({ misses, shapes: 1 })
@@ -154,13 +154,21 @@ describe('a large new shape', () => {
     expect(written(program)).toEqual(entries.map(([key, value]) => [key, { value, version: 0 }]))
   })
 
-  test('that repeats a few statements is a job all the same if it has more than a thousand of them', () => {
-    expect(jobOf(new ProgramCache(2 ** 20).prepare('put "a" 1; '.repeat(1_001)))).toMatchObject({ type: 'parse' })
+  test('that repeats a few statements is a job all the same if it has very many of them', () => {
+    expect(jobOf(new ProgramCache(2 ** 20).prepare('put "a" 1; '.repeat(1_250)))).toMatchObject({ type: 'parse' })
   })
 
   test('that repeats a few statements is a job all the same if one of them is wrong', () => {
     const wrong = `${'put "a" 1; '.repeat(900)} put "a";`
     expect(jobOf(new ProgramCache(2 ** 20).prepare(wrong))).toMatchObject({ type: 'parse' })
+  })
+
+  test('is parsed here up to about 150 tokens if it is valid, and up to 100 otherwise', () => {
+    const prepare = (items: number, end: string) => new ProgramCache(0).prepare(`x = [${'1,'.repeat(items)}${end}`)
+    expect(prepare(70, '];')).toHaveProperty('run')
+    expect(prepare(71, '];')).toHaveProperty('shape')
+    expect(() => prepare(48, ';')).toThrow(LanguageError)
+    expect(prepare(49, ';')).toHaveProperty('shape')
   })
 
   test('is parsed here by compile', () => {

@@ -7,10 +7,11 @@ import { TokenError } from '../errors.ts'
 import type { Frame } from '../frame.ts'
 import { opened, type Value } from '../value.ts'
 import { isList } from '../values.ts'
-import { compileChange, isCallOfChange, isOwned, own } from './change.ts'
+import { compileChange, isOwned, own } from './change.ts'
 import { elementOf, memberOf } from './containers.ts'
 import type { Evaluate } from './evaluate.ts'
 import { compileExpression, slotOf } from './expressions.ts'
+import { isCallOfChange } from './in-place.ts'
 import { OPERATIONS } from './operators.ts'
 
 /** Compiles an assignment, without its step. */
