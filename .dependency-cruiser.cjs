@@ -111,8 +111,9 @@ function rulesForRow([row, allowed]) {
 module.exports = {
   forbidden: [
     ...Object.entries(MAY_IMPORT).flatMap(rulesForRow),
-    // This includes cycles through `import type`.
-    forbid('no-cycles', {}, { circular: true }),
+    // Cycles through `import type` count too, except in test/: the parts of a simulation refer to the world that owns them.
+    forbid('no-cycles', { pathNot: '^test/' }, { circular: true }),
+    forbid('no-cycles', { path: '^test/' }, { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } }),
     forbid('no-unresolved-imports', {}, { couldNotResolve: true }),
     forbid('no-test-code-in-product', { path: PRODUCT, pathNot: TESTS }, { path: TESTS }),
     forbid(
