@@ -317,8 +317,9 @@ export class Machine {
       ticker?.catchUp()
       if (this.#engine === null) return
       this.#note(`hears ${from}: ${tellMessage(message)}`)
-      const { rotateTicks = 0 } = this.#options.core
-      if (message.type === 'core') this.#world.witness.delivered(this.#engine, message.message, rotateTicks)
+      if (message.type === 'core' && this.#store !== null) {
+        this.#world.witness.delivered(this.#engine, this.#store.view, message.message, this.#options.core)
+      }
       this.#engine.receive(message)
       ticker?.rest()
     })
@@ -685,7 +686,7 @@ export class Machine {
       this.#world.truth.decrees.uptime.led(this.#world.schedule.now)
     }
     this.#world.checkSoon(() => this.#world.truth.sent(message))
-    this.#world.witness.sent(message)
+    this.#world.witness.sent(message, this.#engine?.core?.state)
     this.#resting?.sent(message)
   }
 

@@ -87,6 +87,8 @@ function report(series: Series, seconds: number): void {
   say(`${committed} transactions were answered as committed`)
   say(`faults: ${counts(series.faults)}`)
   say(`witnesses: ${counts(series.witnesses)}`)
+  for (const [name, seeds] of series.rareSeeds)
+    if (seeds.length > 0) say(`${name}: seeds ${seeds.slice(0, 10).join(', ')}`)
   if (series.undecided.length > 0) say(`undecided histories: seeds ${series.undecided.join(', ')}`)
   for (const { seed, checker, message } of series.failures) {
     say(`seed ${seed} FAILED (${checker}): ${message.slice(0, 2000)}`)

@@ -7,10 +7,14 @@ const MEMBERS_MAX = 5
 const MACHINES_MAX = 9
 
 /** The leader, if the members may be changed now. */
-function leaderOf({ machines, truth }: World): Machine | undefined {
+export function leaderOf({ machines, truth }: World): Machine | undefined {
   // If only some members know that the cluster is formed, it may need an operator to create it again.
   if (!truth.isFormedEverywhere) return undefined
   return machines.find(({ leads, isPaused }) => leads && !isPaused)
+}
+
+export function isMember({ truth }: World, { identity }: Machine): boolean {
+  return truth.config?.members.some(({ id }) => id === identity) === true
 }
 
 /** A machine that can become a member: one that was removed, without its data, or a new one. */
@@ -55,11 +59,10 @@ export function removeLeader(world: World): Machine | null {
 export const LOST_ON_JOINING: Fault = {
   name: 'member lost on joining',
   strike: (world) => {
-    const { schedule, truth, machines, addresses } = world
+    const { schedule, machines, addresses } = world
     if (leaderOf(world) === undefined || machines.length > addresses.length) return false
     const olds = [...machines]
     const lost = world.addMachine()
-    const isMember = ({ identity }: Machine) => truth.config?.members.some(({ id }) => id === identity) === true
     const comeBack = (): void => {
       lost.mayStart = true
       lost.start()
@@ -78,17 +81,17 @@ export const LOST_ON_JOINING: Fault = {
       const rejoin = (): void => {
         old.wipe()
         old.start()
-        once(() => isMember(old), replaceNext)
+        once(() => isMember(world, old), replaceNext)
       }
       remove(old, () => old.isRemoved, rejoin)
     }
     const lose = (): void => {
       lost.crash('power')
       lost.mayStart = false
-      remove(lost, () => !isMember(lost), replaceNext)
+      remove(lost, () => !isMember(world, lost), replaceNext)
     }
     lost.start()
-    once(() => isMember(lost), lose)
+    once(() => isMember(world, lost), lose)
     return true
   },
 }

@@ -1,13 +1,53 @@
-/** Mistakes that were made, each with a seed that showed it. They must pass. */
-export const REGRESSIONS: readonly { readonly what: string; readonly seed: number; readonly nodes: 3 | 5 }[] = [
-  { what: 'two nodes that were far behind asked only each other for what they lacked', seed: 77, nodes: 3 },
-  { what: 'a session came back by a whole snapshot from a node that had taken one itself', seed: 200_274, nodes: 5 },
-  { what: 'a node was removed while it was down, and so were all members that it knew', seed: 202_910, nodes: 3 },
+import type { RareWitnessName } from './witness.ts'
+
+/** A past bug, and a seed that reaches the situation in which it occurred. */
+export interface Regression {
+  readonly bug: string
+  /** The event that proves that the seed still reaches the situation. */
+  readonly witness: RareWitnessName
+  readonly seed: number
+  readonly nodes: 3 | 5
+}
+
+/**
+ * Each seed must pass, and its witness must occur. A change of the nodes or of the simulator can move a seed away from its
+ * situation. To find another one, run `npm run sim -- --seeds 300 --nodes N`, which lists the seeds that reach each one.
+ */
+export const REGRESSIONS: readonly Regression[] = [
   {
-    what: 'a node knew that it was removed, and nobody in the places of the others told it to end',
+    bug: 'two nodes that were far behind asked only each other for the missing slots',
+    witness: 'lagging node synced from another lagging node',
+    seed: 32,
+    nodes: 5,
+  },
+  {
+    bug: 'a deleted row came back with a whole snapshot from a node that had received one itself',
+    witness: 'whole snapshot with a tombstone in the slot of a live row',
+    seed: 26,
+    nodes: 5,
+  },
+  {
+    bug: 'a node was removed while it was down, and so were all members that it knew',
+    witness: 'removed node knew no remaining member',
+    seed: 499,
+    nodes: 3,
+  },
+  {
+    bug: 'a node knew that it was removed, and the new nodes at the former addresses did not tell it to exit',
+    witness: 'removed node asked the new node at a former address',
     seed: 31,
     nodes: 3,
   },
-  { what: 'a member returned and knew none of the others, which needed its vote', seed: 10_000_873, nodes: 3 },
-  { what: 'a node led as soon as it had started, and its decree had no time', seed: 10_002_145, nodes: 3 },
+  {
+    bug: 'a member returned and knew none of the other members, which needed its vote',
+    witness: 'needed member knew no other member',
+    seed: 89,
+    nodes: 3,
+  },
+  {
+    bug: 'a node led immediately after its start, and its first decree had no time',
+    witness: 'decree proposed before the first tick',
+    seed: 578,
+    nodes: 3,
+  },
 ]

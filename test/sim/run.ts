@@ -259,6 +259,9 @@ class Run {
     }
     for (const watcher of this.#watchers) watcher.end()
     const able = presentOf(machines, truth)
+    const isStranded = (machine: Machine) =>
+      !machine.isRemoved && !able.includes(machine) && !knowsMember(machine, truth)
+    if (machines.some(isStranded)) this.#world.witness.saw('removed node knew no remaining member')
     const [first] = able
     for (const machine of able) {
       if (machine.hash() !== first?.hash())
@@ -367,14 +370,22 @@ function areComplete(machines: readonly Machine[], truth: Truth): boolean {
  * The machines that have not been removed from the cluster. A node that was down while it was removed may know no present
  * member. Then nobody can tell it, and it asks for votes in vain.
  */
-function presentOf(machines: readonly Machine[], { config }: Truth): readonly Machine[] {
-  return machines.filter(({ isRemoved, identity, engine }) => {
+function presentOf(machines: readonly Machine[], truth: Truth): readonly Machine[] {
+  const { config } = truth
+  return machines.filter((machine) => {
+    const { isRemoved, identity, engine } = machine
     if (isRemoved) return false
     const known = engine?.core?.state.config.members
     if (known === undefined || config === null || config.members.some(({ id }) => id === identity)) return true
     // The members remember where the last removed ones are, and cannot answer earlier ones.
     const wasMember = known.some(({ id }) => id === identity)
     if (wasMember && config.removed?.some(({ id }) => id === identity) !== true) return false
-    return config.members.some(({ address }) => known.some((member) => member.address === address))
+    return knowsMember(machine, truth)
   })
+}
+
+/** Whether the machine knows the address of a current member. */
+function knowsMember({ engine }: Machine, { config }: Truth): boolean {
+  const known = engine?.core?.state.config.members ?? []
+  return config?.members.some(({ address }) => known.some((member) => member.address === address)) === true
 }

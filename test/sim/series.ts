@@ -1,6 +1,7 @@
 import { Worker } from 'node:worker_threads'
 import { FAULTS } from './faults.ts'
 import type { RunResult } from './run.ts'
+import { RARE_WITNESSES, type RareWitnessName } from './witness.ts'
 import type { Report, WorkerData } from './worker.ts'
 
 export interface SeriesOptions {
@@ -23,6 +24,8 @@ export class Series {
   /** How often each kind of fault struck, including kinds that no seed has drawn. */
   readonly faults = new Map<string, number>(FAULTS.map(({ name }) => [name, 0]))
   readonly witnesses = new Map<string, number>()
+  /** The seeds that reached each rare situation. */
+  readonly rareSeeds = new Map<RareWitnessName, number[]>(RARE_WITNESSES.map((name) => [name, []]))
   /** By seed. */
   readonly hashes = new Map<number, string>()
   /** Seeds whose history a checker could not decide. */
@@ -60,6 +63,7 @@ export class Series {
     this.slots += slots
     for (const [name, times] of faults) this.faults.set(name, (this.faults.get(name) ?? 0) + times)
     for (const [name, times] of witnesses) this.witnesses.set(name, (this.witnesses.get(name) ?? 0) + times)
+    for (const [name, seeds] of this.rareSeeds) if (witnesses.has(name)) seeds.push(seed)
   }
 }
 

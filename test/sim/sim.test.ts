@@ -75,10 +75,10 @@ describe('a simulated cluster', () => {
     }
   })
 
-  it.each(REGRESSIONS)('does well where it once did not: $what', async ({ seed, nodes }) => {
+  it.each(REGRESSIONS)('reaches the situation of a past bug, and passes: $bug', async ({ seed, nodes, witness }) => {
     const { output, status } = await simulate(BUILD, ['--nodes', String(nodes), '--from', String(seed), '--seeds', '1'])
-    expect(output).toContain('1 seeds')
-    expect(status).toBe(0)
+    expect(status, output).toBe(0)
+    expect(output.split('\n')).toContain(`${witness}: seeds ${seed}`)
   })
 
   it.each([

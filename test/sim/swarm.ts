@@ -7,6 +7,7 @@ import { FAULTS, type Fault, LEADER_LOST_TO_RETURNED } from './faults.ts'
 import type { MachineOptions } from './machine.ts'
 import { LOST_ON_JOINING } from './member-faults.ts'
 import type { NetworkManners } from './network.ts'
+import { HANDOFF_TO_RESTARTED, MINORITY_ABSENT, NEEDED_AFTER_ABSENCE, REMOVED_WHILE_ABSENT } from './rare-faults.ts'
 import { LONG_TICKS, type TruthBounds } from './truth.ts'
 import type { WatcherManners } from './watcher.ts'
 
@@ -39,8 +40,12 @@ export function drawSwarm(random: Random): Swarm {
   if (drawn < 0.04) return withReturns(swarm)
   if (drawn < 0.08) return withNewWatchers(swarm)
   if (drawn >= 0.97) return withLaggingWatchers(swarm)
-  if (drawn < 0.11) return withNewMembers(swarm)
-  return drawn < 0.13 ? withStaleLeaders(swarm) : swarm
+  if (drawn < 0.11) return withNewMembers(swarm, LOST_ON_JOINING)
+  if (drawn < 0.13) return withStaleLeaders(swarm)
+  if (drawn < 0.14) return withNewMembers({ ...swarm, leavesMinorityDown: false }, NEEDED_AFTER_ABSENCE)
+  if (drawn < 0.15) return withNewMembers(swarm, REMOVED_WHILE_ABSENT)
+  if (drawn < 0.16) return withAbsentMinority(swarm)
+  return drawn < 0.17 ? withEarlyLeaders(swarm) : swarm
 }
 
 /** A busy cluster without faults, in which one thing can happen that faults rarely let come so far. */
@@ -74,10 +79,38 @@ function withReturns(swarm: Swarm): Swarm {
   }
 }
 
+/** Members receive whole snapshots from each other. Sessions expire soon, and no checkpoint removes their tombstones. */
+function withAbsentMinority(swarm: Swarm): Swarm {
+  const returns = withReturns(swarm)
+  const sessionIdleMs = 1_500
+  const checkpoints = { checkpointBytes: 10_000_000, checkpointRows: 100_000, checkpointRecords: 2_000 }
+  return {
+    ...returns,
+    manners: { ...swarm.manners, thinkMs: 200 },
+    faults: [{ fault: MINORITY_ABSENT, everyMs: 1_000 }],
+    bounds: { ...returns.bounds, sessionIdleMs },
+    machine: (drawn) => {
+      const { core, executor, store, ...options } = returns.machine(drawn)
+      return {
+        ...options,
+        core: { ...core, rotateTicks: 0, recentSlotsMax: 2 },
+        executor: { ...executor, sessionIdleMs },
+        store: { ...store, ...checkpoints },
+      }
+    },
+  }
+}
+
 /** All members are replaced while one is down. */
-function withNewMembers(swarm: Swarm): Swarm {
-  const faults = [{ fault: LOST_ON_JOINING, everyMs: 500 }]
+function withNewMembers(swarm: Swarm, fault: Fault): Swarm {
+  const faults = [{ fault, everyMs: 500 }]
   return { ...undisturbed(swarm), stormMs: 10_000, manners: { ...swarm.manners, thinkMs: 200 }, faults }
+}
+
+/** Nodes lead immediately after their start. The disks are fast, and few requests arrive in between. */
+function withEarlyLeaders(swarm: Swarm): Swarm {
+  const faults = [{ fault: HANDOFF_TO_RESTARTED, everyMs: 300 }]
+  return { ...undisturbed(swarm), manners: { ...swarm.manners, thinkMs: 200 }, faults, commitMs: 0.2 }
 }
 
 /** Reads reach leaders that are deposed and do not know it. On slow disks, they do not wait for the slot in flight. */

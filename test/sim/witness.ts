@@ -1,6 +1,8 @@
-import type { Message } from '../../node/core/index.ts'
+import type { Config, CoreOptions, Message, NodeId } from '../../node/core/index.ts'
 import type { State } from '../../node/core/state.ts'
 import type { Engine } from '../../node/engine/engine.ts'
+import { decodeChunk } from '../../node/store/chunk.ts'
+import type { ReadView } from '../../node/store/index.ts'
 
 /** Events that must occur somewhere in a series of runs. Otherwise the series proves too little. */
 export const WITNESSES = [
@@ -78,7 +80,18 @@ export const WITNESSES = [
   'recorded result of a token that may not write any more',
 ] as const
 
-export type WitnessName = (typeof WITNESSES)[number]
+/** The situations of past bugs. A series may miss them, but each seed in regressions.ts must reach its own. */
+export const RARE_WITNESSES = [
+  'lagging node synced from another lagging node',
+  'whole snapshot with a tombstone in the slot of a live row',
+  'removed node knew no remaining member',
+  'removed node asked the new node at a former address',
+  'needed member knew no other member',
+  'decree proposed before the first tick',
+] as const
+
+export type RareWitnessName = (typeof RARE_WITNESSES)[number]
+export type WitnessName = (typeof WITNESSES)[number] | RareWitnessName
 
 /** Counts these events in one run. */
 export class Witness {
@@ -92,9 +105,11 @@ export class Witness {
     this.saw('leader lost with requests in flight')
   }
 
-  sent({ body }: Message): void {
+  /** `state`: that of the sender. */
+  sent({ body }: Message, state: State | undefined): void {
     switch (body.type) {
       case 'accept':
+        if (state?.tick === 0) this.saw('decree proposed before the first tick')
         if (body.origin.counter !== body.ballot.counter || body.origin.node !== body.ballot.node) {
           this.saw('decree re-proposed')
         }
@@ -114,12 +129,18 @@ export class Witness {
     }
   }
 
-  /**
-   * To be called before `engine` receives the message. `rotateTicks`: for how many ticks a node leads; 0: no rotation.
-   */
-  delivered(engine: Engine, { body }: Message, rotateTicks: number): void {
+  /** To be called before `engine` receives the message. `view` and `options` are those of the engine. */
+  delivered(engine: Engine, view: ReadView, { from, to, body }: Message, options: Partial<CoreOptions>): void {
     const state = engine.core?.state
     if (state === undefined) return
+    const { rotateTicks = 0, recentSlotsMax = Number.POSITIVE_INFINITY } = options
+    const syncEnded = (sourceComplete: number): void => {
+      const { leader, knownChosen, marks } = state
+      const isLagging = knownChosen - marks.complete > recentSlotsMax
+      if (isLagging && sourceComplete <= marks.complete && leader !== null && leader !== from && leader !== to) {
+        this.saw('lagging node synced from another lagging node')
+      }
+    }
     const waitsFor = rotateTicks > 0 ? whoDelaysRotation(state, rotateTicks) : null
     if (waitsFor !== null) this.saw(`rotation waited for a ${waitsFor} member`)
     switch (body.type) {
@@ -129,19 +150,44 @@ export class Witness {
         }
         return
       case 'syncEnd':
-        if (state.sync?.nonce === body.nonce) this.saw('synced by recent decrees')
-        return
+        if (state.sync?.nonce !== body.nonce) return
+        this.saw('synced by recent decrees')
+        return syncEnded(body.complete)
       case 'syncChunk':
         if (state.sync?.nonce !== body.nonce) return
         this.saw(body.cursor === '' ? 'synced by snapshot' : 'snapshot in several pieces')
+        if (body.cursor === '') syncEnded(body.upTo)
         if (!state.sync.whole) return
         this.saw('whole snapshot')
+        if (hidesLiveRow(body.chunk, view)) this.saw('whole snapshot with a tombstone in the slot of a live row')
         if (state.phase.type === 'leading') this.saw('leader below the floor of others completed itself')
         return
+      case 'config': {
+        const others = body.config.members.filter(({ id }) => id !== state.id)
+        if (to !== state.id) {
+          if (!hasMember(body.config, from)) this.saw('removed node asked the new node at a former address')
+        } else if (hasMember(body.config, to) && !others.some(({ id }) => hasMember(state.config, id))) {
+          this.saw('needed member knew no other member')
+        }
+        return
+      }
       default:
         return
     }
   }
+}
+
+function hasMember({ members }: Config, node: NodeId): boolean {
+  return members.some(({ id }) => id === node)
+}
+
+/** Whether the chunk contains a tombstone with the slot of a live row. Only an earlier whole snapshot leaves such a tombstone. */
+function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
+  const { entries, sessions } = decodeChunk(chunk)
+  return (
+    entries.some(([key, { value, slot }]) => value === null && view.get(key)?.slot === slot) ||
+    sessions.some(([id, { dropped, slot }]) => dropped && view.session(id)?.slot === slot)
+  )
 }
 
 /** After this number of ticks without a message, a member counts as silent, regardless of the heartbeat interval. */
