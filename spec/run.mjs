@@ -1,9 +1,9 @@
 // Checks the formal model: types, the scenarios, random traces of a cluster that keeps all rules, and of clusters that
 // break one rule each, which must be caught. See README.md here.
 //
-//   node spec/run.mjs [--long] [--sound] [--seed N]
+//   node spec/run.mjs [--short | --long] [--seed N]
 //
-// With --sound, it leaves out the clusters that break a rule. They only change with the model.
+// With --short, it runs a fifth of the traces, and leaves out the clusters that break a rule.
 //
 // Exits 1 when an invariant is violated, when something that must happen now and then never did, or when a broken
 // cluster went unnoticed.
@@ -82,26 +82,30 @@ const BROKEN = {
 }
 
 process.chdir(fileURLToPath(new URL('.', import.meta.url)))
-const { long: isLong, sound: isSoundOnly, seed } = options()
+const { long: isLong, short: isShort, seed } = options()
 const problems = []
 const startedAt = Date.now()
 
 install()
 
 const quint = fileURLToPath(import.meta.resolve('@informalsystems/quint/dist/src/cli.js'))
-await inParallel([
+// Quint also checks the types of everything that it runs.
+const typeChecks = [
   () => mustPass('types', ['typecheck', 'scenarios.qnt']),
   () => mustPass('types of the broken variants', ['typecheck', 'broken.qnt']),
+]
+await inParallel([
+  ...(isShort ? [] : typeChecks),
   () => mustPass('scenarios', scenariosOf('scenarios')),
   () => mustPass('scenarios of removals', scenariosOf('removals')),
 ])
 
 const witnessed = new Map(WITNESSES.map((name) => [name, 0]))
 const simulations = Object.entries({ three: 100, collecting: 150, changing: 100 }).map(([name, traces], index) =>
-  sound(name, (seed ?? 1) + index, isLong ? 5000 : traces),
+  sound(name, (seed ?? 1) + index, isLong ? 5000 : isShort ? traces / 5 : traces),
 )
 if (isLong) simulations.push(sound('five', seed ?? 5, 1000))
-const alarms = Object.entries(isSoundOnly ? {} : BROKEN).map(([name, known]) =>
+const alarms = Object.entries(isShort ? {} : BROKEN).map(([name, known]) =>
   broken(name, seed ?? known, isLong ? 20_000 : 1000),
 )
 await inParallel([...simulations, ...alarms])
@@ -218,12 +222,12 @@ function install() {
 function options() {
   try {
     const flag = { type: 'boolean', default: false }
-    const { values } = parseArgs({ options: { long: flag, sound: flag, seed: { type: 'string' } } })
+    const { values } = parseArgs({ options: { long: flag, short: flag, seed: { type: 'string' } } })
     const seed = values.seed === undefined ? undefined : Number(values.seed)
     if (seed !== undefined && !(Number.isSafeInteger(seed) && seed > 0)) {
       throw new Error(`--seed needs a whole number from 1, not ${values.seed}.`)
     }
-    return { long: values.long, sound: values.sound, seed }
+    return { long: values.long, short: values.short, seed }
   } catch (error) {
     say(error.message)
     process.exit(1)
