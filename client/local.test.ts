@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text as readAll } from 'node:stream/consumers'
 import { afterEach, describe, expect, test } from 'vitest'
+import { rounds } from '../test/support/rounds.ts'
 import { MapBackend } from '../node/conformance/testing/map-backend.ts'
 import { waitFor } from '../test/support/wait.ts'
 import type { Database } from './database.ts'
@@ -194,17 +195,17 @@ describe('a cluster in this process', () => {
 })
 
 describe('under load, nothing is lost or doubled when', () => {
-  test('the leader is killed and restarted, five times in a row', async () => {
+  test('the leader is killed and restarted, several times in a row', async () => {
     const { cluster, db } = await start({ rotateMs: 0 })
     const load = new Load(db)
-    for (let round = 0; round < 5; round++) {
-      await load.progress(200)
+    for (let round = 0; round < rounds(5, 2); round++) {
+      await load.progress(rounds(200, 50))
       const leader = await cluster.leader()
       await leader.kill()
       expect(leader.isRunning).toBe(false)
       expect(await leader.status()).toBeNull()
       expect(await cluster.leader()).not.toBe(leader)
-      await load.progress(200)
+      await load.progress(rounds(200, 50))
       await leader.restart()
     }
     await load.verify()
@@ -214,10 +215,10 @@ describe('under load, nothing is lost or doubled when', () => {
   test('all nodes are killed at once', async () => {
     const { cluster, db } = await start()
     const load = new Load(db)
-    await load.progress(200)
+    await load.progress(rounds(200, 50))
     await Promise.all(cluster.nodes.map((node) => node.kill()))
     await Promise.all(cluster.nodes.map((node) => node.restart()))
-    await load.progress(200)
+    await load.progress(rounds(200, 50))
     await load.verify()
     await agreement(cluster)
   })
@@ -225,12 +226,12 @@ describe('under load, nothing is lost or doubled when', () => {
   test('the leader is cut off, and healed', async () => {
     const { cluster, db } = await start({ rotateMs: 0 })
     const load = new Load(db)
-    for (let round = 0; round < 3; round++) {
-      await load.progress(200)
+    for (let round = 0; round < rounds(3, 1); round++) {
+      await load.progress(rounds(200, 50))
       const old = await cluster.leader()
       old.isolate()
       expect(await cluster.leader()).not.toBe(old)
-      await load.progress(200)
+      await load.progress(rounds(200, 50))
       old.heal()
     }
     await load.verify()

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { status } from '@grpc/grpc-js'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { freeAddress } from '../../proto/testing/addresses.ts'
@@ -16,6 +17,7 @@ import {
 } from '../testing/fake-server.ts'
 
 afterEach(closeAll)
+afterEach(() => vi.useRealTimers())
 
 describe('finding the leader', () => {
   test('a redirect is followed under the same number, to a server that was not named', async () => {
@@ -179,16 +181,25 @@ describe('broken streams', () => {
 })
 
 describe('deadlines', () => {
+  /** Runs a program on a server that does not answer it, and advances fake time to the deadline when it has arrived. */
+  async function expire(text: string, behave: Behaviour = programs(() => {})) {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
+    const server = await serve(behave)
+    const db = await join(server)
+    const call = failure(db.run(text, {}, { timeoutMs: 1_000 }))
+    while (server.programs.length === 0) await nextTurn()
+    await vi.advanceTimersByTimeAsync(1_000)
+    return { server, db, error: await call }
+  }
+
   test('a call that was sent and may write ends with outcome unknown and its request id', async () => {
-    const db = await join(await serve(programs(() => {})))
-    const error = await failure(db.run('put "a" 1;', {}, { timeoutMs: 1_000 }))
+    const { error } = await expire('put "a" 1;')
     expect(error).toMatchObject({ code: 'timeout', outcome: 'unknown', retryable: true })
     expect(error.message).toContain(`request ${SESSION}/3`)
   })
 
   test('a call that cannot write ends with outcome none', async () => {
-    const db = await join(await serve(programs(() => {})))
-    const error = await failure(db.run('get "a";', {}, { timeoutMs: 1_000 }))
+    const { error } = await expire('get "a";')
     expect(error).toMatchObject({ code: 'timeout', outcome: 'none' })
   })
 
@@ -238,14 +249,13 @@ describe('deadlines', () => {
 
   test('a late answer to a call that has ended is ignored, and its number is settled', async () => {
     let answer = () => {}
-    const server = await serve(
+    const { server, db } = await expire(
+      'put "a" 1;',
       programs(({ request, reply }) => {
         if (request.number === 3) answer = () => reply(committed({}))
         else reply(committed({}))
       }),
     )
-    const db = await join(server)
-    await failure(db.run('put "a" 1;', {}, { timeoutMs: 1_000 }))
     answer()
     await vi.waitFor(async () => {
       await db.run('')

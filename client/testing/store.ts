@@ -66,7 +66,7 @@ export class Store {
   #run({ text, parameters }: Program): Answer {
     try {
       const given = new Map(parameters.map(({ name, value }) => [name, fromWire(value)]))
-      const { status, value, reads, writes } = compile(text).run(this.#view(), given, { nowMs: this.clock() })
+      const { status, value, reads, writes } = compileOnce(text).run(this.#view(), given, { nowMs: this.clock() })
       const shown = Array.from(reads, ([key, read]) => ({ key, value: toWire(read) }))
       if (status === 'aborted') return { $case: 'aborted', value: { value: toWire(value), reads: shown } }
       if (writes.size > 0) this.#revision += 1
@@ -88,4 +88,13 @@ export class Store {
       scan: (...range) => scanned(this.entries, ...range),
     }
   }
+}
+
+const compiled = new Map<string, ReturnType<typeof compile>>()
+
+/** Parsing takes far longer than most tests, and the library sends the same few programs again and again. */
+function compileOnce(text: string): ReturnType<typeof compile> {
+  const program = compiled.get(text) ?? compile(text)
+  compiled.set(text, program)
+  return program
 }

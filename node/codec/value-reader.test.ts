@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { rounds } from '../../test/support/rounds.ts'
 import { limits, type Value, valueBytes } from '../../lang/index.ts'
 import { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
 import { WireReader } from '../../proto/reader.ts'
@@ -49,7 +50,7 @@ describe('a value reader', () => {
         const bytes = encoded(value)
         expect(read(bytes)).toEqual(generated(bytes))
       }),
-      { numRuns: 500 },
+      { numRuns: rounds(500, 100) },
     )
   })
 
@@ -72,7 +73,7 @@ describe('a value reader', () => {
         taken += 1
         expect(own).toEqual(generated(rest))
       }),
-      { numRuns: 3_000 },
+      { numRuns: rounds(3_000, 600) },
     )
     expect(refused).toBeGreaterThan(100)
     expect(taken).toBeGreaterThan(100)
@@ -150,8 +151,8 @@ describe('a value reader', () => {
       const each = valueBytes([row]) - valueBytes([])
       const most = new Array<Value>(Math.floor((parametersBytesMax - 6) / each)).fill(row)
       expect(valueBytes(most, parametersBytesMax)).toBeLessThanOrEqual(parametersBytesMax)
-      expect(read(encoded(most))).toHaveLength(most.length)
-      const many = encoded(new Array<Value>(Math.ceil(1.6 * most.length)).fill(row))
+      expect(read(encodeValue(most))).toHaveLength(most.length)
+      const many = encodeValue(new Array<Value>(Math.ceil(1.6 * most.length)).fill(row))
       expect(() => read(many)).toThrow(expect.objectContaining({ limit: 'parametersBytesMax' }))
     }
   })
@@ -159,11 +160,11 @@ describe('a value reader', () => {
   it('reads as many elements of one list or map as the language allows, and no more', () => {
     const { elementsMax } = limits
     const beyond = { limit: 'elementsMax', asked: elementsMax + 1 }
-    const items = (count: number) => encoded(new Array<Value>(count).fill(null))
+    const items = (count: number) => encodeValue(new Array<Value>(count).fill(null))
     expect(read(items(elementsMax))).toHaveLength(elementsMax)
     expect(() => read(items(elementsMax + 1))).toThrow(expect.objectContaining(beyond))
     const keys = Array.from({ length: elementsMax + 1 }, (_, index) => String(1_000_000 + index))
-    const map = (count: number) => encoded(new Map(keys.slice(0, count).map((key) => [key, null])))
+    const map = (count: number) => encodeValue(new Map(keys.slice(0, count).map((key) => [key, null])))
     expect((read(map(elementsMax)) as ReadonlyMap<string, Value>).size).toBe(elementsMax)
     expect(() => read(map(elementsMax + 1))).toThrow(expect.objectContaining(beyond))
   })

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { createMemoryNetwork, DividedNetwork, type Link, type Network, type NetworkEvents } from '../peer/index.ts'
 import { networkTests } from './network-tests.ts'
@@ -40,6 +40,17 @@ function bound(events: NetworkEvents): NetworkEvents {
 }
 
 describe('a network', () => {
+  // Some mistakes show only when a wait of ten seconds expires. That takes 100 rounds of polling on this clock.
+  let ticker: NodeJS.Timeout
+  beforeAll(() => {
+    vi.useFakeTimers({ toFake: ['performance'] })
+    ticker = setInterval(() => vi.advanceTimersByTime(100), 5)
+  })
+  afterAll(() => {
+    clearInterval(ticker)
+    vi.useRealTimers()
+  })
+
   const mutants: readonly (readonly [what: string, create: () => Network])[] = [
     [
       'that lets messages overtake each other',
@@ -99,6 +110,10 @@ describe('a network', () => {
     ],
     ['that does not say who is unreachable', () => broken({ events: () => ({ unreachable: () => undefined }) })],
   ]
+  test('without a mistake passes on the fast clock', async () => {
+    await Promise.all(networkTests(() => ({ network: broken({}) })).map(({ run }) => run()))
+  })
+
   test.concurrent.each(mutants)('%s does not pass', async (_, create) => {
     const results = await Promise.allSettled(networkTests(() => ({ network: create() })).map(({ run }) => run()))
     expect(results.map(({ status }) => status)).toContain('rejected')

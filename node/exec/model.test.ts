@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { rounds } from '../../test/support/rounds.ts'
 import type { Value } from '../../lang/index.ts'
 import { decodePatch } from '../store/index.ts'
 import type { Request, Response, Result } from './requests.ts'
@@ -300,6 +301,6 @@ test('every history is that of an execution one by one: each request at most onc
       clients.end()
       check(clients)
     }),
-    { numRuns: 1_000 },
+    { numRuns: rounds(1_000, 100) },
   )
 })

@@ -1,5 +1,5 @@
 import { Server } from '@grpc/grpc-js'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { drawHosts, Names } from '../../proto/testing/names.ts'
 import { listen } from './listen.ts'
 
@@ -12,6 +12,7 @@ beforeEach(() => {
 })
 
 afterEach(() => {
+  vi.useRealTimers()
   forget()
   names.close()
 })
@@ -27,7 +28,10 @@ it('a server listens at a name that gets known a moment later', async () => {
 })
 
 it('a server does not wait for ever for a name that nobody knows', async () => {
-  await expect(listen(new Server(), 'nobody:1')).rejects.toThrow(
+  vi.useFakeTimers({ toFake: ['performance'] })
+  const listening = listen(new Server(), 'nobody:1')
+  vi.advanceTimersByTime(5_000)
+  await expect(listening).rejects.toThrow(
     'Cannot listen on nobody:1: no host of this name is known.',
   )
 })

@@ -25,7 +25,7 @@ async function damageOne(cluster: ProcessCluster, db: Database, how: 'garble' | 
 const status = (cluster: ProcessCluster, ...options: readonly string[]) =>
   run(CLIENT, ['--server-ip', cluster.addresses.join(), 'status', ...options])
 
-it(
+it.concurrent(
   'a node replaces a damaged entry by that of another node, durably',
   () =>
     withCluster([], async (cluster, db) => {
@@ -39,7 +39,7 @@ it(
   TEST_MS_MAX,
 )
 
-it(
+it.concurrent(
   'status names a key that one node has lost, until it is right again',
   () =>
     withCluster([], async (cluster, db) => {

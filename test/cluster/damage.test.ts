@@ -12,7 +12,7 @@ import { commonState, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const SEED = 20
-const FLIPS = rounds(500, 60)
+const FLIPS = rounds(500, 30)
 const FLIPS_MS = 900_000
 
 it(

@@ -1,18 +1,21 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
+import { rounds } from '../support/rounds.ts'
 import { DecreeError } from '../../client/index.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
 import { Load } from '../support/load.ts'
 import { commonState, leaderOf, leaders, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
+const KILLS = rounds(5, 2)
+
 describe('three processes under load', () => {
   it(
-    'lose nothing and double nothing when one is killed at a random moment, five times in a row',
+    `lose nothing and double nothing when one is killed at a random moment, ${KILLS} times in a row`,
     () =>
       withCluster([], async (cluster, db) => {
         const load = new Load(db)
-        for (let round = 0; round < 5; round += 1) {
+        for (let round = 0; round < KILLS; round += 1) {
           await load.progress(100)
           const delayMs = Math.floor(Math.random() * 300)
           await pause(delayMs)

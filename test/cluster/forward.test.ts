@@ -1,6 +1,7 @@
 import { credentials, loadPackageDefinition, type ServiceClientConstructor } from '@grpc/grpc-js'
 import { load } from '@grpc/proto-loader'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { rounds } from '../support/rounds.ts'
 import { connect, type Database } from '../../client/index.ts'
 import { between, CLIENTS } from '../harness/network/network.ts'
 import { Nodes } from '../harness/network/nodes.ts'
@@ -73,7 +74,7 @@ describe('a node with --forward', { timeout: 120_000 }, () => {
       () => hasBegun(),
     )
     await begun
-    for (let kills = 0; kills < 3; kills += 1) {
+    for (let kills = 0; kills < rounds(3, 2); kills += 1) {
       const leader = await waitFor('another node to lead', () => nodes.leader)
       if (leader === tied) break
       await nodes.kill(leader)

@@ -1,6 +1,6 @@
-import { describe, expect, it } from 'vitest'
-import { type Database, DecreeError, type Transaction } from '../../client/index.ts'
-import { type ProcessCluster, withCluster } from '../support/cluster.ts'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { connect, type Database, DecreeError, type Transaction } from '../../client/index.ts'
+import { ProcessCluster, withCluster } from '../support/cluster.ts'
 import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -83,10 +83,20 @@ describe('while the leader is killed again and again', () => {
 })
 
 describe('three processes', () => {
+  let cluster: ProcessCluster
+  let db: Database
+  beforeAll(async () => {
+    cluster = await ProcessCluster.start(3)
+    db = await connect({ servers: cluster.addresses, timeoutMs: 30_000 })
+  })
+  afterAll(async () => {
+    await db?.close()
+    await cluster?.stop()
+  })
+
   it(
     'refuse write skew over what transactions have scanned',
-    () =>
-      withCluster([], async (_cluster, db) => {
+    async () => {
         // Two are on call. Whoever sees another one on call may go; at the end one is left.
         for (let round = 0; round < 20; round += 1) {
           await db.run('put "on/ann" 1; put "on/ben" 1;')
@@ -96,14 +106,12 @@ describe('three processes', () => {
           expect(left.filter((went) => went)).toHaveLength(1)
           expect(await onCall(db)).toHaveLength(1)
         }
-      }),
-    60_000,
+}
   )
 
   it(
     'let no phantom appear between a scan and the commit',
-    () =>
-      withCluster([], async (_cluster, db) => {
+    async () => {
         // Each takes the next free number.
         await Promise.all(
           Array.from({ length: 12 }, (_, caller) =>
@@ -117,8 +125,7 @@ describe('three processes', () => {
         const numbers: unknown[] = []
         for await (const { value } of db.scan('seat/')) numbers.push(value)
         expect(numbers.map(Number).sort((a, b) => a - b)).toEqual(Array.from({ length: 12 }, (_, n) => n))
-      }),
-    60_000,
+}
   )
 })
 

@@ -1,43 +1,25 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { withCluster } from '../support/cluster.ts'
-import { leaders } from '../support/status.ts'
+import { Load } from '../support/load.ts'
+import { rounds } from '../support/rounds.ts'
+import { leaderOf } from '../support/status.ts'
+import { waitFor } from '../support/wait.ts'
 
-const CALLERS = 16
-const SECONDS = 15
+const HANDOFFS = rounds(15, 3)
 
 describe('rotation', () => {
-  it(
-    'every second is seen by no caller: no call fails',
-    () =>
-      withCluster(['--rotate', '1s'], async (cluster, db) => {
-        await db.put('warm', 'up')
-        const until = performance.now() + SECONDS * 1_000
-        let calls = 0
-        let longestMs = 0
-        let lastMs = performance.now()
-        const seen = new Set<string>()
-        const watch = async () => {
-          while (performance.now() < until) {
-            for (const leader of await leaders(cluster.addresses)) seen.add(leader)
-            await pause(100)
-          }
-        }
-        const caller = async (n: number) => {
-          while (performance.now() < until) {
-            await db.run('put $key get $key + $by;', { key: `counter ${n}`, by: 1 })
-            const nowMs = performance.now()
-            longestMs = Math.max(longestMs, nowMs - lastMs)
-            lastMs = nowMs
-            calls += 1
-          }
-        }
-        await Promise.all([watch(), ...Array.from({ length: CALLERS }, (_, n) => caller(n))])
-        console.log(`${calls} calls in ${SECONDS} s; longest pause ${longestMs.toFixed(0)} ms; ${seen.size} nodes led`)
-        expect(seen.size).toBe(3)
-        const { reads } = await db.run(Array.from({ length: CALLERS }, (_, n) => `get "counter ${n}";`).join(' '))
-        expect([...reads.values()].reduce((sum: number, value) => sum + Number(value), 0)).toBe(calls)
-      }),
-    120_000,
+  it('every second is seen by no caller: no call fails', { timeout: 120_000 }, () =>
+    withCluster(['--rotate', '1s'], async (cluster, db) => {
+      const load = new Load(db)
+      const led = [await leaderOf(cluster.addresses)]
+      const hasRotated = async () => {
+        const leader = await leaderOf(cluster.addresses)
+        if (leader !== led.at(-1)) led.push(leader)
+        return led.length > HANDOFFS && new Set(led).size === 3
+      }
+      await waitFor(`${HANDOFFS} handoffs among all nodes`, hasRotated, 100_000)
+      await load.progress(20)
+      await load.verify()
+    }),
   )
 })

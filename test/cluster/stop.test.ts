@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { Client, credentials } from '@grpc/grpc-js'
 import { describe, expect, it } from 'vitest'
+import { rounds } from '../support/rounds.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { withCluster } from '../support/cluster.ts'
 import { leaderOf, statusOf } from '../support/status.ts'
@@ -11,7 +12,7 @@ import { waitFor } from '../support/wait.ts'
 const SERVER = fileURLToPath(new URL('../../dist/node/main.js', import.meta.url))
 
 const CALLERS = 16
-const ROUNDS = 3
+const ROUNDS = rounds(3, 1)
 
 describe('a server that is asked to stop', () => {
   it(

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
+import { IS_SHORT } from '../support/rounds.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { CLIENT, runCommand } from '../support/commands.ts'
 import { waitFor } from '../support/wait.ts'
@@ -38,6 +39,8 @@ const RUN_ELSEWHERE = [
   /^npm run server .*(--join|10\.0\.0\.4)\b/,
   // test/cluster/tls.test.ts runs nodes and clients with certificates.
   /--(tls-ca|ca) /,
+  // The tools for measuring start clusters of their own, and run only with `npm run test:all`.
+  ...(IS_SHORT ? [/^npm run (bench|perseus|wan)\b/] : []),
 ]
 
 /**

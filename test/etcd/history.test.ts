@@ -1,6 +1,7 @@
 import { noop } from 'cockatiel'
 import { Etcd3, type IRangeResponse } from 'etcd3'
 import { expect, test } from 'vitest'
+import { rounds } from '../support/rounds.ts'
 import type { EndEvent, Event, MicroOperation } from '../check/event.ts'
 import { historyOf } from '../check/history.ts'
 import type { Json } from '../check/json.ts'
@@ -12,7 +13,7 @@ import { waitFor } from '../support/wait.ts'
 const REGISTERS = ['register 1', 'register 2']
 const LISTS = ['list 1', 'list 2', 'list 3']
 const CLIENTS = 6
-const KILLS = 4
+const KILLS = rounds(4, 2)
 /** Operations that take effect between two faults. */
 const STEPS = 200
 const CALL_MS_MAX = 2_000

@@ -7,6 +7,7 @@ import { dirname, join, normalize } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { IS_SHORT } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 import { copyTree, lendPackages, makeProject, ROOT, succeed } from './project.ts'
 
@@ -54,6 +55,8 @@ beforeAll(async () => {
   makeProject(project)
   const install = async (source: string) =>
     succeed(project, ['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', source])
+  // Building a clone takes minutes, so the short form installs the build of this tree.
+  if (IS_SHORT) return void (await install(await pack(ROOT, '--ignore-scripts')))
   // Without git nobody can install by it.
   const hasGit = spawnSync('git', ['--version']).status === 0
   // An install by git packs in the same way as `npm pack`, so this tree, which is built, need not be built again for the list.
@@ -63,7 +66,7 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(directory, { recursive: true, force: true, maxRetries: 10 }))
 
-describe('the package that is installed from a clone which was not built', () => {
+describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clone that was not built'}`, () => {
   it('is what npm pack packs there', () => {
     const files = readdirSync(installed, { recursive: true, encoding: 'utf8', withFileTypes: true })
       .filter((entry) => entry.isFile())

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { rounds } from '../support/rounds.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { JudgedClients } from '../harness/callers/judged-clients.ts'
 import { ProcessCluster } from '../support/cluster.ts'
@@ -45,7 +46,7 @@ test('histories are strictly serializable and each call runs once, whatever is k
     return waitFor(`${calls} calls`, () => record.counts.committed >= goal)
   }
   clients.begin(false)
-  for (let round = 0; round < 3; round += 1) {
+  for (let round = 0; round < rounds(3, 1); round += 1) {
     await progress(150)
     server.query('SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid <> pg_backend_pid()')
     await progress(150)

@@ -1,4 +1,5 @@
 import fc from 'fast-check'
+import { IS_SHORT } from './rounds.ts'
 
 // What every change must pass is the same each time. `npm run test:all` draws new values, and names the seed of a failure.
-if (process.env.MODE === 'quick' || process.env.MODE === 'slow') fc.configureGlobal({ seed: 1 })
+if (IS_SHORT) fc.configureGlobal({ seed: 1 })

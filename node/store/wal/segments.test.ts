@@ -2,6 +2,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { rounds } from '../../../test/support/rounds.ts'
 import { StoreError } from '../errors.ts'
 import { DirectorySegmentFiles } from './files.ts'
 import { Framing, HEAD_BYTES } from './frame.ts'
@@ -11,6 +12,10 @@ import { type SegmentFiles, type SegmentLogOptions, SegmentLogPlace } from './se
 const STORE = new Uint8Array(16).fill(7)
 const START: LogPosition = { segment: 1, offset: HEAD_BYTES, sequence: 0 }
 const ROOM = HEAD_BYTES + 300
+/** The offsets that are damaged: all of them, except that the short form samples the unused middle of the head's page. */
+const OFFSETS = Array.from({ length: ROOM }, (_, at) => at).filter(
+  (at) => at < 100 || at >= HEAD_BYTES - 10 || at % rounds(1, 64) === 0,
+)
 
 /** Segment files in memory, whose bytes a test can damage. */
 class MemoryFiles implements SegmentFiles {
@@ -227,7 +232,7 @@ describe('a log that was damaged', () => {
 
   it('is refused wherever a byte is spoilt before the last record; that one alone is taken for one cut short', () => {
     for (const segment of files.list()) {
-      for (let at = 0; at < ROOM; at++) {
+      for (const at of OFFSETS) {
         const spoilt = files.copy()
         const bytes = spoilt.read(segment)
         bytes.set([(bytes[at] ?? 0) ^ 0x41], at)
@@ -255,7 +260,7 @@ describe('a log that was damaged', () => {
 
   it('is refused wherever a file is cut off, and when one is missing', () => {
     for (const segment of files.list()) {
-      for (let size = 0; size < ROOM; size += 1) {
+      for (const size of OFFSETS) {
         const cut = files.copy()
         cut.files.set(segment, cut.read(segment).slice(0, size))
         expect(readOf(cut), `segment ${segment} cut after ${size} bytes`).toBeNull()
