@@ -26,8 +26,9 @@ export const HANDOFF_TO_RESTARTED: Fault = {
 }
 
 /**
- * A minority is down until the others have dropped tombstones. The first to return is the member that lagging nodes ask
- * first. In a cluster of five, the second returns at the same time, or when the first has received a whole snapshot.
+ * A minority is down until the others have dropped tombstones. These members follow the leader in ring order, so in a
+ * cluster of five, the two ask each other first. The second returns together with the first, or when the first has received
+ * a whole snapshot.
  */
 export const MINORITY_ABSENT: Fault = {
   name: 'long absence of a minority',
@@ -36,9 +37,9 @@ export const MINORITY_ABSENT: Fault = {
     if (!world.isSetUp || leaderOf(world) === undefined || !machines.every(({ mayStart }) => mayStart)) return false
     const ring = machines.toSorted((a, b) => (String(a.identity) < String(b.identity) ? -1 : 1))
     const leader = ring.findIndex(({ leads }) => leads)
-    const [first, ...others] = [...ring.slice(leader + 1), ...ring.slice(0, leader)]
+    const absent = [...ring, ...ring].slice(leader + 1, leader + 1 + Math.floor(ring.length / 2))
+    const [first] = absent
     if (first === undefined) return false
-    const absent = [first, ...others.slice(Math.floor(machines.length / 2))]
     for (const machine of absent) {
       // An orderly stop writes a checkpoint. A deleted row leaves a tombstone only if a checkpoint contains the row.
       machine.stop(100)
@@ -56,7 +57,7 @@ export const MINORITY_ABSENT: Fault = {
 
 /** A member is removed while it is down, and returns when no member that it knows is left. */
 export const REMOVED_WHILE_ABSENT = afterOthersAreReplaced('removed while all others are replaced', (world, absent) =>
-  remove(world, absent).then(() => restart(absent)),
+  remove(world, absent, () => restart(absent)),
 )
 
 /** A member returns when no member that it knows is left. The new members have no leader, and no majority without it. */
@@ -74,41 +75,41 @@ export const NEEDED_AFTER_ABSENCE = afterOthersAreReplaced('needed after all oth
  * calls `finish`, which must restart the follower.
  */
 function afterOthersAreReplaced(name: string, finish: (world: World, absent: Machine) => void): Fault {
-  const replaceOthers = async (world: World, absent: Machine): Promise<void> => {
-    for (const old of world.machines.filter((machine) => machine !== absent)) {
-      if (!world.isStorm) break
-      const added = world.addMachine()
-      added.start()
-      await until(world, () => isMember(world, added))
-      await remove(world, old)
-    }
-    await until(world, () => world.truth.areMembersSettled)
-    if (world.isStorm) finish(world, absent)
-    else restart(absent)
-  }
   return {
     name,
     strike: (world) => {
-      const { machines, addresses } = world
+      const { machines, addresses, truth } = world
       const absent = machines.find(({ leads }) => !leads)
       if (leaderOf(world) === undefined || absent === undefined || machines.length > addresses.length) return false
+      const others = machines.filter((machine) => machine !== absent)
+      const replaceNext = (): void => {
+        if (!world.isStorm) return restart(absent)
+        const old = others.shift()
+        if (old === undefined) return finish(world, absent)
+        const added = world.addMachine()
+        added.start()
+        const settle = () => onceSo(world, () => truth.areMembersSettled, replaceNext)
+        const removeOld = () => remove(world, old, settle)
+        onceSo(world, () => isMember(world, added), removeOld)
+      }
       keepDown(absent)
-      void replaceOthers(world, absent)
+      replaceNext()
       return true
     },
   }
 }
 
-async function remove(world: World, machine: Machine): Promise<void> {
-  while (world.isStorm && isMember(world, machine)) {
-    leaderOf(world)?.engine?.changeMembers({ type: 'remove', address: machine.address })
-    await until(world, () => !isMember(world, machine), REPEAT_MS)
-  }
+/** Calls `then` when the member has been removed, or the storm is over. */
+function remove(world: World, machine: Machine, then: () => void): void {
+  const isRemoved = () => !isMember(world, machine)
+  if (!world.isStorm || isRemoved()) return then()
+  leaderOf(world)?.engine?.changeMembers({ type: 'remove', address: machine.address })
+  onceSo(world, isRemoved, () => remove(world, machine, then), REPEAT_MS)
 }
 
-/** Resolves when the condition holds, the storm is over, or `msMax` has passed. */
-function until(world: World, condition: () => boolean, msMax = Number.POSITIVE_INFINITY): Promise<void> {
-  return new Promise((resolve) => world.schedule.onceSo(() => !world.isStorm || condition(), msMax, resolve))
+/** Calls `then` when the condition holds, the storm is over, or `msMax` has passed. */
+function onceSo(world: World, condition: () => boolean, then: () => void, msMax = Number.POSITIVE_INFINITY): void {
+  world.schedule.onceSo(() => !world.isStorm || condition(), msMax, then)
 }
 
 function keepDown(machine: Machine): void {
