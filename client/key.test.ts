@@ -1,10 +1,11 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { compareKeys } from '../lang/values.ts'
+import { rounds } from '../test/support/rounds.ts'
 import { DecreeError } from './errors.ts'
 import { type KeyPart, key, keyPrefix, parseKey } from './key.ts'
 
-const RUNS = { seed: 34, numRuns: 3_000 }
+const RUNS = { seed: 34, numRuns: rounds(3_000, 600) }
 
 const number = fc.oneof(
   fc.integer({ min: -20, max: 20 }),

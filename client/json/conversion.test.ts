@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { writeJson } from '../../lang/json/write.ts'
 import { limits } from '../../lang/limits.ts'
 import { visible } from '../../lang/tools/visible.ts'
+import { rounds } from '../../test/support/rounds.ts'
 import { anyInput, SEEDED } from '../testing/any-value.ts'
 import { fromWire } from '../testing/wire.ts'
 import { encodeValue } from '../value.ts'
@@ -60,7 +61,7 @@ const anyJson = fc.letrec<{ value: string }>((tie) => {
 
 describe('JSON that is encoded directly', () => {
   test('has the same bytes or the same error as JSON that is parsed first', () => {
-    fc.assert(fc.property(anyJson, expectSameOutcome), { ...SEEDED, numRuns: 2_000 })
+    fc.assert(fc.property(anyJson, expectSameOutcome), { ...SEEDED, numRuns: rounds(2_000, 400) })
   })
 
   test('has the same outcome after a character was changed', () => {
@@ -68,7 +69,7 @@ describe('JSON that is encoded directly', () => {
       const at = index % text.length
       expectSameOutcome(text.slice(0, at) + sign + text.slice(at + 1))
     })
-    fc.assert(property, { ...SEEDED, numRuns: 2_000 })
+    fc.assert(property, { ...SEEDED, numRuns: rounds(2_000, 400) })
   })
 
   test('has its maps in key order, whatever their size', () => {
@@ -82,7 +83,7 @@ describe('JSON that is encoded directly', () => {
       )
       expectSameOutcome(`{${[...texts, ...(repeated === null ? [] : texts.slice(repeated, repeated + 1))]}}`)
     })
-    fc.assert(property, { ...SEEDED, numRuns: 60 })
+    fc.assert(property, { ...SEEDED, numRuns: rounds(60, 12) })
   })
 
   test.each([...NUMBERS, ...STRINGS, `"${'x'.repeat(1_022)}"`, `"${'x'.repeat(1_023)}"`])(

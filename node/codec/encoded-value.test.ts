@@ -4,6 +4,7 @@ import { limits, type Value, valueBytes } from '../../lang/index.ts'
 import { DECODED_RATIO_MAX } from '../../lang/size.ts'
 import { Encoded } from '../../lang/value.ts'
 import { WireReader } from '../../proto/reader.ts'
+import { rounds } from '../../test/support/rounds.ts'
 import { canonicalSize, isDeeperThan } from './canonical.ts'
 import { keptValueReader, readUntrusted, toEncoded, trustedValue } from './encoded-value.ts'
 import { anyValue } from './testing/any-value.ts'
@@ -57,7 +58,10 @@ describe('the size of a canonical value', () => {
         if (trustedValue(bytes) instanceof Encoded)
           expect(canonicalSize(bytes)).toBeLessThanOrEqual(DECODED_RATIO_MAX * bytes.length)
       }),
-      { numRuns: 1_000, examples: [[encodeValue(new Map([['', 1n]]))], [encodeValue(new Array(100).fill(1n))]] },
+      {
+        numRuns: rounds(1_000, 200),
+        examples: [[encodeValue(new Map([['', 1n]]))], [encodeValue(new Array(100).fill(1n))]],
+      },
     )
   })
 
@@ -109,7 +113,7 @@ describe('an encoded value', () => {
       fc.property(damagedBytes, (bytes) => {
         expect(rewritten(bytes, (reader) => readUntrusted(reader, bytes.length))).toBe(rewritten(bytes))
       }),
-      { numRuns: 3_000 },
+      { numRuns: rounds(3_000, 600) },
     )
   })
 
@@ -118,7 +122,7 @@ describe('an encoded value', () => {
       fc.property(anyBytes, (bytes) => {
         expect(trustedValue(bytes)).toEqual(decodeValue(bytes))
       }),
-      { numRuns: 1_000 },
+      { numRuns: rounds(1_000, 200) },
     )
   })
 
@@ -128,7 +132,7 @@ describe('an encoded value', () => {
         const value = nested(around, inner)
         expect(isDeeperThan(levels, encodeValue(value))).toBe(levelsOf(value) > levels)
       }),
-      { numRuns: 2_000 },
+      { numRuns: rounds(2_000, 400) },
     )
   })
 

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { rounds } from '../../test/support/rounds.ts'
 import { limits, type Value, valueBytes } from '../../lang/index.ts'
 import { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
 import { WireReader } from '../../proto/reader.ts'
+import { rounds } from '../../test/support/rounds.ts'
 import { anyValue } from './testing/any-value.ts'
 import { decodeValue, encodeValue } from './testing/wire-value.ts'
 import { BeyondLimit, ValueReader } from './value-reader.ts'
@@ -146,7 +146,8 @@ describe('a value reader', () => {
   it('refuses no values that the language would take, and stops where it would not', () => {
     const { parametersBytesMax } = limits
     const kinds: readonly Value[] = [null, true, 1n, 0.5, 'a', '', Uint8Array.of(1), [], new Map(), [null]]
-    for (const kind of [...kinds, new Map<string, Value>([['', null]]), new Map<string, Value>([['a', 'é']])]) {
+    const all = [...kinds, new Map<string, Value>([['', null]]), new Map<string, Value>([['a', 'é']])]
+    for (const kind of all.filter((_, index) => index % rounds(1, 5) === 0)) {
       const row = new Array<Value>(1_000).fill(kind)
       const each = valueBytes([row]) - valueBytes([])
       const most = new Array<Value>(Math.floor((parametersBytesMax - 6) / each)).fill(row)

@@ -6,6 +6,7 @@ import { encodedBy } from '../../proto/encode.ts'
 import { EntryRow, type PatchEntry as WireEntry, Patch as WirePatch } from '../../proto/gen/decree/v1/record.ts'
 import { ServerFrame, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
+import { rounds } from '../../test/support/rounds.ts'
 import { encodedAnswer, encodeResponse, numbered } from '../api/responses.ts'
 import { encodeResult } from '../exec/results.ts'
 import { decodePatch, encodePatch, type Patch, type ReplacedEntry } from '../store/index.ts'
@@ -93,6 +94,8 @@ function wire(value: Value): Uint8Array | undefined {
   return value === null ? undefined : encodeValue(value)
 }
 
+const RUNS = { numRuns: rounds(100, 25) }
+
 describe('what is written by hand has the bytes that generated code gives', () => {
   it('to a value', () => {
     fc.assert(
@@ -101,6 +104,7 @@ describe('what is written by hand has the bytes that generated code gives', () =
           WireValue.encode(WireValue.decode(encodeValue(value))).finish(),
         )
       }),
+      RUNS,
     )
   })
 
@@ -111,6 +115,7 @@ describe('what is written by hand has the bytes that generated code gives', () =
         expect(whole).toEqual(WireResponse.encode(WireResponse.decode(whole)).finish())
         expect(encodeResponse(one)).toEqual(whole)
       }),
+      RUNS,
     )
   })
 
@@ -119,6 +124,7 @@ describe('what is written by hand has the bytes that generated code gives', () =
       fc.property(patch, (one) => {
         expect(encodePatch(one)).toEqual(generated(one))
       }),
+      RUNS,
     )
   })
 
@@ -127,6 +133,7 @@ describe('what is written by hand has the bytes that generated code gives', () =
       fc.property(patch, (one) => {
         expect(decodePatch(generated(one))).toEqual(readByGenerated(generated(one)))
       }),
+      RUNS,
     )
   })
 
@@ -139,6 +146,7 @@ describe('what is written by hand has the bytes that generated code gives', () =
         const row = EntryRow.encode({ slot, ...none, ...rest, value: wire(given) }).finish()
         expect(encodeEntry({ slot, ...rest, value: given })).toEqual(row)
       }),
+      RUNS,
     )
   })
 })
@@ -152,6 +160,7 @@ describe('an answer made of an encoded result', () => {
         expect(WireResponse.decode(numbered(number, whole))).toEqual(response)
         expect(ServerFrame.decode(encodedAnswer(number, whole)).responses).toEqual([response])
       }),
+      RUNS,
     )
   })
 })

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { rounds } from '../../test/support/rounds.ts'
 import type { Value } from '../../lang/index.ts'
+import { rounds } from '../../test/support/rounds.ts'
 import { decodePatch } from '../store/index.ts'
 import type { Request, Response, Result } from './requests.ts'
 import { decodeResult } from './results.ts'

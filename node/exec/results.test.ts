@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Value } from '../../lang/index.ts'
+import { rounds } from '../../test/support/rounds.ts'
 import type { Result } from '../codec/result.ts'
 import { decodeResult, encodeResult, isSurelyWhole } from './results.ts'
 
@@ -85,7 +86,7 @@ test('a recorded result that is said to be whole is', () => {
       if (isSurelyWhole(kept)) expect(kept).toEqual(one)
     }),
     // The rarest kind is one of twenty.
-    { numRuns: 1_000 },
+    { numRuns: rounds(1_000, 200) },
   )
   expect([...seen].sort()).toEqual([
     'aborted false',

@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { ScanRange, Value } from '../../lang/index.ts'
 import { scanned } from '../../lang/testing/scanned.ts'
+import { rounds } from '../../test/support/rounds.ts'
 import { mergeScans } from '../shared/merge-scans.ts'
 import { behind } from '../shared/sorted-keys.ts'
 import type { PatchEntry } from '../store/index.ts'
@@ -101,7 +102,7 @@ test('a scan through any layers is that of one map with everything in it', () =>
         }
       }
     }),
-    { numRuns: 200 },
+    { numRuns: rounds(200, 40) },
   )
 })
 

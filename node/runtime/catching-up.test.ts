@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { rounds } from '../../test/support/rounds.ts'
 import { Core, type Event, type Message, type MessageBody, type NodeId } from '../core/index.ts'
 import { createMemoryDisk, hashState, type MemoryDisk, openMemoryStore, type Store } from '../store/index.ts'
 import { CONFIG as ALONE, decree, type PatchParts } from '../store/testing/conformance.ts'
@@ -174,7 +175,7 @@ test('who was away ends with what all decrees have left, whatever was collected 
         await model.close()
       },
     ),
-    { numRuns: 100 },
+    { numRuns: rounds(100, 20) },
   )
 })
 

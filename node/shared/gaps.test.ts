@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { ScanRange } from '../../lang/index.ts'
 import { scanned } from '../../lang/testing/scanned.ts'
+import { rounds } from '../../test/support/rounds.ts'
 import { Gaps, scanLiving } from './gaps.ts'
 import type { Keyed } from './merge-scans.ts'
 
@@ -77,7 +78,7 @@ test('a scan gives what lives, whatever was put, deleted and scanned before', ()
         expect(found).toEqual(expected.slice(0, most).map(([name]) => name))
       }
     }),
-    { numRuns: 1_000 },
+    { numRuns: rounds(1_000, 200) },
   )
 })
 

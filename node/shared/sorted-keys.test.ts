@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { rounds } from '../../test/support/rounds.ts'
 import { behind, SortedKeys } from './sorted-keys.ts'
 
 /**
@@ -36,7 +37,7 @@ test('keys that come and go are scanned in byte order, from anywhere', () => {
         expect([...keys.scan(prefix, behind(after), to, true)]).toEqual(found.reverse())
       }
     }),
-    { numRuns: 500 },
+    { numRuns: rounds(500, 100) },
   )
 })
 

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compareKeys } from '../../lang/values.ts'
+import { rounds } from '../../test/support/rounds.ts'
 import { NO_MARKS } from '../core/types.ts'
 import { Entries } from './entries.ts'
 import { MemoryTables } from './memory-tables.ts'
@@ -125,6 +126,6 @@ test('scans give what lives, and rows also the tombstones above the floor, at ev
         )
       }
     }),
-    { numRuns: 100 },
+    { numRuns: rounds(100, 20) },
   )
 })

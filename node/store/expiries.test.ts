@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { compareKeys } from '../../lang/values.ts'
+import { rounds } from '../../test/support/rounds.ts'
 import { NO_MARKS } from '../core/types.ts'
 import { Entries } from './entries.ts'
 import { MemoryTables } from './memory-tables.ts'
@@ -119,7 +120,7 @@ test('the keys that expire are found by time, and owned ones by owner, whatever 
         }
       }
     }),
-    { numRuns: 500 },
+    { numRuns: rounds(500, 100) },
   )
 })
 

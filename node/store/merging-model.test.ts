@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { rounds } from '../../test/support/rounds.ts'
 import { covers, withMerged } from '../core/marks.ts'
 import { type Marks, NO_MARKS } from '../core/types.ts'
 import { createMemoryDisk, hashState, openMemoryStore } from './index.ts'
@@ -84,6 +85,6 @@ it('shows what the latest merged decree has left of each key, whatever was colle
       check()
       await store.close()
     }),
-    { numRuns: 500 },
+    { numRuns: rounds(500, 100) },
   )
 })

@@ -1,9 +1,9 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { rounds } from '../support/rounds.ts'
 import { DecreeError } from '../../client/index.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
 import { Load } from '../support/load.ts'
+import { rounds } from '../support/rounds.ts'
 import { commonState, leaderOf, leaders, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 

@@ -1,11 +1,11 @@
 import { credentials, loadPackageDefinition, type ServiceClientConstructor } from '@grpc/grpc-js'
 import { load } from '@grpc/proto-loader'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { rounds } from '../support/rounds.ts'
 import { connect, type Database } from '../../client/index.ts'
 import { between, CLIENTS } from '../harness/network/network.ts'
 import { Nodes } from '../harness/network/nodes.ts'
 import { ProxyNetwork } from '../harness/network/proxied.ts'
+import { rounds } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 
 const ORIGINAL = new URL('../support/lattistore.proto', import.meta.url).pathname

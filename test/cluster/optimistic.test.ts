@@ -94,39 +94,31 @@ describe('three processes', () => {
     await cluster?.stop()
   })
 
-  it(
-    'refuse write skew over what transactions have scanned',
-    async () => {
-        // Two are on call. Whoever sees another one on call may go; at the end one is left.
-        for (let round = 0; round < 20; round += 1) {
-          await db.run('put "on/ann" 1; put "on/ben" 1;')
-          const left = await Promise.all(
-            ['on/ann', 'on/ben'].map((key) => db.transact((tx) => leave(tx, key), PATIENT)),
-          )
-          expect(left.filter((went) => went)).toHaveLength(1)
-          expect(await onCall(db)).toHaveLength(1)
-        }
-}
-  )
+  it('refuse write skew over what transactions have scanned', async () => {
+    // Two are on call. Whoever sees another one on call may go; at the end one is left.
+    for (let round = 0; round < 20; round += 1) {
+      await db.run('put "on/ann" 1; put "on/ben" 1;')
+      const left = await Promise.all(['on/ann', 'on/ben'].map((key) => db.transact((tx) => leave(tx, key), PATIENT)))
+      expect(left.filter((went) => went)).toHaveLength(1)
+      expect(await onCall(db)).toHaveLength(1)
+    }
+  })
 
-  it(
-    'let no phantom appear between a scan and the commit',
-    async () => {
-        // Each takes the next free number.
-        await Promise.all(
-          Array.from({ length: 12 }, (_, caller) =>
-            db.transact(async (tx) => {
-              let taken = 0
-              for await (const _entry of tx.scan('seat/')) taken += 1
-              tx.put(`seat/${caller}`, taken)
-            }, PATIENT),
-          ),
-        )
-        const numbers: unknown[] = []
-        for await (const { value } of db.scan('seat/')) numbers.push(value)
-        expect(numbers.map(Number).sort((a, b) => a - b)).toEqual(Array.from({ length: 12 }, (_, n) => n))
-}
-  )
+  it('let no phantom appear between a scan and the commit', async () => {
+    // Each takes the next free number.
+    await Promise.all(
+      Array.from({ length: 12 }, (_, caller) =>
+        db.transact(async (tx) => {
+          let taken = 0
+          for await (const _entry of tx.scan('seat/')) taken += 1
+          tx.put(`seat/${caller}`, taken)
+        }, PATIENT),
+      ),
+    )
+    const numbers: unknown[] = []
+    for await (const { value } of db.scan('seat/')) numbers.push(value)
+    expect(numbers.map(Number).sort((a, b) => a - b)).toEqual(Array.from({ length: 12 }, (_, n) => n))
+  })
 })
 
 async function leave(tx: Transaction, key: string): Promise<boolean> {

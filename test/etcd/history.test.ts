@@ -1,13 +1,13 @@
 import { noop } from 'cockatiel'
 import { Etcd3, type IRangeResponse } from 'etcd3'
 import { expect, test } from 'vitest'
-import { rounds } from '../support/rounds.ts'
 import type { EndEvent, Event, MicroOperation } from '../check/event.ts'
 import { historyOf } from '../check/history.ts'
 import type { Json } from '../check/json.ts'
 import { judge } from '../check/judge.ts'
 import { startEtcdCluster } from '../support/etcd-cluster.ts'
 import { Random } from '../support/random.ts'
+import { rounds } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 
 const REGISTERS = ['register 1', 'register 2']

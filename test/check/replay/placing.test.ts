@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { compile, type Program, type Value } from '../../../lang/index.ts'
 import { Random } from '../../support/random.ts'
+import { rounds } from '../../support/rounds.ts'
 import type { Operation } from '../history.ts'
 import { Story } from '../testing/story.ts'
 import { judgeReplay } from './replay.ts'
@@ -112,7 +113,8 @@ function agrees(operations: readonly Operation[]): boolean {
 
 test('unknown programs are placed exactly where trying all places finds some', () => {
   const found = { agree: 0, disagree: 0, placed: 0 }
-  for (let seed = 0; seed < 3_000; seed += 1) {
+  const seeds = rounds(3_000, 600)
+  for (let seed = 0; seed < seeds; seed += 1) {
     const { operations } = story(new Random(seed)).history()
     const expected = agrees(operations)
     const { valid, findings, counted } = judgeReplay(operations)
@@ -126,5 +128,5 @@ test('unknown programs are placed exactly where trying all places finds some', (
     found[expected ? 'agree' : 'disagree'] += 1
     if ((counted['unknown programs placed'] ?? 0) > 0) found.placed += 1
   }
-  expect(Math.min(found.agree, found.disagree, found.placed)).toBeGreaterThan(300)
+  expect(Math.min(found.agree, found.disagree, found.placed)).toBeGreaterThan(seeds / 10)
 })
