@@ -1,30 +1,47 @@
 import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
-import { BaseSequencer, type Reporter, type TestModule, type TestSpecification } from 'vitest/node'
+import { BaseSequencer, type TestSpecification } from 'vitest/node'
+import { noSkips, slowestFiles } from './test/support/reporters.ts'
 
 const ALL = ['{lang,node,client,proto,test,bench}/**/*.test.ts']
 
 /**
- * What `npm test` leaves out, so that it takes only a few minutes; test/quick has short forms of it. `--mode quick`
- * runs the others. `--mode slow` runs these alone, without `LONG`, and repeats less at random (test/support/rounds.ts).
+ * The files that `npm test` (`--mode quick`) leaves to `.ci/run` (`--mode slow`): most tests that start processes or whole
+ * servers, and the tests of tools. Both modes run the short form of each test (test/support/rounds.ts).
  */
-const SLOW = ['node/store/crash.test.ts', 'test/!(quick|conformance|check)/**/*.test.ts', 'bench/**/*.test.ts']
+const SLOW = [
+  'test/!(quick|conformance)/**/*.test.ts',
+  'test/conformance/node.test.ts',
+  'client/{local,server}.test.ts',
+  'client/cli/{certificates,copy}/**/*.test.ts',
+  'node/conformance/**/*.test.ts',
+  'node/store/crash.test.ts',
+  'bench/**/*.test.ts',
+]
 
-/**
- * Benchmarks on whole clusters; what `npm run explore -- --mutants`, the simulator and `npm run chaos` show, too; and what loads the machine to
- * its limit, so that tests beside it would exceed their times.
- */
+/** The files that only `npm run test:all` runs. */
 const LONG = [
+  // Benchmarks, and tests of the testing tools that need processes or run mutants.
   'bench/bench.test.ts',
   'bench/{regions,outages}/*.test.ts',
   'bench/watch/faults.test.ts',
-  'test/{explore/explore,walk/walk}.test.ts',
-  'test/chaos/chaos.test.ts',
-  'test/cluster/overload.test.ts',
+  'test/{chaos/chaos,explore/explore,walk/walk}.test.ts',
+  'test/harness/{callers/load,network/*}.test.ts',
+  // These saturate the machine, so tests that run at the same time would miss their deadlines.
+  'test/cluster/{crowd,overload}.test.ts',
+  // These wait for the timers of server processes, or for slow networks.
+  'test/cluster/{comparison,doctor,full,lines,locks,names}.test.ts',
+  'test/etcd/patroni.test.ts',
+  'test/redis/ownership.test.ts',
+  // These repeat, with many processes, what other tests check in one process.
+  'test/cluster/{following,http-admin,optimistic,transfer,watch-client}.test.ts',
+  'test/cluster/wrong-use-{client,disk}.test.ts',
+  'test/docs/{kubernetes,shop}.test.ts',
+  'test/redis/language.test.ts',
 ]
 
 /** These files take the longest. If one of them were the last to begin, processors would be idle until it ends. */
-const LONGEST = /test\/(package\/install|docs\/blocks|cluster\/(comparison|doctor))\.test\.ts$/
+const LONGEST = /test\/(package\/install|docs\/(blocks|life)|sim\/sim|cluster\/(comparison|doctor))\.test\.ts$/
 
 /** Without the durations of an earlier run, Vitest begins with the largest files. */
 class LongestFirst extends BaseSequencer {
@@ -33,19 +50,6 @@ class LongestFirst extends BaseSequencer {
     const isLong = ({ moduleId }: TestSpecification) => LONGEST.test(moduleId)
     return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))]
   }
-}
-
-/** A skipped or unfinished test fails the run, unless a filter for test names was given. */
-const noSkips: Reporter = {
-  onTestRunEnd(modules: readonly TestModule[]) {
-    const isFiltered = process.argv.some((argument) => /^(-t|--testNamePattern)/.test(argument))
-    if (isFiltered) return
-    const skipped = modules.flatMap((module) => [...module.children.allTests('skipped')])
-    if (skipped.length === 0) return
-    for (const test of skipped) process.stderr.write(`skipped: ${test.module.relativeModuleId} > ${test.fullName}\n`)
-    process.stderr.write(`${skipped.length} tests were skipped; every test must run.\n`)
-    process.exitCode = 1
-  },
 }
 
 /** These need Chromium, and run only with `--mode browser`. */
@@ -71,6 +75,6 @@ export default defineConfig(({ mode }) => ({
     testTimeout: 60_000,
     hookTimeout: 60_000,
     allowOnly: false,
-    reporters: ['default', noSkips],
+    reporters: ['default', slowestFiles, noSkips],
   },
 }))

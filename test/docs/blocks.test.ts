@@ -114,7 +114,7 @@ async function showExamples(block: Block): Promise<void> {
 /** Calls over HTTP, with the responses shown behind them. */
 async function showCalls(page: Page, block: Block): Promise<void> {
   const commands = commandsOf(block)
-  // A watch does not end: test/quick/http-watch.test.ts.
+  // A watch does not end: test/integration/http-watch.test.ts.
   if (commands.some((command) => command.startsWith('curl -N '))) return
   const responses = await http.call(commands, stage.folder(page))
   const next = page.blocks[page.blocks.indexOf(block) + 1]

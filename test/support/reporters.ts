@@ -1,0 +1,32 @@
+import type { Reporter, TestModule } from 'vitest/node'
+
+const SLOWEST_COUNT = 20
+
+/** Prints the files that took the longest, the slowest first. A duration includes imports and hooks. */
+export const slowestFiles: Reporter = {
+  onTestRunEnd(modules: readonly TestModule[]) {
+    if (modules.length < 2) return
+    const files = modules.map((module) => {
+      const { collectDuration, duration } = module.diagnostic()
+      return { name: module.relativeModuleId, seconds: (collectDuration + duration) / 1_000 }
+    })
+    const total = files.reduce((sum, { seconds }) => sum + seconds, 0)
+    process.stdout.write(`The slowest of ${files.length} files, which took ${total.toFixed(0)} s together:\n`)
+    for (const { name, seconds } of files.sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_COUNT)) {
+      process.stdout.write(`${seconds.toFixed(1).padStart(7)} s  ${name}\n`)
+    }
+  },
+}
+
+/** A skipped or unfinished test fails the run, unless a filter for test names was given. */
+export const noSkips: Reporter = {
+  onTestRunEnd(modules: readonly TestModule[]) {
+    const isFiltered = process.argv.some((argument) => /^(-t|--testNamePattern)/.test(argument))
+    if (isFiltered) return
+    const skipped = modules.flatMap((module) => [...module.children.allTests('skipped')])
+    if (skipped.length === 0) return
+    for (const test of skipped) process.stderr.write(`skipped: ${test.module.relativeModuleId} > ${test.fullName}\n`)
+    process.stderr.write(`${skipped.length} tests were skipped; every test must run.\n`)
+    process.exitCode = 1
+  },
+}
