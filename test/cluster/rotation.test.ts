@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, it } from 'vitest'
 import { withCluster } from '../support/cluster.ts'
 import { Load } from '../support/load.ts'
 import { rounds } from '../support/rounds.ts'

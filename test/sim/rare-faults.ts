@@ -49,7 +49,7 @@ export const MINORITY_ABSENT: Fault = {
       const { slots } = truth
       restart(first)
       const hasCaughtUp = () => (first.engine?.core?.state.durableComplete ?? 0) >= slots
-      schedule.onceSo(hasCaughtUp, random.pick([0, ABSENCE_MS]), () => absent.forEach(restart))
+      schedule.onceSo(hasCaughtUp, random.stream('return').pick([0, ABSENCE_MS]), () => absent.forEach(restart))
     })
     return true
   },

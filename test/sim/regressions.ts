@@ -17,13 +17,13 @@ export const REGRESSIONS: readonly Regression[] = [
   {
     bug: 'two nodes that were far behind asked only each other for the missing slots',
     witness: 'lagging node synced from another lagging node',
-    seed: 32,
+    seed: 577,
     nodes: 5,
   },
   {
     bug: 'a deleted row came back with a whole snapshot from a node that had received one itself',
     witness: 'whole snapshot with a tombstone in the slot of a live row',
-    seed: 26,
+    seed: 53,
     nodes: 5,
   },
   {
