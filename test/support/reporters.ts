@@ -2,14 +2,14 @@ import type { Reporter, TestModule } from 'vitest/node'
 
 const SLOWEST_COUNT = 20
 
-/** Prints the files that took the longest, the slowest first. A duration includes imports and hooks. */
+/** Prints the files that took the longest, the slowest first. A duration includes hooks, but not the imports, which files share. */
 export const slowestFiles: Reporter = {
   onTestRunEnd(modules: readonly TestModule[]) {
     if (modules.length < 2) return
-    const files = modules.map((module) => {
-      const { collectDuration, duration } = module.diagnostic()
-      return { name: module.relativeModuleId, seconds: (collectDuration + duration) / 1_000 }
-    })
+    const files = modules.map((module) => ({
+      name: module.relativeModuleId,
+      seconds: module.diagnostic().duration / 1_000,
+    }))
     const total = files.reduce((sum, { seconds }) => sum + seconds, 0)
     process.stdout.write(`The slowest of ${files.length} files, which took ${total.toFixed(0)} s together:\n`)
     for (const { name, seconds } of files.sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_COUNT)) {
