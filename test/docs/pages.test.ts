@@ -41,7 +41,9 @@ describe.each(PAGES.map((page) => [page.path, page] as const))('%s', (_path, pag
     const paths = words.filter(
       (word) => DIRECTORIES.some((directory) => word.startsWith(`${directory}/`)) && !/[<*…]/.test(word),
     )
-    expect(paths.filter((path) => !MADE.test(path) && !existsSync(join(ROOT, path)))).toEqual([])
+    // A script may be followed by its arguments.
+    const files = paths.map((path) => path.replace(/ .*/, ''))
+    expect(files.filter((path) => !MADE.test(path) && !existsSync(join(ROOT, path)))).toEqual([])
     const names = words.filter((word) => /^[\w-]+\.(ts|proto|qnt|mjs|txt)$/.test(word))
     expect(names.filter((name) => !FILES.has(name))).toEqual([])
     const scripts = words.flatMap((word) => /^npm run (?:--silent )?([\w-]+)/.exec(word)?.[1] ?? [])
