@@ -5,13 +5,14 @@ import { Client, credentials } from '@grpc/grpc-js'
 import { describe, expect, it } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { withCluster } from '../support/cluster.ts'
+import { rounds } from '../support/rounds.ts'
 import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const SERVER = fileURLToPath(new URL('../../dist/node/main.js', import.meta.url))
 
 const CALLERS = 16
-const ROUNDS = 3
+const ROUNDS = rounds(3, 1)
 
 describe('a server that is asked to stop', () => {
   it(

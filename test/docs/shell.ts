@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { CLIENT, runCommand } from '../support/commands.ts'
+import { IS_SHORT } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 import { type Block, ROOT } from './blocks.ts'
 import { callAsGrpcurl } from './grpcurl.ts'
@@ -38,6 +39,8 @@ const RUN_ELSEWHERE = [
   /^npm run server .*(--join|10\.0\.0\.4)\b/,
   // test/cluster/tls.test.ts runs nodes and clients with certificates.
   /--(tls-ca|ca) /,
+  // The tools for measuring start clusters of their own, and run only with `npm run test:all`.
+  ...(IS_SHORT ? [/^npm run (bench|perseus|wan)\b/] : []),
 ]
 
 /**

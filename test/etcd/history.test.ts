@@ -7,12 +7,13 @@ import type { Json } from '../check/json.ts'
 import { judge } from '../check/judge.ts'
 import { startEtcdCluster } from '../support/etcd-cluster.ts'
 import { Random } from '../support/random.ts'
+import { rounds } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 
 const REGISTERS = ['register 1', 'register 2']
 const LISTS = ['list 1', 'list 2', 'list 3']
 const CLIENTS = 6
-const KILLS = 4
+const KILLS = rounds(4, 2)
 /** Operations that take effect between two faults. */
 const STEPS = 200
 const CALL_MS_MAX = 2_000

@@ -1,0 +1,123 @@
+// Faults that lead to the situations of past bugs (see regressions.ts). Random faults reach these only once in thousands of
+// runs, so each has runs of its own.
+import type { Fault } from './faults.ts'
+import type { Machine } from './machine.ts'
+import { isMember, leaderOf } from './member-faults.ts'
+import type { World } from './world.ts'
+
+/** A leader loses a request to change the members when it hands off, so the request is repeated at this interval. */
+const REPEAT_MS = 250
+/** Long enough for an idle session to expire, and for its tombstone to be dropped. */
+const ABSENCE_MS = 3_000
+
+/** A member receives the handoff immediately after its restart, often before its first tick. */
+export const HANDOFF_TO_RESTARTED: Fault = {
+  name: 'handoff to a restarted member',
+  strike: (world, random) => {
+    const leader = leaderOf(world)
+    if (leader === undefined) return false
+    const successor = random.pick(world.machines.filter((machine) => machine !== leader))
+    successor.crash('kill')
+    successor.start()
+    const hasStarted = () => successor.engine !== null
+    world.schedule.onceSo(hasStarted, 100, () => leader.handTo(successor))
+    return true
+  },
+}
+
+/**
+ * A minority is down until the others have dropped tombstones. These members follow the leader in ring order, so in a
+ * cluster of five, the two ask each other first. The second returns together with the first, or when the first has received
+ * a whole snapshot.
+ */
+export const MINORITY_ABSENT: Fault = {
+  name: 'long absence of a minority',
+  strike: (world, random) => {
+    const { machines, schedule, truth } = world
+    if (!world.isSetUp || leaderOf(world) === undefined || !machines.every(({ mayStart }) => mayStart)) return false
+    const ring = machines.toSorted((a, b) => (String(a.identity) < String(b.identity) ? -1 : 1))
+    const leader = ring.findIndex(({ leads }) => leads)
+    const absent = [...ring, ...ring].slice(leader + 1, leader + 1 + Math.floor(ring.length / 2))
+    const [first] = absent
+    if (first === undefined) return false
+    for (const machine of absent) {
+      // An orderly stop writes a checkpoint. A deleted row leaves a tombstone only if a checkpoint contains the row.
+      machine.stop(100)
+      machine.mayStart = false
+    }
+    schedule.after(ABSENCE_MS, () => {
+      const { slots } = truth
+      restart(first)
+      const hasCaughtUp = () => (first.engine?.core?.state.durableComplete ?? 0) >= slots
+      schedule.onceSo(hasCaughtUp, random.stream('return').pick([0, ABSENCE_MS]), () => absent.forEach(restart))
+    })
+    return true
+  },
+}
+
+/** A member is removed while it is down, and returns when no member that it knows is left. */
+export const REMOVED_WHILE_ABSENT = afterOthersAreReplaced('removed while all others are replaced', (world, absent) =>
+  remove(world, absent, () => restart(absent)),
+)
+
+/** A member returns when no member that it knows is left. The new members have no leader, and no majority without it. */
+export const NEEDED_AFTER_ABSENCE = afterOthersAreReplaced('needed after all others are replaced', (world, absent) => {
+  const running = world.machines.filter((machine) => machine !== absent && isMember(world, machine))
+  const lost = running.sort((a, b) => Number(b.leads) - Number(a.leads)).slice(0, running.length / 2)
+  for (const machine of lost) keepDown(machine)
+  restart(absent)
+  const knowsMembers = () => (absent.engine?.core?.state.config.version ?? 0) >= (world.truth.config?.version ?? 0)
+  world.schedule.onceSo(knowsMembers, Number.POSITIVE_INFINITY, () => lost.forEach(restart))
+})
+
+/**
+ * A fault that strikes once. It keeps one follower down, replaces all other members by nodes at new addresses, and then
+ * calls `finish`, which must restart the follower.
+ */
+function afterOthersAreReplaced(name: string, finish: (world: World, absent: Machine) => void): Fault {
+  return {
+    name,
+    strike: (world) => {
+      const { machines, addresses, truth } = world
+      const absent = machines.find(({ leads }) => !leads)
+      if (leaderOf(world) === undefined || absent === undefined || machines.length > addresses.length) return false
+      const others = machines.filter((machine) => machine !== absent)
+      const replaceNext = (): void => {
+        if (!world.isStorm) return restart(absent)
+        const old = others.shift()
+        if (old === undefined) return finish(world, absent)
+        const added = world.addMachine()
+        added.start()
+        const settle = () => onceSo(world, () => truth.areMembersSettled, replaceNext)
+        const removeOld = () => remove(world, old, settle)
+        onceSo(world, () => isMember(world, added), removeOld)
+      }
+      keepDown(absent)
+      replaceNext()
+      return true
+    },
+  }
+}
+
+/** Calls `then` when the member has been removed, or the storm is over. */
+function remove(world: World, machine: Machine, then: () => void): void {
+  const isRemoved = () => !isMember(world, machine)
+  if (!world.isStorm || isRemoved()) return then()
+  leaderOf(world)?.engine?.changeMembers({ type: 'remove', address: machine.address })
+  onceSo(world, isRemoved, () => remove(world, machine, then), REPEAT_MS)
+}
+
+/** Calls `then` when the condition holds, the storm is over, or `msMax` has passed. */
+function onceSo(world: World, condition: () => boolean, then: () => void, msMax = Number.POSITIVE_INFINITY): void {
+  world.schedule.onceSo(() => !world.isStorm || condition(), msMax, then)
+}
+
+function keepDown(machine: Machine): void {
+  machine.crash()
+  machine.mayStart = false
+}
+
+function restart(machine: Machine): void {
+  machine.mayStart = true
+  machine.start()
+}
