@@ -3,7 +3,6 @@ export { grpcPeers } from './grpc.ts'
 export { createMemoryNetwork } from './memory-network.ts'
 export type { Link, Network, NetworkEvents, Traffic } from './network.ts'
 export { connectPeers, type NetworkPeers } from './network-peers.ts'
-export { rehearseLoss } from './rehearsal.ts'
 export type {
   FormMessage,
   PeerEvents,

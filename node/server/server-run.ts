@@ -7,7 +7,7 @@ import { clientsMax, descriptorsMax } from '../connections/index.ts'
 import { Forwarder, serveForwarded } from '../forward/index.ts'
 import type { Metrics } from '../metrics/index.ts'
 import { mayFound, openData, placeOfData, reportDamage, tellDeletion } from '../open-data.ts'
-import { connectPeers, grpcPeers, type PeerTransportFactory, rehearseLoss } from '../peer/index.ts'
+import { connectPeers, grpcPeers, type PeerTransportFactory } from '../peer/index.ts'
 import { Node } from '../runtime/node.ts'
 import { postgresOf, type Settings, type UsageError, usage } from '../settings/index.ts'
 import { reasonOf } from '../shared/reason.ts'
@@ -254,13 +254,8 @@ export class ServerRun {
 
   /** The transport between nodes: that of `network`, or `usual`. */
   async #connectPeers(usual: () => PeerTransportFactory): Promise<PeerTransportFactory> {
-    const { network, address, addresses } = this.#settings
-    if (network === undefined) {
-      const tell = (error: unknown) => this.#log.debug({ err: error }, 'the loss of a peer could not be rehearsed')
-      // The first loss takes long to handle, because V8 must compile the code for it. So do that before clients wait.
-      if (addresses.length > 1) await rehearseLoss().catch(tell)
-      return usual()
-    }
+    const { network, address } = this.#settings
+    if (network === undefined) return usual()
     const connected = await connectPeers(network, address)
     this.#releases.push(() => connected.close())
     return connected.peers

@@ -1,7 +1,6 @@
 import { format } from 'node:util'
 import type { Logger } from 'pino'
 import { keepTicksFast } from '../../proto/fast-ticks.ts'
-import { rehearseLoss } from '../peer/index.ts'
 import { parseSettings, type Settings, UsageError } from '../settings/index.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { keepHeapHeadroom } from './heap-headroom.ts'
@@ -9,8 +8,6 @@ import { openLog } from './log.ts'
 import { type ServerEnd, ServerRun } from './server-run.ts'
 import { isJournal, notifyReady, withPriority } from './service-manager.ts'
 import type { StopSignals } from './stop-signals.ts'
-
-export { rehearseLoss }
 
 /** pino's level. */
 const ERROR = 50
