@@ -7,7 +7,7 @@ import { Script } from 'node:vm'
 import * as lmdb from 'lmdb'
 
 // The build bundles server.ts and its imports into one script (.ci/bundle.mjs), and stores the code that V8 compiled
-// while the script was loaded and the loss of a peer was rehearsed. Starting from these two files takes half the CPU
+// while the script was loaded. Starting from these two files takes half the CPU
 // time of finding, reading and compiling hundreds of modules.
 
 const SCRIPT = fileURLToPath(new URL('./server.cjs', import.meta.url))
@@ -35,11 +35,7 @@ export function serverScript(): Script {
 /** Run by the build: compiles the script and stores the compiled code for later starts. */
 export async function compileServer(): Promise<void> {
   const script = serverScript()
-  // V8 stores only functions that have been called, so call what a peer's loss calls. Without a network this fails, and
-  // fewer functions are stored.
   await run(script)
-    .rehearseLoss()
-    .catch(() => undefined)
   const compiled = script.createCachedData()
   writeFileSync(COMPILED, Buffer.concat([digest(readFileSync(SCRIPT), compiled), compiled]))
 }
