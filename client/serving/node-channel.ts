@@ -1,8 +1,7 @@
 import { MessageChannel } from 'node:worker_threads'
-import { type ChannelCredentials, status } from '@grpc/grpc-js'
+import type { ChannelCredentials } from '@grpc/grpc-js'
 import { unshared } from '../../proto/encode.ts'
-import type { Headers } from '../../proto/http2/hpack.ts'
-import type { Status } from '../../proto/http2/stream.ts'
+import { OK } from '../../proto/grpc/status.ts'
 import type { NodeMessage, ThreadCall } from '../../proto/thread-call.ts'
 import type { Channel } from '../session/channel.ts'
 import { channelOf, mayHaveArrived } from '../session/grpc.ts'
@@ -28,12 +27,12 @@ interface NodeAccess {
 export function nodeChannel({ address, callNode, token, credentials }: NodeAccess): Channel {
   const channel = channelOf(address, credentials, (method, events) => {
     const { port1: port, port2 } = new MessageChannel()
-    let ending = WITHOUT_CAUSE
+    let ending = OK
     port.on('message', (message: NodeMessage) => {
       if (message instanceof Uint8Array) events.message(Buffer.from(message.buffer, message.byteOffset, message.length))
       else if (message === null) port.postMessage(null)
-      else if ('headers' in message) events.accepted(message.headers as Headers)
-      else ending = message.ending ?? WITHOUT_CAUSE
+      else if ('headers' in message) events.accepted(message.headers)
+      else ending = message.ending ?? OK
     })
     port.on('close', () => events.ended(ending, mayHaveArrived(ending.details)))
     callNode({ method, token, port: port2 })
@@ -53,5 +52,3 @@ export function nodeChannel({ address, callNode, token, credentials }: NodeAcces
     },
   }
 }
-
-const WITHOUT_CAUSE: Status = { code: status.OK, details: '' }

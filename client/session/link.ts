@@ -1,6 +1,6 @@
-import { type ChannelCredentials, status } from '@grpc/grpc-js'
-import { type CallEvents, type OutgoingCall, OutgoingConnection } from '../../proto/http2/outgoing.ts'
-import { nextTick } from '../../proto/timers.ts'
+import type { ChannelCredentials } from '@grpc/grpc-js'
+import { OutgoingConnection } from '../../proto/grpc/outgoing.ts'
+import { type CallEvents, OutgoingCall } from '../../proto/grpc/outgoing-call.ts'
 import { LIMITS } from '../limits.ts'
 
 /** The connection to one server, which is made when a call needs it, and again after it has ended. */
@@ -34,8 +34,9 @@ export class Link {
   call(path: string, events: CallEvents): OutgoingCall {
     const details = this.#failure
     if (details === undefined) return this.#connected().call(path, events)
-    nextTick(() => events.ended({ code: status.UNAVAILABLE, details }, false))
-    return FAILED
+    const failed = new OutgoingCall(events)
+    failed.cancel(details)
+    return failed
   }
 
   /** Connects in advance, and again whenever the connection is lost. */
@@ -93,5 +94,3 @@ export class Link {
     this.#timer = setTimeout(run, ms).unref()
   }
 }
-
-const FAILED: OutgoingCall = { write: () => {}, end: () => {}, cancel: () => {} }

@@ -90,7 +90,7 @@ export class Gate {
     return mayEnter === null ? new ServerInterceptingCall(call) : new GuardedCall(this, call, responseStream, mayEnter)
   }
 
-  /** Does for a call on a direct connection or from another thread what `interceptor` does for those of grpc-js. */
+  /** Does for a call that `proto/grpc` carries, or that comes from another thread, what `interceptor` does for those of grpc-js. */
   enter(call: DirectCall, enter: () => void): void {
     const mayEnter = this.#ruleFor(call.path)
     if (mayEnter === null) return enter()

@@ -1,13 +1,13 @@
-import { constants, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2'
+import { constants, type IncomingHttpHeaders, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
-import { status } from '@grpc/grpc-js'
+import { type ConnectionInjector, status } from '@grpc/grpc-js'
+import { CONNECTION_WINDOW_BYTES } from '../../proto/grpc/limits.ts'
 import { breakWhenSilent } from '../../proto/silence.ts'
-import { LIMITS } from '../shared/limits.ts'
+import { Relay } from './relay.ts'
 
-/**
- * A connection is closed if nothing arrives for this many ms. Idle clients are pinged every 20 s, or ping themselves on a
- * direct connection, so a live one always sends something.
- */
+/** A client is pinged when nothing has arrived for this many ms, so that a live one always sends something. */
+const PING_MS = 20_000
+/** A connection is closed if nothing arrives for this many ms. */
 const SILENT_MS_MAX = 60_000
 
 /**
@@ -22,33 +22,15 @@ const LEAVE_MS = 5_000
 
 const LAST_STREAM_MAX = 2 ** 31 - 1
 
-/** What is sent on a connection beside its calls. */
-export interface Signals {
-  /** Increases the flow-control window, which needs no response. */
-  showLife(): void
-  /** The client makes further calls on a new connection. */
-  goAway(): void
-}
-
-/** The signals of a connection that grpc-js serves. */
-export function signalsOf(session: ServerHttp2Session): Signals {
-  let windowBytes: number = LIMITS.connectionWindowBytes
-  session.setLocalWindowSize(windowBytes)
-  return {
-    showLife: () => {
-      windowBytes += 1
-      if (!session.destroyed) session.setLocalWindowSize(windowBytes)
-    },
-    goAway: () => {
-      if (!session.destroyed) session.goaway(constants.NGHTTP2_NO_ERROR, LAST_STREAM_MAX)
-    },
-  }
-}
-
 /** One incoming connection. */
 export class Connection {
-  readonly socket: Socket
-  readonly #signals: Signals
+  /** The TCP socket, which is below TLS if there is any. */
+  readonly carrier: Socket
+  readonly #session: ServerHttp2Session
+  readonly #injector: ConnectionInjector
+  /** Created for the first call that grpc-js serves. */
+  #relay: Relay | undefined
+  #windowBytes = CONNECTION_WINDOW_BYTES
   #read = 0
   #written = 0
   #brokenOff = 0
@@ -56,10 +38,36 @@ export class Connection {
   #isRetired = false
   #isDismissed = false
 
-  constructor(socket: Socket, signals: Signals) {
-    this.socket = socket
-    this.#signals = signals
-    breakWhenSilent(socket, SILENT_MS_MAX)
+  constructor(session: ServerHttp2Session, carrier: Socket, injector: ConnectionInjector) {
+    this.carrier = carrier
+    this.#session = session
+    this.#injector = injector
+    session.setLocalWindowSize(this.#windowBytes)
+    session.on('error', () => carrier.destroy())
+    carrier.once('close', () => this.#relay?.close())
+    breakWhenSilent(carrier, SILENT_MS_MAX, (silentMs) => {
+      if (silentMs === PING_MS && !session.destroyed) session.ping(() => undefined)
+    })
+  }
+
+  /** Lets grpc-js serve a call of this connection. */
+  relay(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+    if (this.#relay?.isUsable !== true) {
+      this.#relay?.close()
+      this.#relay = new Relay(this.#injector)
+    }
+    this.#relay.pass(stream, headers)
+  }
+
+  /** Accepts no further calls, and closes the connection when the current ones have ended. */
+  drain(): void {
+    this.#session.close()
+  }
+
+  /** Closes the connection immediately. */
+  destroy(): void {
+    this.#session.destroy()
+    this.carrier.destroy()
   }
 
   /**
@@ -67,8 +75,12 @@ export class Connection {
    * a large message on a slow line, so without other data it would take this node for dead.
    */
   showProgress(): void {
-    const { bytesRead, bytesWritten } = this.socket
-    if (bytesRead !== this.#read && bytesWritten === this.#written) this.#signals.showLife()
+    const { bytesRead, bytesWritten } = this.carrier
+    if (bytesRead !== this.#read && bytesWritten === this.#written && !this.#session.destroyed) {
+      // A window update needs no response.
+      this.#windowBytes += 1
+      this.#session.setLocalWindowSize(this.#windowBytes)
+    }
     this.#read = bytesRead
     this.#written = bytesWritten
   }
@@ -78,8 +90,8 @@ export class Connection {
     if (this.#isDismissed) return
     this.#isDismissed = true
     this.#retire()
-    const timer = setTimeout(() => this.socket.destroy(), LEAVE_MS)
-    this.socket.once('close', () => clearTimeout(timer))
+    const timer = setTimeout(() => this.carrier.destroy(), LEAVE_MS)
+    this.carrier.once('close', () => clearTimeout(timer))
   }
 
   /**
@@ -96,7 +108,7 @@ export class Connection {
   }
 
   #retire(): void {
-    if (!this.#isRetired) this.#signals.goAway()
+    if (!this.#isRetired && !this.#session.destroyed) this.#session.goaway(constants.NGHTTP2_NO_ERROR, LAST_STREAM_MAX)
     this.#isRetired = true
   }
 }

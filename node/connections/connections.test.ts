@@ -1,23 +1,29 @@
 import { once } from 'node:events'
-import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from 'node:http2'
+import { type ClientHttp2Session, connect, constants, type IncomingHttpHeaders } from 'node:http2'
 import { connect as connectSocket, type Socket } from 'node:net'
 import { promisify } from 'node:util'
-import { credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js'
+import {
+  compressionAlgorithms,
+  credentials,
+  Metadata,
+  type ServerDuplexStream,
+  type ServiceError,
+  status,
+} from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { hostOf, portOf } from '../../proto/address.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
 import { ForwardService, PeerFrame, type PeerHello, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import { ClientFrame, type ExecuteRequest, StoreClient, StoreService } from '../../proto/gen/decree/v1/store.ts'
-import { OPENINGS, STREAM_WINDOW_BYTES } from '../../proto/http2/frames.ts'
-import { OutgoingConnection } from '../../proto/http2/outgoing.ts'
-import type { Status } from '../../proto/http2/stream.ts'
-import { listen } from '../../proto/testing/addresses.ts'
-import { nextTurn } from '../../proto/timers.ts'
+import { CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES } from '../../proto/grpc/limits.ts'
+import { frameMessage } from '../../proto/grpc/messages.ts'
+import { OutgoingConnection } from '../../proto/grpc/outgoing.ts'
+import type { Status } from '../../proto/grpc/status.ts'
+import { drawHosts } from '../../proto/testing/names.ts'
 import { serveClients } from '../api/index.ts'
 import { COMMITTED, FakeHandler } from '../api/testing/fixture.ts'
 import { grpcPeers } from '../peer/index.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { takeConnections } from './connections.ts'
 import { NodeServer } from './node-server.ts'
 
 const CLIENTS_MAX = 4
@@ -31,7 +37,6 @@ describe('the connections of a server', () => {
   let server: NodeServer
   let address: string
   let full: number
-  let countClients: () => number
   let ends: (() => void)[]
 
   beforeEach(async () => {
@@ -40,8 +45,13 @@ describe('the connections of a server', () => {
     server = new NodeServer()
     const peers = grpcPeers(server)
     serveClients(server, handler)
-    address = await listen(server)
-    countClients = takeConnections(server, CLIENTS_MAX, () => (full += 1))
+    const [host] = drawHosts(1)
+    const port = await server.listen(`${host}:0`, {
+      clientsMax: CLIENTS_MAX,
+      onFull: () => (full += 1),
+      protection: null,
+    })
+    address = `${host}:${port}`
     const transport = peers(address, { received: () => {}, unreachable: () => {}, misbehaved: () => {} })
     ends = [() => server.forceShutdown(), () => void transport.close()]
   })
@@ -66,12 +76,10 @@ describe('the connections of a server', () => {
     return opened.map(({ session }) => session)
   }
 
-  function call(session: ClientHttp2Session, path: string, message: Uint8Array) {
-    const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' })
+  function call(session: ClientHttp2Session, path: string, message: Uint8Array, more: object = {}) {
+    const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc', ...more })
     stream.on('error', () => undefined).resume()
-    const head = Buffer.alloc(5)
-    head.writeUInt32BE(message.length, 1)
-    stream.write(Buffer.concat([head, message]))
+    stream.write(frameMessage(message))
     return stream
   }
 
@@ -82,14 +90,17 @@ describe('the connections of a server', () => {
     })
   }
 
-  function newClient(): StoreClient {
-    const client = new StoreClient(address, credentials.createInsecure(), { 'grpc.use_local_subchannel_pool': 1 })
+  function newClient(options: object = {}): StoreClient {
+    const client = new StoreClient(address, credentials.createInsecure(), {
+      'grpc.use_local_subchannel_pool': 1,
+      ...options,
+    })
     ends.push(() => client.close())
     return client
   }
 
-  /** Makes a call on a direct connection of its own. Resolves when it is accepted, or with the status that ends it before. */
-  function callDirectly(path: string, message: Uint8Array) {
+  /** Makes a call as the library does, on a new connection. Resolves when it is accepted, or with the status that ends it before. */
+  function callStream(path: string, message: Uint8Array) {
     const connection = new OutgoingConnection(address, PLAIN_CREDENTIALS)
     ends.push(() => connection.close())
     return new Promise<Status | { readonly connection: OutgoingConnection; end(): void }>((resolve) => {
@@ -101,54 +112,78 @@ describe('the connections of a server', () => {
     })
   }
 
-  it('go around grpc-js if they begin as those of Decree do, even byte by byte', async () => {
-    await openClients(1)
-    expect(server.direct.size).toBe(0)
-    const socket = connectSocket({ port: portOf(address), host: hostOf(address), noDelay: true })
-    ends.push(() => socket.destroy())
-    for (const byte of OPENINGS.client) {
-      await promisify(socket.write.bind(socket))(Buffer.of(byte))
-      await nextTurn()
-    }
-    await until(() => expect(server.direct.size).toBe(1))
-    socket.destroy()
-    await until(() => expect([server.direct.size, countClients()]).toEqual([0, 1]))
+  it('pass compressed calls to grpc-js, even those of streams', async () => {
+    handler.answer = () => COMMITTED
+    const client = newClient({ 'grpc.default_compression_algorithm': compressionAlgorithms.gzip })
+    expect(await execute(client)).toBe('committed')
+    const session = client.session()
+    session.write(ClientFrame.decode(GREETING))
+    session.resume().end()
+    expect(await once(session, 'status')).toMatchObject([{ code: status.OK }])
   })
 
-  it('that are direct serve only streams, and are counted and refused as others are', async () => {
-    expect(await callDirectly(StoreService.execute.path, Buffer.alloc(0))).toMatchObject({ code: status.UNIMPLEMENTED })
-    for (let count = 1; count < CLIENTS_MAX; count += 1) {
-      expect(await callDirectly(StoreService.session.path, GREETING)).toHaveProperty('connection')
+  it('end a stream at its deadline', async () => {
+    const { session } = await open()
+    const stream = call(session, StoreService.session.path, GREETING, { 'grpc-timeout': '200m' })
+    const [trailers] = await once(stream, 'trailers')
+    expect(trailers['grpc-status']).toBe(String(status.DEADLINE_EXCEEDED))
+  })
+
+  it('report unknown methods', async () => {
+    for (const path of ['/test/Unknown', ForwardService.pass.path]) {
+      const { session } = await open()
+      const [headers] = await once(call(session, path, Buffer.alloc(0)), 'response')
+      expect(headers['grpc-status']).toBe(String(status.UNIMPLEMENTED))
     }
-    expect(await callDirectly(StoreService.session.path, GREETING)).toEqual({
+  })
+
+  it.each(['reset', 'disconnected'])('cancel a call in grpc-js when its client has %s', async (how) => {
+    const events: string[] = []
+    const handle = (served: ServerDuplexStream<Buffer, Buffer>) => {
+      for (const event of ['data', 'cancelled']) served.on(event, () => events.push(event))
+    }
+    server.addService({ handle: { ...ForwardService.pass, path: '/test/Handle' } }, { handle })
+    const { session, socket } = await open()
+    const stream = call(session, '/test/Handle', Buffer.alloc(0))
+    await until(() => expect(events).toEqual(['data']))
+    if (how === 'reset') stream.close(constants.NGHTTP2_CANCEL)
+    else socket.destroy()
+    await until(() => expect(events).toEqual(['data', 'cancelled']))
+  })
+
+  it('refuse the streams of the library where there are too many, but not those of nodes', async () => {
+    for (let count = 0; count < CLIENTS_MAX; count += 1) {
+      expect(await callStream(StoreService.session.path, GREETING)).toHaveProperty('connection')
+    }
+    expect(await callStream(StoreService.session.path, GREETING)).toEqual({
       code: status.UNAVAILABLE,
       details: 'It serves 4 connections, as many as its limit on open files has room for.',
     })
     const hello = { protocolVersion: 1, address: '127.0.0.9:1', liveness: true }
     const frame = PeerFrame.encode({ hello, messages: [] }).finish()
-    expect(await callDirectly(PeerService.exchange.path, frame)).toHaveProperty('connection')
-    expect(countClients()).toBe(CLIENTS_MAX)
+    expect(await callStream(PeerService.exchange.path, frame)).toHaveProperty('connection')
+    expect(server.clients).toBe(CLIENTS_MAX)
   })
 
-  it('that are direct end only the call whose handler throws', async () => {
+  it('end only the call whose handler throws', async () => {
     server.addService(ForwardService, {
       pass: () => {
         throw new Error('a defect')
       },
     })
-    expect(await callDirectly(ForwardService.pass.path, Buffer.alloc(0))).toEqual({
+    expect(await callStream(ForwardService.pass.path, Buffer.alloc(0))).toEqual({
       code: status.UNKNOWN,
       details: 'The call could not be served: a defect',
     })
-    expect(await callDirectly(StoreService.session.path, GREETING)).toHaveProperty('connection')
+    expect(await callStream(StoreService.session.path, GREETING)).toHaveProperty('connection')
   })
 
-  it('that are direct take no more calls when the server stops, and end after the last one', async () => {
-    const made = await callDirectly(StoreService.session.path, GREETING)
+  it('take no more calls when the server stops, and end after the last one', async () => {
+    const made = await callStream(StoreService.session.path, GREETING)
     if (!('connection' in made)) throw new Error(made.details)
     const stopped = promisify(server.tryShutdown.bind(server))()
     await until(() => expect(made.connection.isUsable).toBe(false))
-    expect(server.direct.size).toBe(1)
+    expect(server.clients).toBe(1)
     made.end()
     await stopped
   })
@@ -156,16 +191,15 @@ describe('the connections of a server', () => {
   it('that have said nothing do not delay the end of the server', async () => {
     const socket = connectSocket(portOf(address), hostOf(address))
     ends.push(() => socket.destroy())
-    await until(() => expect(countClients()).toBe(1))
-    const [accepted] = server.opening
-    server.forceShutdown()
-    expect(accepted?.destroyed).toBe(true)
+    await until(() => expect(server.clients).toBe(1))
+    await promisify(server.tryShutdown.bind(server))()
+    await until(() => expect(server.clients).toBe(0))
   })
 
   it('take a large decree without asking for permission, and more on other streams', async () => {
     const { session } = await open()
     await until(() => expect(session.remoteSettings.initialWindowSize).toBe(STREAM_WINDOW_BYTES))
-    await until(() => expect(session.state.remoteWindowSize).toBe(LIMITS.connectionWindowBytes))
+    await until(() => expect(session.state.remoteWindowSize).toBe(CONNECTION_WINDOW_BYTES))
   })
 
   it('are refused with the reason where there are too many, until others are closed', async () => {
@@ -175,7 +209,7 @@ describe('the connections of a server', () => {
     expect(refused.code).toBe(status.UNAVAILABLE)
     expect(refused.details).toBe('It serves 4 connections, as many as its limit on open files has room for.')
     expect(full).toBe(1)
-    expect(countClients()).toBe(CLIENTS_MAX)
+    expect(server.clients).toBe(CLIENTS_MAX)
     others[0]?.close()
     await until(async () => expect(await execute(newClient())).toBe('committed'))
   })
@@ -208,7 +242,7 @@ describe('the connections of a server', () => {
     const greet = async (hello?: PeerHello) => {
       const frame = PeerFrame.encode({ hello, messages: [] }).finish()
       await once(call(session, PeerService.exchange.path, frame), 'response')
-      return countClients()
+      return server.clients
     }
     const hello = { protocolVersion: 1, address: '127.0.0.9:1', liveness: true }
     expect(await greet()).toBe(1)

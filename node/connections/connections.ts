@@ -1,19 +1,16 @@
-import type { Http2Server, IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
+import { type IncomingHttpHeaders, performServerHandshake, type ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
-import type { TLSSocket } from 'node:tls'
-import { status } from '@grpc/grpc-js'
+import { type ConnectionInjector, status } from '@grpc/grpc-js'
 import { KVService } from '../../proto/gen/client.ts'
 import { ForwardService, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import { StoreService } from '../../proto/gen/decree/v1/store.ts'
-import { Http2Connection } from '../../proto/http2/connection.ts'
-import { STREAM_WINDOW_BYTES } from '../../proto/http2/frames.ts'
-import type { Status } from '../../proto/http2/stream.ts'
+import { IncomingCall } from '../../proto/grpc/incoming-call.ts'
+import { SESSION_OPTIONS } from '../../proto/grpc/limits.ts'
+import { isOpen, sendStatus } from '../../proto/grpc/status.ts'
 import { Admission } from './admission.ts'
-import { Connection, signalsOf } from './connection.ts'
-import { DirectCall } from './direct-call.ts'
-import type { NodeServer } from './node-server.ts'
-import { type Protocol, readOpening } from './opening.ts'
-import { listenersOf, type Protection, refuseCall, SecureListener } from './secure-listener.ts'
+import { Connection } from './connection.ts'
+import { peekFirstByte } from './first-byte.ts'
+import { type Protection, SecureListener } from './secure-listener.ts'
 import { TaskQueue } from './task-queue.ts'
 
 /** Interval in ms at which connections are checked for incoming data. */
@@ -22,183 +19,133 @@ const LOOK_MS = 500
 /** Calls from other nodes. They are served at once, and do not count as clients when the other end has proved to be a node. */
 const OF_PEERS: ReadonlySet<string> = new Set([PeerService.exchange.path, ForwardService.pass.path])
 
+/** The streams of clients. Like the calls from other nodes, they carry many small messages, and are served without grpc-js. */
+const CLIENT_STREAMS: ReadonlySet<string> = new Set([StoreService.session.path, StoreService.watch.path])
+
 /** Calls that are refused if there are too many clients. Calls for monitoring are still answered. */
-const OF_CLIENTS: ReadonlySet<string> = new Set([
-  StoreService.session.path,
-  StoreService.execute.path,
-  StoreService.watch.path,
-  KVService.execute.path,
-])
+const OF_CLIENTS: ReadonlySet<string> = new Set([...CLIENT_STREAMS, StoreService.execute.path, KVService.execute.path])
+
+/** Which connections are accepted. */
+export interface ConnectionPolicy {
+  readonly clientsMax: number
+  /** Called when there are `clientsMax` clients and further ones are refused. */
+  readonly onFull: () => void
+  /** Null: without TLS. */
+  readonly protection: Protection | null
+}
+
+/** Where calls are served. */
+interface Services {
+  /** Serves a stream of a client or of another node. */
+  serve(call: IncomingCall): void
+  /** Leads to grpc-js, which serves all other calls. */
+  readonly injector: ConnectionInjector
+}
 
 /**
- * Takes over the connections made to `server`. It limits their number, how many are handled per turn of the event loop,
- * how long they may be silent, and how much data may be in flight; grpc-js leaves this to the defaults of Node.js. Must
- * be called in the same turn of the event loop in which the server began to listen. `onFull` is called when there are
- * `clientsMax` clients and further ones are refused. `protection`: null: without TLS. Returns a function that counts the
- * clients.
+ * The incoming connections of a node. It limits their number, how many are handled per turn of the event loop, how long they may be
+ * silent, and how much data may be in flight.
  */
-export function takeConnections(
-  server: NodeServer,
-  clientsMax: number,
-  onFull: () => void,
-  protection: Protection | null = null,
-): () => number {
-  const listeners = [...listenersOf(server)]
-  const secured = protection === null ? null : new SecureListener(server, protection)
-  const limits: Limits = { admission: new Admission(clientsMax, onFull), tasks: new TaskQueue(), clientsMax, secured }
-  const open = new Set<Connection>()
-  let accepted: Socket
-  /** `carrier`: the socket below TLS, or else `socket` itself. `serve` leaves the connection to grpc-js. */
-  const begin = (socket: Socket, carrier: Socket, protocol: Protocol, serve: () => void): void => {
-    accepted = carrier
-    server.opening.delete(carrier)
-    if (socket.destroyed || carrier.destroyed) return
-    if (protocol === 'direct') takeDirect(server, socket, carrier, open, limits)
-    else serve()
+export class Connections {
+  readonly #services: Services
+  readonly #clientsMax: number
+  readonly #admission: Admission
+  readonly #secured: SecureListener | null
+  readonly #tasks = new TaskQueue()
+  /** The sockets that are not served yet, or that are being refused. */
+  readonly #opening = new Set<Socket>()
+  readonly #open = new Set<Connection>()
+  readonly #timer = setInterval(() => this.#check(), LOOK_MS).unref()
+
+  constructor(services: Services, { clientsMax, onFull, protection }: ConnectionPolicy) {
+    this.#services = services
+    this.#clientsMax = clientsMax
+    this.#admission = new Admission(clientsMax, onFull)
+    this.#secured = protection && new SecureListener(protection, (socket, carrier) => this.#serve(socket, carrier))
   }
-  for (const listener of listeners) {
-    interpose(listener, 'connection', (serve, socket: Socket) => {
-      // While the connection waits, nothing else listens for its errors.
-      socket.on('error', () => undefined)
-      if (!limits.admission.admit(socket)) return
-      server.opening.add(socket)
-      socket.once('close', () => server.opening.delete(socket))
-      readOpening(socket, (protocol) => {
-        const plain = () => begin(socket, socket, protocol, serve)
-        limits.tasks.run(() =>
-          secured === null || socket.destroyed ? plain() : secured.enter(socket, protocol, plain),
-        )
+
+  /** The number of connections from clients. */
+  get clients(): number {
+    return this.#admission.clients
+  }
+
+  accept(socket: Socket): void {
+    // An error closes the socket, and everything that depends on the socket listens for that.
+    socket.on('error', () => undefined)
+    if (!this.#admission.admit(socket)) return
+    this.#opening.add(socket)
+    socket.once('close', () => this.#opening.delete(socket))
+    peekFirstByte(socket, (byte) => {
+      this.#tasks.run(() => {
+        if (socket.destroyed) return
+        if (this.#secured === null) this.#serve(socket, socket)
+        else this.#secured.accept(socket, byte)
       })
     })
   }
-  if (secured !== null) {
-    interpose(secured.http2, 'secureConnection', (serve, socket: TLSSocket) => {
-      socket.on('error', () => undefined)
-      const carrier = secured.admit(socket)
-      if (carrier !== null) readOpening(socket, (protocol) => begin(socket, carrier, protocol, serve))
+
+  /** Closes each connection when its calls have ended. */
+  drain(): void {
+    clearInterval(this.#timer)
+    for (const socket of this.#opening) socket.destroy()
+    for (const connection of this.#open) connection.drain()
+  }
+
+  /** Closes all connections immediately. */
+  destroy(): void {
+    this.drain()
+    for (const connection of this.#open) connection.destroy()
+  }
+
+  #check(): void {
+    for (const connection of this.#open) {
+      connection.showProgress()
+      if (this.#secured?.isTrusted(connection.carrier) === false) connection.dismiss()
+    }
+  }
+
+  /** `carrier`: the socket below TLS, or else `socket` itself. */
+  #serve(socket: Socket, carrier: Socket): void {
+    if (socket.destroyed || carrier.destroyed) return
+    const session = performServerHandshake(socket, SESSION_OPTIONS)
+    const connection = new Connection(session, carrier, this.#services.injector)
+    this.#opening.delete(carrier)
+    this.#open.add(connection)
+    carrier.once('close', () => this.#open.delete(connection))
+    session.on('stream', (stream, headers) => {
+      // An error closes the stream, which cancels its call.
+      stream.on('error', () => undefined)
+      if (OF_PEERS.has(headers[':path'] ?? '')) this.#servePeer(new IncomingCall(stream, headers, socket), carrier)
+      else this.#serveClient(stream, headers, socket, connection)
     })
   }
-  for (const listener of secured === null ? listeners : [...listeners, secured.http2]) {
-    // Emitted synchronously within `serve`, so `accepted` is the socket of this session.
-    takeSessions(listener, () => accepted, open, limits)
-  }
-  const timer = setInterval(() => {
-    if (server.isClosed) clearInterval(timer)
-    for (const connection of open) {
-      connection.showProgress()
-      if (secured?.isTrusted(connection.socket) === false) connection.dismiss()
-    }
-  }, LOOK_MS).unref()
-  return () => limits.admission.clients
-}
 
-interface Limits {
-  readonly admission: Admission
-  readonly tasks: TaskQueue
-  readonly clientsMax: number
-  /** Null: without TLS. */
-  readonly secured: SecureListener | null
-}
-
-/** A call that has arrived, on either kind of connection. */
-interface Arrival {
-  readonly path: string
-  serve(): void
-  refuse(why: Status): void
-  /** Calls `accepted` when the service begins to respond. If it refuses the call, it only sends a status. */
-  onAccepted(accepted: () => void): void
-}
-
-/** Serves or refuses a call on the connection that `carrier` carries. */
-function route(call: Arrival, carrier: Socket, { admission, tasks, clientsMax, secured }: Limits): void {
-  if (OF_PEERS.has(call.path)) {
-    if (secured?.isProven(carrier) === false) {
+  #servePeer(call: IncomingCall, carrier: Socket): void {
+    if (this.#secured?.isProven(carrier) === false) {
       return call.refuse({ code: status.UNAUTHENTICATED, details: 'Nodes need a certificate.' })
     }
-    call.onAccepted(() => {
-      if (secured?.mayBeNode(carrier) !== false) admission.isOfPeer(carrier)
+    call.once('accepted', () => {
+      if (this.#secured?.mayBeNode(carrier) !== false) this.#admission.isOfPeer(carrier)
     })
-    return call.serve()
+    this.#services.serve(call)
   }
-  if (admission.isRefused(carrier) && OF_CLIENTS.has(call.path)) {
-    const details = `It serves ${clientsMax} connections, as many as its limit on open files has room for.`
-    return call.refuse({ code: status.UNAVAILABLE, details })
-  }
-  tasks.run(call.serve)
-}
 
-/** Serves a connection without grpc-js. It is in `open` until it is closed. */
-function takeDirect(server: NodeServer, socket: Socket, carrier: Socket, open: Set<Connection>, limits: Limits): void {
-  const direct = new Http2Connection({
-    called: (headers, accept) => {
-      const call = new DirectCall(socket, headers, accept)
-      const arrival: Arrival = {
-        path: call.path,
-        serve: () => call.hasEnded || server.serve(call),
-        refuse: (why) => call.refuse(why),
-        onAccepted: (accepted) => {
-          call.onAccepted = accepted
-        },
-      }
-      route(arrival, carrier, limits)
-    },
-    closed: () => {
-      open.delete(connection)
-      server.direct.delete(direct)
-    },
-  })
-  const connection = new Connection(carrier, direct)
-  open.add(connection)
-  server.direct.add(direct)
-  direct.attach(socket)
-}
-
-/** Watches the connections that grpc-js serves. `accepted` returns the socket of the session that begins. */
-function takeSessions(listener: Http2Server, accepted: () => Socket, open: Set<Connection>, limits: Limits): void {
-  listener.updateSettings({ initialWindowSize: STREAM_WINDOW_BYTES })
-  const connections = new WeakMap<ServerHttp2Session, Connection>()
-  listener.on('session', (session: ServerHttp2Session) => {
-    const connection = new Connection(accepted(), signalsOf(session))
-    connections.set(session, connection)
-    open.add(connection)
-    session.once('close', () => open.delete(connection))
-  })
-  interpose(listener, 'stream', (serve, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
-    const connection = connections.get(stream.session as ServerHttp2Session)
-    if (connection === undefined) return serve()
+  #serveClient(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, socket: Socket, connection: Connection): void {
     const path = headers[':path'] ?? ''
-    stream.on('error', () => undefined)
-    if (!OF_PEERS.has(path)) stream.once('close', () => connection.ended(stream))
-    const arrival: Arrival = {
-      path,
-      serve: () => stream.destroyed || serve(),
-      refuse: ({ code, details }) => refuseCall(stream, code, details),
-      onAccepted: (accepted) => onAccepted(stream, accepted),
+    stream.once('close', () => connection.ended(stream))
+    if (this.#admission.isRefused(connection.carrier) && OF_CLIENTS.has(path)) {
+      const details = `It serves ${this.#clientsMax} connections, as many as its limit on open files has room for.`
+      return sendStatus(stream, { code: status.UNAVAILABLE, details })
     }
-    route(arrival, connection.socket, limits)
-  })
-}
-
-function onAccepted(stream: ServerHttp2Stream, accepted: () => void): void {
-  const respond = stream.respond.bind(stream)
-  stream.respond = (headers, options) => {
-    if (options?.endStream !== true) accepted()
-    respond(headers, options)
+    this.#tasks.run(() => {
+      if (!isOpen(stream)) return
+      if (CLIENT_STREAMS.has(path) && isPlain(headers)) this.#services.serve(new IncomingCall(stream, headers, socket))
+      else connection.relay(stream, headers)
+    })
   }
 }
 
-/** Replaces the event's listeners by `act`. Its argument `serve` calls the original listeners. */
-function interpose<A extends readonly unknown[]>(
-  listener: Http2Server,
-  event: string,
-  act: (serve: () => void, ...about: A) => void,
-): void {
-  const before = listener.listeners(event)
-  listener.removeAllListeners(event)
-  listener.on(event, (...about: unknown[]) => {
-    const serve = () => {
-      for (const hear of before) hear.apply(listener, about)
-    }
-    act(serve, ...(about as unknown as A))
-  })
+/** Whether a call has neither a deadline nor compression, which only grpc-js implements. */
+function isPlain({ 'grpc-timeout': timeout, 'grpc-encoding': encoding = 'identity' }: IncomingHttpHeaders): boolean {
+  return timeout === undefined && encoding === 'identity'
 }

@@ -1,36 +1,33 @@
-import type { Socket } from 'node:net'
-import { Server, type ServerInterceptor, status } from '@grpc/grpc-js'
-import { ForwardService, PeerService } from '../../proto/gen/decree/v1/peer.ts'
-import { StoreService } from '../../proto/gen/decree/v1/store.ts'
-import type { Http2Connection } from '../../proto/http2/connection.ts'
+import { promises as dns } from 'node:dns'
+import { once } from 'node:events'
+import { type AddressInfo, createServer, isIP, type Server as Listener } from 'node:net'
+import { Server, ServerCredentials, type ServerInterceptor, status } from '@grpc/grpc-js'
+import { hostOf, portOf } from '../../proto/address.ts'
+import type { IncomingCall } from '../../proto/grpc/incoming-call.ts'
 import { SERVER_OPTIONS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
-import type { DirectCall } from './direct-call.ts'
-
-/** The methods that direct connections can call. Their handlers encode and decode the messages, and use only what `DirectCall` has. */
-const DIRECT: ReadonlySet<string> = new Set(
-  [StoreService.session, StoreService.watch, PeerService.exchange, ForwardService.pass].map(({ path }) => path),
-)
+import { type ConnectionPolicy, Connections } from './connections.ts'
 
 /** Decides which calls reach their handlers. */
 export interface Guard {
-  /** For the calls of grpc-js. */
+  /** For the calls that grpc-js serves. */
   readonly interceptor: ServerInterceptor
   /** Calls `enter` if the call may be served, and otherwise refuses it. */
-  enter(call: DirectCall, enter: () => void): void
+  enter(call: IncomingCall, enter: () => void): void
 }
 
+/** The handlers of streams encode and decode their messages themselves, and use only the methods that `IncomingCall` has. */
+type StreamHandler = (call: IncomingCall) => void
+
 /**
- * The gRPC server of a node. Once `takeConnections` has been called, it also serves direct connections: those of Decree's own clients and
- * nodes, which carry only streams and go around grpc-js.
+ * The gRPC server of a node. Services are added as on any server of grpc-js, but it listens with `listen` instead of `bindAsync`,
+ * because it manages its connections itself.
  */
 export class NodeServer extends Server {
-  /** The open direct connections. */
-  readonly direct = new Set<Http2Connection>()
-  /** The connections that have not shown yet what they speak. */
-  readonly opening = new Set<Socket>()
   readonly #guard: Guard | undefined
-  readonly #handlers = new Map<string, (call: DirectCall) => void>()
+  readonly #handlers = new Map<string, StreamHandler>()
+  readonly #listeners: Listener[] = []
+  #connections: Connections | undefined
   #isClosed = false
 
   /** Without `guard`, all calls are served. */
@@ -39,22 +36,70 @@ export class NodeServer extends Server {
     this.#guard = guard
   }
 
-  /** Whether it takes no more connections. */
-  get isClosed(): boolean {
-    return this.#isClosed
+  /** The number of connections from clients. */
+  get clients(): number {
+    return this.#connections?.clients ?? 0
   }
 
   /** `addService` calls it for each method. */
   override register: Server['register'] = (path, handler, ...more) => {
     const isNew = super.register(path, handler, ...more)
-    if (isNew && DIRECT.has(path)) this.#handlers.set(path, handler as unknown as (call: DirectCall) => void)
+    if (isNew) this.#handlers.set(path, handler as unknown as StreamHandler)
     return isNew
   }
 
-  serve(call: DirectCall): void {
+  /**
+   * Listens on all IP addresses of the host in `address` (`host:port`), and returns the port. Rejects with the system's error if none
+   * of them can be used. Call it once.
+   */
+  async listen(address: string, policy: ConnectionPolicy): Promise<number> {
+    const host = hostOf(address)
+    const ips = isIP(host) === 0 ? await dns.lookup(host, { all: true }) : [{ address: host }]
+    const injector = this.createConnectionInjector(ServerCredentials.createInsecure())
+    const connections = new Connections({ injector, serve: (call) => this.#serve(call) }, policy)
+    this.#connections = connections
+    let port = portOf(address)
+    const errors: unknown[] = []
+    for (const { address: ip } of ips) {
+      const listener = createServer((socket) => connections.accept(socket))
+      try {
+        await once(listener.listen(port, ip), 'listening')
+        port = (listener.address() as AddressInfo).port
+        this.#listeners.push(listener)
+      } catch (error) {
+        errors.push(error)
+      }
+    }
+    if (this.#listeners.length === 0) throw errors[0]
+    if (this.#isClosed) this.forceShutdown()
+    return port
+  }
+
+  override tryShutdown(done: (error?: Error) => void): void {
+    const closed = this.#stopListening()
+    this.#connections?.drain()
+    void closed.then(() => super.tryShutdown(done))
+  }
+
+  override forceShutdown(): void {
+    void this.#stopListening()
+    this.#connections?.destroy()
+    super.forceShutdown()
+  }
+
+  /** Resolves when all connections are closed. */
+  #stopListening(): Promise<unknown> {
+    this.#isClosed = true
+    return Promise.all(this.#listeners.splice(0).map((listener) => once(listener.close(), 'close')))
+  }
+
+  #serve(call: IncomingCall): void {
     const handler = this.#handlers.get(call.path)
     if (handler === undefined) {
-      return call.refuse({ code: status.UNIMPLEMENTED, details: 'This connection does not serve the method.' })
+      return call.refuse({
+        code: status.UNIMPLEMENTED,
+        details: `The server does not implement the method ${call.path}`,
+      })
     }
     const enter = () => {
       call.resume()
@@ -67,22 +112,5 @@ export class NodeServer extends Server {
     }
     if (this.#guard === undefined) enter()
     else this.#guard.enter(call, enter)
-  }
-
-  override tryShutdown(done: (error?: Error) => void): void {
-    this.#close()
-    for (const connection of this.direct) connection.goAway()
-    super.tryShutdown(done)
-  }
-
-  override forceShutdown(): void {
-    this.#close()
-    for (const connection of this.direct) connection.close()
-    super.forceShutdown()
-  }
-
-  #close(): void {
-    this.#isClosed = true
-    for (const socket of this.opening) socket.destroy()
   }
 }

@@ -1,10 +1,11 @@
-import { createServer, type Http2Server, type ServerHttp2Stream } from 'node:http2'
+import { performServerHandshake } from 'node:http2'
 import type { Socket } from 'node:net'
-import type { TLSSocket } from 'node:tls'
-import { type Server, status } from '@grpc/grpc-js'
+import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls'
+import { status } from '@grpc/grpc-js'
+import { sendStatus } from '../../proto/grpc/status.ts'
 import { distrustOf, type Trust, trustOf } from '../../proto/tls/trust.ts'
 import type { NodeIdentity } from '../tls/identity.ts'
-import type { Protocol } from './opening.ts'
+import { peekFirstByte } from './first-byte.ts'
 
 /** How a node protects its connections. */
 export interface Protection {
@@ -19,6 +20,8 @@ export interface Protection {
 
 /** Time in ms that a refused connection gets to make a call and to receive the reason. */
 const REFUSAL_MS = 1_000
+/** The first byte of a TLS handshake record. No HTTP/2 connection begins with it. */
+const HANDSHAKE = 0x16
 /** A host among the subject alternative names of a certificate. */
 const HOST = /(?:^|, )(?:DNS|IP Address):/
 
@@ -27,45 +30,46 @@ const HOST = /(?:^|, )(?:DNS|IP Address):/
  * answered with the reason why they are refused.
  */
 export class SecureListener {
-  /** The HTTP/2 server for connections with TLS. */
-  readonly http2: Http2Server
   readonly #protection: Protection
+  readonly #serve: (socket: Socket, carrier: Socket) => void
+  /** Performs the handshakes. It does not listen itself. */
+  readonly #tls: Server
+  /** The certificates that `#tls` uses. */
+  #contextOptions: SecureContextOptions
   /** The sockets of connections with TLS, by both their ends. */
   readonly #sockets = new Map<string, Socket>()
   /** By the sockets that carry the connections. A client without a certificate has no `trust`. */
   readonly #others = new WeakMap<Socket, { readonly trust: Trust | null; readonly mayBeNode: boolean }>()
 
-  constructor(server: Server, protection: Protection) {
-    const before = new Set(listenersOf(server))
-    server.createConnectionInjector(protection.identity.credentials)
-    const http2 = [...listenersOf(server)].find((listener) => !before.has(listener))
-    if (http2 === undefined) throw new Error('grpc-js made no server for connections with TLS')
-    this.http2 = http2
+  /** `serve` is called for each connection that is admitted. `carrier` is the socket below TLS, or else `socket` itself. */
+  constructor(protection: Protection, serve: (socket: Socket, carrier: Socket) => void) {
     this.#protection = protection
+    this.#serve = serve
+    this.#contextOptions = protection.identity.serverOptions
+    // Certificates are checked after the handshake, because a failed handshake would not tell the client the reason.
+    const options = { requestCert: true, rejectUnauthorized: false, ALPNProtocols: ['h2'] }
+    this.#tls = createServer({ ...this.#contextOptions, ...options }, (socket) => this.#admit(socket))
+    this.#tls.on('tlsClientError', (_, socket) => socket.destroy())
   }
 
-  /** Passes a new connection on. `serve` serves one without TLS. */
-  enter(socket: Socket, protocol: Protocol, serve: () => void): void {
-    if (protocol === 'tls') this.#secure(socket)
-    else if (this.#protection.isOptional) serve()
+  /** Takes a new connection, whose first byte shows whether it uses TLS. */
+  accept(socket: Socket, firstByte: number | undefined): void {
+    if (firstByte === HANDSHAKE) this.#secure(socket)
+    else if (this.#protection.isOptional) this.#serve(socket, socket)
     else this.#refuse(socket, 'it does not use TLS')
   }
 
-  /**
-   * Returns the socket that carries a connection with TLS. Null: the other end has not proved who it is, so the
-   * connection must not be served.
-   */
-  admit(secured: TLSSocket): Socket | null {
+  #admit(secured: TLSSocket): void {
+    // An error closes the socket, and everything that depends on the socket listens for that.
+    secured.on('error', () => undefined)
     const { raw, subjectaltname = '' } = secured.getPeerCertificate()
     const hasCertificate = raw !== undefined
     if (hasCertificate ? secured.authorized : !this.#protection.certifiesClients) {
       const carrier = this.#sockets.get(endsOf(secured)) ?? secured
       const trust = hasCertificate ? trustOf(secured) : null
       this.#others.set(carrier, { trust, mayBeNode: HOST.test(subjectaltname) })
-      return carrier
-    }
-    this.#refuse(secured, distrustOf(secured))
-    return null
+      peekFirstByte(secured, () => this.#serve(secured, carrier))
+    } else this.#refuse(secured, distrustOf(secured))
   }
 
   /** Whether the connection that `carrier` carries would be admitted again, by its certificate and the present authorities. */
@@ -88,38 +92,23 @@ export class SecureListener {
     const ends = endsOf(socket)
     this.#sockets.set(ends, socket)
     socket.once('close', () => this.#sockets.delete(ends))
-    this.http2.emit('connection', socket)
+    const { serverOptions } = this.#protection.identity
+    if (serverOptions !== this.#contextOptions) this.#tls.setSecureContext(serverOptions)
+    this.#contextOptions = serverOptions
+    this.#tls.emit('connection', socket)
   }
 
   #refuse(socket: Socket, why: string): void {
     this.#protection.onRefused(socket.remoteAddress ?? 'a client', why)
-    refusing(`This node refuses the connection: ${why}.`).emit('connection', socket)
+    const session = performServerHandshake(socket)
+    session.on('error', () => socket.destroy())
+    session.on('stream', (stream) => {
+      stream.on('error', () => undefined)
+      sendStatus(stream, { code: status.UNAUTHENTICATED, details: `This node refuses the connection: ${why}.` })
+    })
     const timer = setTimeout(() => socket.destroy(), REFUSAL_MS)
     socket.once('close', () => clearTimeout(timer))
   }
-}
-
-/** Answers every call on its connections with `why`. */
-function refusing(why: string): Http2Server {
-  const server = createServer()
-  server.on('sessionError', () => undefined)
-  return server.on('stream', (stream: ServerHttp2Stream) => {
-    stream.on('error', () => undefined)
-    refuseCall(stream, status.UNAUTHENTICATED, why)
-  })
-}
-
-/** The HTTP/2 servers within `server`, which grpc-js does not make public. */
-export function listenersOf(server: Server): Iterable<Http2Server> {
-  return (server as unknown as { readonly http2Servers: ReadonlyMap<Http2Server, unknown> }).http2Servers.keys()
-}
-
-/** Responds with a gRPC status, without serving the call. `why` is ASCII text. */
-export function refuseCall(stream: ServerHttp2Stream, code: status, why: string): void {
-  stream.respond(
-    { 'content-type': 'application/grpc+proto', 'grpc-status': code, 'grpc-message': encodeURI(why) },
-    { endStream: true },
-  )
 }
 
 function endsOf({ localAddress, localPort, remoteAddress, remotePort }: Socket): string {

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ChannelCredentials } from '@grpc/grpc-js'
 import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
-import { OutgoingConnection } from '../../proto/http2/outgoing.ts'
+import { OutgoingConnection } from '../../proto/grpc/outgoing.ts'
 import type { ApiHandler, RequestForwarder } from '../api/handler.ts'
 import type { Backing } from '../core/index.ts'
 import { failed, type Request, type Respond, type Response } from '../exec/requests.ts'

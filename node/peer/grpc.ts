@@ -7,7 +7,7 @@ import {
 } from '@grpc/grpc-js'
 import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
 import { type PeerAck, PeerService } from '../../proto/gen/decree/v1/peer.ts'
-import { OutgoingConnection } from '../../proto/http2/outgoing.ts'
+import { OutgoingConnection } from '../../proto/grpc/outgoing.ts'
 import { loggable } from '../../proto/log-text.ts'
 import { RAW_REQUESTS } from '../shared/frames.ts'
 import { encodeFrame, trafficOf } from './frame.ts'

@@ -12,7 +12,7 @@ import {
   serveHealth,
   serveReflection,
 } from '../api/index.ts'
-import { NodeServer, type Protection, takeConnections } from '../connections/index.ts'
+import { NodeServer, type Protection } from '../connections/index.ts'
 import { listen } from './listen.ts'
 import type { ServerLog } from './log.ts'
 import { isExposed } from './protect.ts'
@@ -71,16 +71,15 @@ export class ClientServer {
   /** Listens for clients from now on. Returns a function that counts their connections. */
   async admit({ address, connectionsMax, protection, id }: Entrance): Promise<() => number> {
     const log = this.#log
-    await listen(this.server, address)
     const onFull = () => log.warn({ connections: connectionsMax }, 'no room for more clients; they are refused')
-    const countClients = takeConnections(this.server, connectionsMax, onFull, protection)
+    await listen(this.server, address, { clientsMax: connectionsMax, onFull, protection })
     this.#health.setServing(true)
     log.info(id === undefined ? { address } : { address, id }, 'listening')
     if (protection?.certifiesClients === false) this.#gate.needTokens()
     if (protection === null && isExposed(address)) {
       log.warn({}, 'without TLS, whoever reaches this node can read and change all data')
     }
-    return countClients
+    return () => this.server.clients
   }
 
   /** Health checks say that clients should use another server. */

@@ -1,4 +1,4 @@
-import { MESSAGE_BYTES_MAX, STREAM_WINDOW_BYTES } from '../../proto/http2/frames.ts'
+import { MESSAGE_BYTES_MAX } from '../../proto/grpc/limits.ts'
 
 const KiB = 1024
 const MiB = 1024 * KiB
@@ -19,11 +19,6 @@ export const LIMITS = {
    * written the whole decree.
    */
   decreeBytesMax: 4 * MiB,
-  /**
-   * HTTP/2 flow-control window of a connection of grpc-js: twice that of a stream, so that one full stream does not block the
-   * others.
-   */
-  connectionWindowBytes: 2 * STREAM_WINDOW_BYTES,
   /**
    * File descriptors reserved for the node itself: its data, its log and the threads of Node.js. A node that cannot
    * open its next journal stops.
@@ -115,11 +110,4 @@ export const LIMITS = {
 export const SERVER_OPTIONS = {
   'grpc.max_send_message_length': LIMITS.messageBytesMax,
   'grpc.max_receive_message_length': LIMITS.messageBytesMax,
-  // Makes clients that send nothing else respond to a ping, so that those that are gone are noticed.
-  'grpc.keepalive_time_ms': 20_000,
-  // So long that gRPC never closes a connection for a late ping response; `node/connections` decides by all data that
-  // arrives.
-  'grpc.keepalive_timeout_ms': 600_000,
-  // The server's address comes from the host name alone; DNS may not supply a service config.
-  'grpc.service_config_disable_resolution': 1,
 } as const

@@ -4,22 +4,14 @@ import { connect as connectHttp2 } from 'node:http2'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect as connectTls, createSecureContext } from 'node:tls'
-import { promisify } from 'node:util'
-import {
-  type ChannelCredentials,
-  Client,
-  ServerCredentials,
-  type ServiceDefinition,
-  type ServiceError,
-  status,
-} from '@grpc/grpc-js'
+import { type ChannelCredentials, Client, type ServiceDefinition, type ServiceError, status } from '@grpc/grpc-js'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
 import type { Owner } from '../../client/cli/certificates/sign.ts'
 import { connect } from '../../client/index.ts'
 import { serveClients } from '../../node/api/index.ts'
 import { FakeHandler } from '../../node/api/testing/fixture.ts'
-import { NodeServer, type Protection, takeConnections } from '../../node/connections/index.ts'
+import { NodeServer, type Protection } from '../../node/connections/index.ts'
 import { serveForwarded } from '../../node/forward/index.ts'
 import { grpcPeers } from '../../node/peer/index.ts'
 import { NodeIdentity } from '../../node/tls/identity.ts'
@@ -80,9 +72,10 @@ describe('a node with TLS', () => {
     const peers = grpcPeers(server, undefined, !protection.isOptional)
     serveClients(server, new FakeHandler())
     serveForwarded(server, new FakeHandler())
-    const port = await promisify(server.bindAsync.bind(server))('127.0.0.1:0', ServerCredentials.createInsecure())
     const onRefused = (_: string, why: string) => void refused.push(why)
-    countClients = takeConnections(server, 100, () => undefined, { ...protection, onRefused })
+    const policy = { clientsMax: 100, onFull: () => undefined, protection: { ...protection, onRefused } }
+    const port = await server.listen('127.0.0.1:0', policy)
+    countClients = () => server.clients
     address = `127.0.0.1:${port}`
     const transport = peers(address, { received: () => {}, unreachable: () => {}, misbehaved: () => {} })
     ends.push(

@@ -1,7 +1,5 @@
-import { Server } from '@grpc/grpc-js'
+import { NodeServer } from '../../connections/index.ts'
 import { grpcPeers, type Network, type PeerMessage } from '../../peer/index.ts'
-import { listen } from '../../server/listen.ts'
-import { SERVER_OPTIONS } from '../../shared/limits.ts'
 
 const NODE = '0000000000000001'
 
@@ -9,7 +7,7 @@ const NODE = '0000000000000001'
 export function grpcNetwork(): Network {
   return {
     connect: async (address, events) => {
-      const server = new Server(SERVER_OPTIONS)
+      const server = new NodeServer()
       const transport = grpcPeers(server)(address, {
         received: (message) => events.received(unwrapped(message)),
         unreachable: (peer) => events.unreachable(peer),
@@ -17,7 +15,7 @@ export function grpcNetwork(): Network {
           throw new Error(`${peer} misbehaves: ${why}`)
         },
       })
-      await listen(server, address)
+      await server.listen(address, { clientsMax: Number.POSITIVE_INFINITY, onFull: () => {}, protection: null })
       return {
         send: (peer, bytes, traffic) => transport.send(peer, traffic === 'bulk' ? chunk(bytes) : handoff(bytes)),
         close: async () => {

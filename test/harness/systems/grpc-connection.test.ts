@@ -71,6 +71,6 @@ describe('a light gRPC connection', () => {
     const other = await GrpcConnection.open(address)
     const waiting = other.call('/test/Echo', Buffer.alloc(1))
     other.close()
-    await expect(waiting).rejects.toThrow('The connection was closed.')
+    await expect(waiting).rejects.toThrow('UNAVAILABLE: Connection dropped')
   })
 })

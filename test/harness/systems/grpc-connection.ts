@@ -1,269 +1,69 @@
 import { once } from 'node:events'
-import { connect, type Socket } from 'node:net'
-import { hostOf, portOf } from '../../../proto/address.ts'
-import {
-  ACK,
-  DATA,
-  END_HEADERS,
-  END_STREAM,
-  FIRST_WINDOW_BYTES,
-  frame,
-  GOAWAY,
-  HEAD_BYTES,
-  HEADERS,
-  INITIAL_WINDOW_SIZE,
-  numbersFrame,
-  PADDED,
-  PAYLOAD_BYTES_MAX,
-  PING,
-  PREFACE,
-  RST_STREAM,
-  SETTINGS,
-  UINT31_MAX,
-  WINDOW_UPDATE,
-} from '../../../proto/http2/frames.ts'
-import { encodeHeaders } from '../../../proto/http2/hpack.ts'
-
-// The part of HTTP/2 (RFC 9113) that is needed for many concurrent gRPC calls over one connection, with one response or a
-// stream of them. It uses very little CPU time, because the benchmark should measure the server, not the client.
-// `Http2Connection` is made for a few long calls, and would cost the other systems more for each short one.
+import { type ClientHttp2Session, connect } from 'node:http2'
+import { status } from '@grpc/grpc-js'
+import { CONNECTION_WINDOW_BYTES, SESSION_OPTIONS } from '../../../proto/grpc/limits.ts'
+import { OutgoingCall } from '../../../proto/grpc/outgoing-call.ts'
+import { isOpen, type Status } from '../../../proto/grpc/status.ts'
 
 /** A gRPC status other than OK, or a broken connection. */
 export class GrpcFailure extends Error {
   override readonly name = 'GrpcFailure'
 }
 
-interface Call {
-  readonly resolve: (message: Uint8Array) => void
-  readonly reject: (error: Error) => void
-  /** For a stream of responses: gets each of them. */
-  readonly received?: (message: Uint8Array) => void
-  /** What has arrived of the response, or of the next ones. */
-  chunks: Buffer[]
-  /** For a stream: number of data bytes that its window has lost. */
-  taken: number
-}
-
-/** Size of a gRPC message's header: a compression flag and the length. */
-const MESSAGE_HEADER = 5
-/** The window of a stream is restored after so many bytes. */
-const WINDOW_STEP = 2 ** 20
-
-/** An unencrypted connection to a gRPC server. */
+/**
+ * An unencrypted connection to a gRPC server. It uses less CPU time than grpc-js, because a benchmark should measure the server. Unlike
+ * `OutgoingConnection` it sends no pings, which etcd limits.
+ */
 export class GrpcConnection {
-  readonly #socket: Socket
-  readonly #authority: string
-  readonly #calls = new Map<number, Call>()
-  readonly #headers = new Map<string, Buffer>()
-  #nextStream = 1
-  #received: Buffer = Buffer.alloc(0)
-  #out: Buffer[] = []
-  /** Number of data bytes that the server's flow control currently accepts. */
-  #window = FIRST_WINDOW_BYTES
-  #waiting: { readonly request: Buffer; readonly dataBytes: number }[] = []
-  #failure: Error | null = null
+  readonly #session: ClientHttp2Session
 
   /** `address`: `host:port` */
   static async open(address: string): Promise<GrpcConnection> {
-    const socket = connect({ host: hostOf(address), port: portOf(address), noDelay: true })
-    await once(socket, 'connect')
-    return new GrpcConnection(socket, address)
+    const session = connect(`http://${address}`, SESSION_OPTIONS)
+    await once(session, 'remoteSettings')
+    return new GrpcConnection(session)
   }
 
-  private constructor(socket: Socket, authority: string) {
-    this.#socket = socket
-    this.#authority = authority
-    socket.on('data', (chunk) => this.#receive(chunk))
-    socket.on('error', (error) => this.#fail(error))
-    socket.on('close', () => this.#fail(new GrpcFailure('The connection was closed.')))
-    const settings = Buffer.alloc(6)
-    settings.writeUInt16BE(INITIAL_WINDOW_SIZE)
-    settings.writeUInt32BE(UINT31_MAX, 2)
-    socket.write(PREFACE)
-    this.#send(frame(SETTINGS, 0, 0, settings))
-    this.#widen(UINT31_MAX - FIRST_WINDOW_BYTES)
+  private constructor(session: ClientHttp2Session) {
+    this.#session = session
+    session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
+    // An error also ends every call, which reports it.
+    session.on('error', () => undefined)
   }
 
-  /**
-   * Calls the method at `path` with an encoded message, and returns the encoded response. Throws `GrpcFailure`. The message
-   * must be smaller than 32 KiB: it is only sent as a whole, and a server may restore its window only when half of it is used.
-   */
-  call(path: string, message: Uint8Array): Promise<Uint8Array> {
-    if (this.#failure !== null) return Promise.reject(this.#failure)
-    const stream = this.#nextStream
-    this.#nextStream += 2
-    const body = bodyOf(message)
-    const frames = [frame(HEADERS, END_HEADERS, stream, this.#headersOf(path))]
-    for (let at = 0; at < body.length; at += PAYLOAD_BYTES_MAX) {
-      const end = at + PAYLOAD_BYTES_MAX
-      frames.push(frame(DATA, end < body.length ? 0 : END_STREAM, stream, body.subarray(at, end)))
-    }
-    const request = Buffer.concat(frames)
+  /** Calls the method at `path` with an encoded message, and returns the encoded response. Rejects with `GrpcFailure`. */
+  call(path: string, request: Uint8Array): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
-      this.#calls.set(stream, { resolve, reject, chunks: [], taken: 0 })
-      if (this.#waiting.length > 0 || this.#window < body.length)
-        this.#waiting.push({ request, dataBytes: body.length })
-      else this.#transmit(request, body.length)
+      let response: Uint8Array | undefined
+      const call = new OutgoingCall({
+        message: (bytes) => {
+          response = bytes
+        },
+        ended: (how) => (how.code === status.OK && response !== undefined ? resolve(response) : reject(failureOf(how))),
+      })
+      this.#start(call, path, [request])
+      call.end()
     })
   }
 
-  /**
-   * Opens a call in which the server sends any number of responses. The requests must fit into the server's first window,
-   * so this must precede other calls. Rejects with `GrpcFailure` when the call ends.
-   */
-  stream(path: string, messages: readonly Uint8Array[], received: (message: Uint8Array) => void): Promise<Uint8Array> {
-    if (this.#failure !== null) return Promise.reject(this.#failure)
-    const stream = this.#nextStream
-    this.#nextStream += 2
-    const bodies = messages.map(bodyOf)
-    const dataBytes = bodies.reduce((bytes, body) => bytes + body.length, 0)
-    if (dataBytes > this.#window) return Promise.reject(new GrpcFailure('The requests exceed the window.'))
-    const frames = bodies.map((body) => frame(DATA, 0, stream, body))
-    return new Promise((resolve, reject) => {
-      this.#calls.set(stream, { resolve, reject, received, chunks: [], taken: 0 })
-      this.#transmit(Buffer.concat([frame(HEADERS, END_HEADERS, stream, this.#headersOf(path)), ...frames]), dataBytes)
+  /** Opens a call in which the server sends any number of responses. Rejects with `GrpcFailure` when the call ends. */
+  stream(path: string, requests: readonly Uint8Array[], received: (message: Uint8Array) => void): Promise<never> {
+    return new Promise((_, reject) => {
+      this.#start(new OutgoingCall({ message: received, ended: (how) => reject(failureOf(how)) }), path, requests)
     })
   }
 
   close(): void {
-    this.#socket.destroy()
+    this.#session.destroy()
   }
 
-  #transmit(request: Buffer, dataBytes: number): void {
-    this.#window -= dataBytes
-    this.#send(request)
-  }
-
-  /** Combines everything that is sent in one turn of the event loop into one write. */
-  #send(bytes: Buffer): void {
-    if (this.#out.push(bytes) > 1) return
-    queueMicrotask(() => {
-      this.#socket.write(Buffer.concat(this.#out))
-      this.#out = []
-    })
-  }
-
-  #receive(chunk: Buffer): void {
-    const bytes = this.#received.length === 0 ? chunk : Buffer.concat([this.#received, chunk])
-    let at = 0
-    let dataBytes = 0
-    while (bytes.length - at >= HEAD_BYTES) {
-      const end = at + HEAD_BYTES + bytes.readUIntBE(at, 3)
-      if (end > bytes.length) break
-      const [type, flags] = [bytes[at + 3] ?? 0, bytes[at + 4] ?? 0]
-      const payload = bytes.subarray(at + HEAD_BYTES, end)
-      if (type === DATA) dataBytes += payload.length
-      this.#take(type, flags, bytes.readUInt32BE(at + 5) & UINT31_MAX, payload)
-      at = end
-    }
-    this.#received = bytes.subarray(at)
-    if (dataBytes > 0) this.#widen(dataBytes)
-  }
-
-  #take(type: number, flags: number, stream: number, payload: Buffer): void {
-    switch (type) {
-      case DATA:
-      case HEADERS: {
-        const call = this.#calls.get(stream)
-        if (call === undefined) return
-        if (type === DATA) {
-          const data = flags & PADDED ? payload.subarray(1, payload.length - (payload[0] ?? 0)) : payload
-          if (call.received !== undefined) this.#pass(stream, call, call.received, data, payload.length)
-          else call.chunks.push(data)
-        }
-        if (flags & END_STREAM) this.#end(stream, call)
-        return
-      }
-      case RST_STREAM:
-        this.#calls.get(stream)?.reject(new GrpcFailure(`The server broke the call off (${payload.readUInt32BE()}).`))
-        this.#calls.delete(stream)
-        return
-      case SETTINGS:
-        if (!(flags & ACK)) this.#send(frame(SETTINGS, ACK, 0, Buffer.alloc(0)))
-        return
-      case PING:
-        if (!(flags & ACK)) this.#send(frame(PING, ACK, 0, Buffer.from(payload)))
-        return
-      case GOAWAY:
-        return this.#fail(new GrpcFailure('The server closes the connection.'))
-      case WINDOW_UPDATE:
-        // The windows of streams do not matter, because each stream carries one small message.
-        if (stream === 0) this.#grow(payload.readUInt32BE())
-    }
-  }
-
-  /** Passes on each whole response of a stream. */
-  #pass(stream: number, call: Call, received: (message: Uint8Array) => void, data: Buffer, taken: number): void {
-    const bytes = call.chunks.length === 0 ? data : Buffer.concat([...call.chunks, data])
-    let at = 0
-    while (bytes.length - at >= MESSAGE_HEADER) {
-      const end = at + MESSAGE_HEADER + bytes.readUInt32BE(at + 1)
-      if (end > bytes.length) break
-      received(bytes.subarray(at + MESSAGE_HEADER, end))
-      at = end
-    }
-    call.chunks = at === bytes.length ? [] : [bytes.subarray(at)]
-    call.taken += taken
-    if (call.taken < WINDOW_STEP) return
-    this.#widen(call.taken, stream)
-    call.taken = 0
-  }
-
-  /**
-   * Trailers without a message mean that the call failed. The error message is not decoded, because it is compressed
-   * with HPACK.
-   */
-  #end(stream: number, { resolve, reject, received, chunks }: Call): void {
-    const body = Buffer.concat(chunks)
-    this.#calls.delete(stream)
-    if (received !== undefined) reject(new GrpcFailure('The server has ended the call.'))
-    else if (body.length < MESSAGE_HEADER) reject(new GrpcFailure('The server refused the call.'))
-    else resolve(body.subarray(MESSAGE_HEADER, MESSAGE_HEADER + body.readUInt32BE(1)))
-  }
-
-  #grow(bytes: number): void {
-    this.#window += bytes
-    while (this.#waiting[0] !== undefined) {
-      const { request, dataBytes } = this.#waiting[0]
-      if (this.#window < dataBytes) return
-      this.#transmit(request, dataBytes)
-      this.#waiting.shift()
-    }
-  }
-
-  #widen(bytes: number, stream = 0): void {
-    this.#send(numbersFrame(WINDOW_UPDATE, stream, bytes))
-  }
-
-  #fail(error: Error): void {
-    this.#failure ??= error
-    for (const call of this.#calls.values()) call.reject(this.#failure)
-    this.#calls.clear()
-    this.#socket.destroy()
-  }
-
-  /** Encoded as literals without indexing, so that the bytes are the same for each call. */
-  #headersOf(path: string): Buffer {
-    const known = this.#headers.get(path)
-    if (known !== undefined) return known
-    const block = encodeHeaders({
-      ':method': 'POST',
-      ':scheme': 'http',
-      ':path': path,
-      ':authority': this.#authority,
-      te: 'trailers',
-      'content-type': 'application/grpc',
-    })
-    this.#headers.set(path, block)
-    return block
+  #start(call: OutgoingCall, path: string, requests: readonly Uint8Array[]): void {
+    if (!isOpen(this.#session)) return call.cancel('The connection is closed')
+    call.start(this.#session, { ':path': path })
+    for (const request of requests) call.write(request)
   }
 }
 
-/** A gRPC message with its header, not compressed. */
-function bodyOf(message: Uint8Array): Buffer {
-  const body = Buffer.allocUnsafe(MESSAGE_HEADER + message.length)
-  body[0] = 0
-  body.writeUInt32BE(message.length, 1)
-  body.set(message, MESSAGE_HEADER)
-  return body
+function failureOf({ code, details }: Status): GrpcFailure {
+  return new GrpcFailure(code === status.OK ? 'The server has ended the call.' : `${status[code]}: ${details}`)
 }

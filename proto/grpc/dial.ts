@@ -1,8 +1,9 @@
 import { promises as dns } from 'node:dns'
+import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2'
 import { connect, isIP, type Socket } from 'node:net'
 import { hostOf, portOf } from '../address.ts'
 import { later } from '../timers.ts'
-import { OPENINGS } from './frames.ts'
+import { SESSION_OPTIONS } from './limits.ts'
 
 /** If a name has several addresses, the next one is tried as well after this time, in ms. */
 const NEXT_MS = 250
@@ -10,8 +11,9 @@ const NEXT_MS = 250
 /** Begins TLS on a new connection, if that is wanted, and returns the socket to speak on. */
 export type Secure = (socket: Socket, isAbandoned: () => boolean) => Promise<Socket>
 
-/** A connection on which the client's opening has been sent, and a response can be read. */
+/** A connection on which the server has sent its HTTP/2 settings. */
 export interface Dialed {
+  readonly session: ClientHttp2Session
   readonly socket: Socket
   /** The socket below TLS, or else `socket` itself. */
   readonly carrier: Socket
@@ -53,11 +55,15 @@ export function dial(address: string, secure: Secure, done: (outcome: Dialed | E
     }
     const greet = (socket: Socket): void => {
       const unanswered = () => fail(new Error('Failed to connect'))
-      socket.on('error', fail).on('close', unanswered).write(OPENINGS.client)
-      socket.once('readable', () => {
-        if (socket.readableLength === 0) return unanswered()
+      socket.on('error', fail).on('close', unanswered)
+      if (socket.destroyed || carrier.destroyed) return unanswered()
+      // The URL only provides the scheme, because each call sets `:authority`.
+      const url = socket === carrier ? 'http://localhost' : 'https://localhost'
+      const session = connectHttp2(url, { ...SESSION_OPTIONS, createConnection: () => socket })
+      session.on('error', fail).once('remoteSettings', () => {
+        if (isOver) return
         attempts.delete(carrier)
-        finish({ socket, carrier })
+        finish({ session, socket, carrier })
       })
     }
     carrier.on('error', fail).once('connect', () => secure(carrier, () => isOver).then(greet, fail))

@@ -2,7 +2,13 @@ import { randomBytes } from 'node:crypto'
 import { promises as dns } from 'node:dns'
 import { once } from 'node:events'
 import { createServer as createHttpServer } from 'node:http'
-import { constants, createServer, type ServerHttp2Stream, type ServerOptions } from 'node:http2'
+import {
+  constants,
+  createServer,
+  type IncomingHttpHeaders,
+  type ServerHttp2Stream,
+  type ServerOptions,
+} from 'node:http2'
 import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from 'node:net'
 import { createSecureContext } from 'node:tls'
 import { promisify } from 'node:util'
@@ -10,11 +16,8 @@ import { status } from '@grpc/grpc-js'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { credentialsFor, PLAIN_CREDENTIALS } from '../channel.ts'
 import { drawHosts } from '../testing/names.ts'
-import { MESSAGE_BYTES_MAX } from './frames.ts'
-import type { Headers } from './hpack.ts'
+import { MESSAGE_BYTES_MAX } from './limits.ts'
 import { OutgoingConnection } from './outgoing.ts'
-
-// The server in these tests is that of Node.js, as in nodes of earlier versions.
 
 let ends: (() => unknown)[] = []
 
@@ -34,10 +37,13 @@ async function connectTo(server: Server, credentials = PLAIN_CREDENTIALS): Promi
   return connection
 }
 
-function serving(serve: (stream: ServerHttp2Stream, headers: Headers) => void, options: ServerOptions = {}) {
+function serving(
+  serve: (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void,
+  options: ServerOptions = {},
+) {
   return createServer(options).on('stream', (stream, headers) => {
     stream.on('error', () => undefined)
-    serve(stream, headers as Headers)
+    serve(stream, headers)
   })
 }
 
@@ -48,7 +54,7 @@ function echo(stream: ServerHttp2Stream): void {
 }
 
 function call(connection: OutgoingConnection) {
-  const seen = { headers: {} as Headers, messages: [] as Buffer[] }
+  const seen = { headers: {} as IncomingHttpHeaders, messages: [] as Buffer[] }
   let end = (_: object) => {}
   const ended = new Promise<object>((resolve) => {
     end = resolve
@@ -61,7 +67,7 @@ function call(connection: OutgoingConnection) {
   return { made, seen, ended }
 }
 
-describe('a call to another implementation of HTTP/2', () => {
+describe('a call on an outgoing connection', () => {
   it.each<[string, ServerOptions]>([
     ['its defaults', {}],
     ['a small window', { settings: { initialWindowSize: 9_999 } }],
@@ -147,7 +153,7 @@ describe('a call to another implementation of HTTP/2', () => {
 
   it('has not arrived at a server that speaks HTTP/1', async () => {
     const { ended } = call(await connectTo(createHttpServer()))
-    expect(await ended).toMatchObject({ details: expect.stringContaining('protocol error'), wasSent: false })
+    expect(await ended).toMatchObject({ details: 'Protocol error', wasSent: false })
   })
 
   it.each(['127.0.0.1:99999', '127.0.0.1'])(
