@@ -1,6 +1,6 @@
 import { isIP, type Socket } from 'node:net'
 import { connect, type SecureContext } from 'node:tls'
-import { CallCredentials, ChannelCredentials, credentials, Metadata } from '@grpc/grpc-js'
+import { CallCredentials, ChannelCredentials, type experimental, Metadata } from '@grpc/grpc-js'
 import { hostOf } from './address.ts'
 import { breakWhenSilent } from './silence.ts'
 
@@ -9,8 +9,6 @@ export const SILENT_MS_MAX = 3_000
 
 /** How long connections without TLS are tried after a failed handshake, if they are allowed, in ms. */
 const WITHOUT_TLS_MS = 2_000
-
-type Connector = ReturnType<ChannelCredentials['_createSecureConnector']>
 
 /** How connections are protected, and what they prove. */
 export interface Access {
@@ -32,7 +30,10 @@ export interface Access {
 /** Connections are renewed one after the other, at this interval in ms, so that most of them are always open. */
 const RENEWAL_MS = 300
 
-/** grpc-js gives access to its connections only through credentials. */
+/**
+ * Implements the abstract methods of `ChannelCredentials`, which is how grpc-js lets applications secure its sockets. The built-in
+ * credentials cannot send a token without TLS, fall back to a connection without TLS, or notice a silent socket.
+ */
 class NodeConnections extends ChannelCredentials {
   readonly #access: Access
   readonly #callCredentials: CallCredentials
@@ -61,11 +62,11 @@ class NodeConnections extends ChannelCredentials {
     return other === this
   }
 
-  override _createSecureConnector(...about: Parameters<ChannelCredentials['_createSecureConnector']>): Connector {
-    const [target, options] = about
-    const insecure = credentials.createInsecure()._createSecureConnector(target, options, this.#callCredentials)
+  override _createSecureConnector(target: experimental.GrpcUri): experimental.SecureConnector {
     return {
-      ...insecure,
+      waitForReady: () => Promise.resolve(),
+      getCallCredentials: () => this.#callCredentials,
+      destroy: () => {},
       connect: async (socket) => {
         breakWhenSilent(socket, this.#access.silentMsMax ?? SILENT_MS_MAX)
         const secured = await this.secure(target.path, socket)
