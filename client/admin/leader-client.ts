@@ -57,9 +57,6 @@ export function routeToLeader(
 /** Timeout of one request, in ms. After that, the leader may be another node. */
 const ANSWER_MS = 5_000
 
-/** How nodes refuse callers without a valid access token. */
-export const TOKEN_WANTED = /the access token is not valid|only be used with an access token/i
-
 /** The cluster has decided against a request. The same request fails again. */
 export class Refusal extends DecreeError {
   constructor(why: string) {
@@ -132,10 +129,12 @@ export class LeaderClient {
       const route = routeToLeader(servers)
       if ('why' in route) {
         const { standstill } = judge(servers)
-        const refusals = servers.flatMap((server) => (server.reached ? [] : [`${server.address}: ${server.why}`]))
+        const refusals = servers.flatMap((server) =>
+          !server.reached && server.isUnauthenticated ? [`${server.address}: ${server.why}`] : [],
+        )
         // A node that knows access tokens tells callers without a valid one nothing else. Others may learn of the tokens later.
         const isLocked = standstill === 'no-access' || standstill === null
-        const lock = isLocked ? refusals.find((why) => TOKEN_WANTED.test(why)) : undefined
+        const lock = isLocked ? refusals[0] : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'
         const error = new DecreeError(code, lock ?? route.why, { outcome: this.#outcome })
         // A leader may be there in a moment, without anybody's help, while nodes are starting, or elect one.

@@ -1,10 +1,10 @@
 import { MessageChannel } from 'node:worker_threads'
 import type { ChannelCredentials } from '@grpc/grpc-js'
 import { unshared } from '../../proto/encode.ts'
-import { OK } from '../../proto/grpc/status.ts'
+import { OK, type Status } from '../../proto/grpc/status.ts'
 import type { NodeMessage, ThreadCall } from '../../proto/thread-call.ts'
 import type { Channel } from '../session/channel.ts'
-import { channelOf, mayHaveArrived } from '../session/grpc.ts'
+import { channelOf } from '../session/grpc.ts'
 
 /** Passes a call to the node of this process. */
 export type CallNode = (call: ThreadCall) => void
@@ -27,14 +27,20 @@ interface NodeAccess {
 export function nodeChannel({ address, callNode, token, credentials }: NodeAccess): Channel {
   const channel = channelOf(address, credentials, (method, events) => {
     const { port1: port, port2 } = new MessageChannel()
-    let ending = OK
+    let ending: Status | null = null
+    let hasResponded = false
     port.on('message', (message: NodeMessage) => {
-      if (message instanceof Uint8Array) events.message(Buffer.from(message.buffer, message.byteOffset, message.length))
-      else if (message === null) port.postMessage(null)
-      else if ('headers' in message) events.accepted(message.headers)
-      else ending = message.ending ?? OK
+      if (message === null) return port.postMessage(null)
+      if ('ending' in message) {
+        ending = message.ending
+        return
+      }
+      hasResponded = true
+      if ('headers' in message) events.accepted(message.headers)
+      else events.message(Buffer.from(message.buffer, message.byteOffset, message.length))
     })
-    port.on('close', () => events.ended(ending, mayHaveArrived(ending.details)))
+    // The node sends its headers before it reads the first request. So it has executed nothing if a refusal is its first message.
+    port.on('close', () => events.ended(ending ?? OK, hasResponded || ending === null))
     callNode({ method, token, port: port2 })
     return { write: (bytes) => port.postMessage(unshared(bytes)), cancel: () => port.close() }
   })

@@ -2,9 +2,9 @@ import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { type ChannelCredentials, Metadata, status } from '@grpc/grpc-js'
 import { encodedBriefly } from '../../proto/encode.ts'
 import { ClientFrame, ServerFrame, StoreService, WatchRequest, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
-import { decodeMembers, HEADERS } from '../../proto/headers.ts'
 import type { CallEvents } from '../../proto/grpc/outgoing-call.ts'
 import type { Status } from '../../proto/grpc/status.ts'
+import { decodeMembers, HEADERS } from '../../proto/headers.ts'
 import { WireReader } from '../../proto/reader.ts'
 import { DecreeError } from '../errors.ts'
 import type { Channel, Dial, Ending, Greeting, Line, LineEvents } from './channel.ts'
@@ -113,7 +113,7 @@ export function explain(
   address: string,
   cause: { readonly code: status; readonly details: string } | undefined,
   isTaken = true,
-  wasSent = mayHaveArrived(cause?.details ?? ''),
+  wasSent = true,
 ): Ending {
   const details = cause?.details ?? ''
   switch (cause?.code) {
@@ -137,12 +137,4 @@ export function explain(
       return { error, fatal: false, arrived: wasSent }
     }
   }
-}
-
-/**
- * False for the messages that grpc-js has for requests that were never sent, and that a starting node gives its threads. If their
- * wording changes, such calls count as possibly executed, which is safe but less exact.
- */
-export function mayHaveArrived(details: string): boolean {
-  return !/^(No connection established|Name resolution failed)/.test(details)
 }

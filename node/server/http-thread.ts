@@ -34,7 +34,7 @@ type Face = (typeof FACES)['http']
 const CONNECTIONS_MAX = 1_000
 
 /** With this status, the thread certainly turns to other nodes. */
-const NOT_YET = { code: status.UNAVAILABLE, details: 'No connection established: the node is starting' } as const
+const NOT_YET = { code: status.UNAVAILABLE, details: 'This node is starting.' } as const
 
 /**
  * A thread that serves clients of other protocols. It is a client of the cluster like any other, with the same checks of
