@@ -4,6 +4,7 @@ import { connect, isIP, type Socket } from 'node:net'
 import { hostOf, portOf } from '../address.ts'
 import { later } from '../timers.ts'
 import { SESSION_OPTIONS } from './limits.ts'
+import { withWriteBuffer } from './write-buffer.ts'
 
 /** If a name has several addresses, the next one is tried as well after this time, in ms. */
 const NEXT_MS = 250
@@ -55,12 +56,13 @@ export function dial(address: string, secure: Secure, done: (outcome: Dialed | E
     }
     const greet = (socket: Socket): void => {
       const unanswered = () => fail(new Error('Failed to connect'))
-      socket.on('error', fail).on('close', unanswered)
+      socket.on('error', fail)
       if (socket.destroyed || carrier.destroyed) return unanswered()
       // The URL only provides the scheme, because each call sets `:authority`.
       const url = socket === carrier ? 'http://localhost' : 'https://localhost'
-      const session = connectHttp2(url, { ...SESSION_OPTIONS, createConnection: () => socket })
-      session.on('error', fail).once('remoteSettings', () => {
+      const session = connectHttp2(url, { ...SESSION_OPTIONS, createConnection: () => withWriteBuffer(socket) })
+      session.on('error', fail).on('close', unanswered)
+      session.once('remoteSettings', () => {
         if (isOver) return
         attempts.delete(carrier)
         finish({ session, socket, carrier })

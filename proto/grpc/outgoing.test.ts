@@ -16,7 +16,8 @@ import { status } from '@grpc/grpc-js'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { credentialsFor, PLAIN_CREDENTIALS } from '../channel.ts'
 import { drawHosts } from '../testing/names.ts'
-import { MESSAGE_BYTES_MAX } from './limits.ts'
+import { CONNECTION_WINDOW_BYTES, MESSAGE_BYTES_MAX, SESSION_OPTIONS } from './limits.ts'
+import { frameMessage } from './messages.ts'
 import { OutgoingConnection } from './outgoing.ts'
 
 let ends: (() => unknown)[] = []
@@ -82,6 +83,24 @@ describe('a call on an outgoing connection', () => {
     expect(await ended).toEqual({ code: status.OK, details: '', wasSent: true })
     expect(seen.messages.map((message, index) => message.equals(sent[index]!))).toEqual(sent.map(() => true))
     expect(written).toEqual([...sent.keys()])
+  })
+
+  it('keeps reading while both ends send more than the sockets hold', async () => {
+    const large = Buffer.alloc(MESSAGE_BYTES_MAX)
+    const server = serving((stream) => {
+      stream.session?.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
+      stream.resume().respond({}, { waitForTrailers: true })
+      stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': 0 }))
+      stream.write(frameMessage(large))
+      stream.on('end', () => stream.end())
+    }, SESSION_OPTIONS)
+    const connection = await connectTo(server)
+    const calls = [call(connection), call(connection)]
+    for (const { made } of calls) {
+      made.write(large)
+      made.end()
+    }
+    for (const { ended } of calls) expect(await ended).toMatchObject({ code: status.OK })
   })
 
   it('carries headers that need several frames, and every character', async () => {
