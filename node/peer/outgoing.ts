@@ -50,16 +50,12 @@ export function outgoingStream(
 
   /** Each call gets a new queue, so that unfinished writes of the previous call do not count. */
   const newQueue = (): FrameQueue =>
-    new FrameQueue(
-      LIMITS.peerFrameBytesMax,
-      (frame, written) => {
-        const own = call
-        own?.write(frame, (error: unknown) => {
-          if (!error && call === own) written()
-        })
-      },
-      isLiveness ? LIVENESS_WRITING_MAX : undefined,
-    )
+    new FrameQueue(LIMITS.peerFrameBytesMax, (frame, written) => {
+      const own = call
+      own?.write(frame, (error: unknown) => {
+        if (!error && call === own) written()
+      })
+    })
   let queue = newQueue()
 
   const flush = (): void => {
@@ -185,9 +181,6 @@ const REFUSALS: ReadonlySet<status> = new Set([
   status.RESOURCE_EXHAUSTED,
   status.UNIMPLEMENTED,
 ])
-
-/** Writes are reported in a later turn, but heartbeats must also leave during a long one; see `KeepAlive`. */
-const LIVENESS_WRITING_MAX = 16
 
 /** With more than this in its queue, a peer does not keep up. */
 const BACKLOG_BYTES = 16 * 1024

@@ -29,15 +29,12 @@ export type WriteFrame = (frame: Buffer, written: () => void) => void
 export class FrameQueue {
   readonly #frameBytesMax: number
   readonly #write: WriteFrame
-  readonly #writingMax: number
   #parts: Uint8Array[] = []
   #waitingBytes = 0
   #writingBytes = 0
   #writingFrames = 0
 
-  /** `writingMax`: how many frames may be written before the first of them is reported as written. */
-  constructor(frameBytesMax: number, write: WriteFrame, writingMax = FRAMES_WRITING_MAX) {
-    this.#writingMax = writingMax
+  constructor(frameBytesMax: number, write: WriteFrame) {
     this.#frameBytesMax = frameBytesMax
     this.#write = write
   }
@@ -49,13 +46,13 @@ export class FrameQueue {
 
   add(part: Uint8Array): void {
     // A part that has to wait must not keep the memory that it shares with others from being freed.
-    this.#parts.push(this.#writingFrames < this.#writingMax ? part : unshared(part))
+    this.#parts.push(this.#writingFrames < FRAMES_WRITING_MAX ? part : unshared(part))
     this.#waitingBytes += part.length
   }
 
   /** Writes waiting parts as far as flow control allows. The remaining parts are written automatically later. */
   flush(): void {
-    while (this.#parts.length > 0 && this.#writingFrames < this.#writingMax) {
+    while (this.#parts.length > 0 && this.#writingFrames < FRAMES_WRITING_MAX) {
       const frame = this.#nextFrame()
       this.#waitingBytes -= frame.length
       this.#writingBytes += frame.length
