@@ -292,6 +292,19 @@ describe('a node with TLS', () => {
     await (await connect({ servers: address, tls: alice })).close()
   })
 
+  it('presents its new certificate, and trusts the new authority, when its files have changed', async () => {
+    const files = await ours.certify('changing', NODE)
+    const ca = join(directory, 'changing-ca.pem')
+    copyFileSync(ours.ca, ca)
+    const identity = new NodeIdentity({ ...files, ca }, log)
+    await serve(identity)
+    await (await connect({ servers: address, tls: alice })).close()
+    await others.certify('changing', NODE)
+    copyFileSync(others.ca, ca)
+    identity.look()
+    await (await connect({ servers: address, tls: await others.certify('bob', ALICE) })).close()
+  })
+
   it('warns of a certificate that expires soon', async () => {
     const { cert } = await ours.certify('soon', NODE, 13)
     new NodeIdentity({ ...node, cert, key: cert.replace('.pem', '-key.pem') }, log)
