@@ -3,7 +3,7 @@
 // The groups of files that several rows of the table refer to.
 const ADMIN = 'client/{admin,admin.ts}'
 const CLI = 'client/{cli,main.ts,start.ts}'
-const FRONTENDS = 'client/{frontends,http,etcd,serving}'
+const FRONTENDS = 'client/frontends'
 const IN_PROCESS = 'client/{in-process,local.ts,local-data.ts,server.ts,extend.ts,conformance.ts}'
 const POSTGRES = 'client/{postgres,postgres-engine}.ts'
 const LIBRARY = ['client', 'lang', 'lang/tools', 'proto']

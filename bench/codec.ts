@@ -1,4 +1,4 @@
-import { parseBody } from '../client/http/json-body.ts'
+import { parseBody } from '../client/frontends/http/json-body.ts'
 import { formatValue } from '../client/json/value.ts'
 import { decodeValue, encodeValue } from '../client/value.ts'
 import { machineLine } from '../test/harness/page.ts'

@@ -1,6 +1,6 @@
 import { connect } from '../client/index.ts'
 import { limits } from '../lang/index.ts'
-import { scan } from '../lang/scan.ts'
+import { scan } from '../lang/parse/scan.ts'
 import { spreadOf } from '../test/harness/statistics.ts'
 import { type Column, type Findings, type Say, tableOf } from './report.ts'
 import type { Stage } from './stage.ts'

@@ -1,5 +1,5 @@
 import { compile, ProgramCache, type ProgramView, type Value, type ViewEntry } from '../lang/index.ts'
-import { scan } from '../lang/scan.ts'
+import { scan } from '../lang/parse/scan.ts'
 import { machineLine } from '../test/harness/page.ts'
 import { type Spread, spreadOf } from '../test/harness/statistics.ts'
 

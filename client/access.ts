@@ -1,6 +1,12 @@
 import type { ChannelCredentials } from '@grpc/grpc-js'
-import { credentialsFor } from '../proto/channel.ts'
-import { contextOf, readIdentity, TlsError, type TlsNames, type TlsOptions } from '../proto/tls/credentials.ts'
+import { credentialsFor } from '../proto/transport/channel.ts'
+import {
+  contextOf,
+  readIdentity,
+  TlsError,
+  type TlsNames,
+  type TlsOptions,
+} from '../proto/transport/tls/credentials.ts'
 import { checkObject, invalid } from './arguments.ts'
 
 /** What a client proves to the servers. */

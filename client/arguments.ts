@@ -1,4 +1,4 @@
-import { parseAddresses as parse } from '../proto/address.ts'
+import { parseAddresses as parse } from '../proto/transport/address.ts'
 import { DecreeError } from './errors.ts'
 
 // Checks for callers without type checking. Each throws `invalid_argument`.

@@ -1,3 +1,3 @@
-import '../proto/load-grpc.ts'
+import '../proto/transport/load-grpc.ts'
 
 export * from '../node/conformance/index.ts'

@@ -1,5 +1,5 @@
-import { nearestName, suggestion } from '../lang/suggestion.ts'
-import type { TlsOptions } from '../proto/tls/credentials.ts'
+import { nearestName, suggestion } from '../lang/diagnostics/suggestion.ts'
+import type { TlsOptions } from '../proto/transport/tls/credentials.ts'
 import { type AccessOptions, credentialsOf } from './access.ts'
 import { checkObject, invalid } from './arguments.ts'
 

@@ -1,9 +1,9 @@
 import { isNativeError } from 'node:util/types'
+import type { Note } from '../lang/diagnostics/notes.ts'
 import { LANGUAGE_ERROR_CODES, type LanguageErrorCode } from '../lang/errors.ts'
-import type { Note } from '../lang/notes.ts'
 import type { Position } from '../lang/source.ts'
 import { visible } from '../lang/tools/visible.ts'
-import { CALL_ERROR_CODES, type CallErrorCode } from '../proto/error-codes.ts'
+import { CALL_ERROR_CODES, type CallErrorCode } from '../proto/wire/error-codes.ts'
 
 export type { Note, Position }
 

@@ -1,8 +1,8 @@
 /** The client library of Decree. */
 
-import '../proto/load-grpc.ts'
+import '../proto/transport/load-grpc.ts'
 
-export type { TlsOptions } from '../proto/tls/credentials.ts'
+export type { TlsOptions } from '../proto/transport/tls/credentials.ts'
 export type { TokenSource } from './access.ts'
 export type { Change, ChangeOf } from './change/queue.ts'
 export type { Collection } from './collection/collection.ts'

@@ -1,4 +1,4 @@
-import '../proto/load-grpc.ts'
+import '../proto/transport/load-grpc.ts'
 
 import type { Database } from './database.ts'
 import { DecreeError } from './errors.ts'

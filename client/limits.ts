@@ -1,4 +1,4 @@
-import { CONNECTION_OPTIONS } from '../proto/channel-options.ts'
+import { CONNECTION_OPTIONS } from '../proto/transport/channel-options.ts'
 
 const KiB = 1024
 const MiB = 1024 * KiB

@@ -1,8 +1,8 @@
-import '../proto/load-grpc.ts'
+import '../proto/transport/load-grpc.ts'
 
 import { join } from 'node:path'
 import { createMemoryNetwork, type DataPlace, type Log, type Network, type Storage } from '../node/runtime/local.ts'
-import { hostOf } from '../proto/address.ts'
+import { hostOf } from '../proto/transport/address.ts'
 import { checkWaiting, invalid, shownArgument } from './arguments.ts'
 import type { Database } from './database.ts'
 import { ALONE, addressesIn, addressOf, storedMembers } from './in-process/addresses.ts'

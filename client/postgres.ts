@@ -1,4 +1,4 @@
-import '../proto/load-grpc.ts'
+import '../proto/transport/load-grpc.ts'
 
 import { checkObject, checkWaiting, invalid } from './arguments.ts'
 import type { Database } from './database.ts'

@@ -1,10 +1,10 @@
-import { blaming } from './blame.ts'
+import { type Shape, shapeOfTree } from './compile/shape.ts'
+import { blaming } from './diagnostics/blame.ts'
 import { TokenError } from './errors.ts'
 import { Lru } from './lru.ts'
-import { type ParseJob, type ParseOutcome, parseShape, parseStatements, treeOf } from './parse.ts'
+import { type ParseJob, type ParseOutcome, parseShape, parseStatements, treeOf } from './parse/parse.ts'
+import { type Scanned, scan } from './parse/scan.ts'
 import { BoundProgram, type Program } from './program.ts'
-import { type Scanned, scan } from './scan.ts'
-import { type Shape, shapeOfTree } from './shape.ts'
 
 /** The contents of the cache, and its hits and misses since it was created. */
 export interface CacheStats {

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { compile } from './index.ts'
+import { reservedWords } from './parse/words.ts'
 import { errorOf } from './testing/errors.ts'
 import { Memory } from './testing/memory.ts'
-import { reservedWords } from './words.ts'
 
 describe("LattiStore's programs", () => {
   test('give the results of its transcript', () => {

@@ -1,6 +1,6 @@
-import { encoded, encodedBy } from '../proto/encode.ts'
 import { BackupEntryTag, BackupPieceTag } from '../proto/gen/decree/v1/store.tags.ts'
 import { BackupPiece } from '../proto/gen/decree/v1/store.ts'
+import { encoded, encodedBy } from '../proto/wire/encode.ts'
 import { after, restMs } from './shared/event-loop.ts'
 import type { Store, StoreSnapshot } from './store/index.ts'
 

@@ -10,8 +10,8 @@ export const EXPORTS = ['index', 'admin', 'local', 'postgres', 'server', 'extend
 export const ENTRY_POINTS = [
   'client/main',
   'client/start',
-  'client/http/thread',
-  'client/etcd/thread',
+  'client/frontends/http/thread',
+  'client/frontends/etcd/thread',
   'node/main',
   'node/parser/worker',
 ]
@@ -23,13 +23,13 @@ export const PACKAGE_DIRECTORY = 'package'
 export const CONSOLE_DIRECTORY = 'client/console'
 
 /** The language's grammar. `GRAMMAR.ohm` defines it, `GRAMMAR.ts` loads it, and the build replaces `GRAMMAR-recipe.ts`. */
-export const GRAMMAR = 'lang/grammar'
+export const GRAMMAR = 'lang/parse/grammar'
 
 /** The module that generated messages use instead of a codec for `decree.v1.Value`. */
-export const WIRE_VALUE = 'proto/wire-value.ts'
+export const WIRE_VALUE = 'proto/wire/wire-value.ts'
 
 /** The module that must run before grpc-js is loaded, and therefore needs a separate chunk. */
-export const REQUIRE_SHIM = 'proto/require-for-bundles.ts'
+export const REQUIRE_SHIM = 'proto/transport/require-for-bundles.ts'
 
 /** Everything in dist/ that the bundling step writes. */
 export const BUNDLE_OUTPUTS = [

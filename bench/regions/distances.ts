@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { hostOf, portOf } from '../../proto/address.ts'
+import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { Callers } from '../../test/harness/callers/callers.ts'
 import { callsIn, lengthMs } from '../../test/harness/callers/gaps.ts'
 import type { Network } from '../../test/harness/network/network.ts'

@@ -1,6 +1,6 @@
 import { type ChannelCredentials, status as codes, type ServiceError } from '@grpc/grpc-js'
 import { type StatusResponse, StoreClient } from '../../proto/gen/decree/v1/store.ts'
-import { tlsTrouble } from '../../proto/tls/trouble.ts'
+import { tlsTrouble } from '../../proto/transport/tls/trouble.ts'
 import { OWN_CONNECTION_OPTIONS } from '../limits.ts'
 import { plainTrouble } from '../session/network-trouble.ts'
 import { unary } from '../session/unary.ts'

@@ -1,6 +1,6 @@
 import { quoted } from '../../lang/tools/visible.ts'
 import type { DataFault, DelayStatus, HeldStatus, StatusResponse } from '../../proto/gen/decree/v1/store.ts'
-import { dayOf, expiresSoon } from '../../proto/tls/credentials.ts'
+import { dayOf, expiresSoon } from '../../proto/transport/tls/credentials.ts'
 import type { ServerStatus } from './ask.ts'
 import { countText, durationText, secondText } from './words.ts'
 

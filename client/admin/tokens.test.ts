@@ -1,14 +1,14 @@
 import { type Metadata, Server, type sendUnaryData, status } from '@grpc/grpc-js'
 import { expect, it } from 'vitest'
-import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
 import {
   type AddTokenRequest,
   AdminService,
   StoreService,
   type TokensResponse,
 } from '../../proto/gen/decree/v1/store.ts'
-import { hashOfSecret } from '../../proto/secret.ts'
 import { listen } from '../../proto/testing/addresses.ts'
+import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
+import { hashOfSecret } from '../../proto/util/secret.ts'
 import { addToken } from './tokens.ts'
 
 const NO_TOKEN = { code: status.UNAUTHENTICATED, details: 'This cluster can only be used with an access token.' }

@@ -1,6 +1,6 @@
-import { hasToken } from '../../proto/channel.ts'
 import type { TokensResponse } from '../../proto/gen/decree/v1/store.ts'
-import { hashOfSecret, newSecret } from '../../proto/secret.ts'
+import { hasToken } from '../../proto/transport/channel.ts'
+import { hashOfSecret, newSecret } from '../../proto/util/secret.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import type { ClusterAccess } from './ask.ts'

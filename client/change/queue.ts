@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { WireValue } from '../../proto/wire-value.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError, isAboutTheProgram } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { type Ask, programOf, type Request, readKey } from '../program/requests.ts'

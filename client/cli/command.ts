@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream'
 import { Command } from 'commander'
-import { nearestName } from '../../lang/suggestion.ts'
+import { nearestName } from '../../lang/diagnostics/suggestion.ts'
 import { withConnection } from '../admin/diagnosis.ts'
 import { handOff } from '../admin/hand-off.ts'
 import { askForLeader } from '../admin/leader-client.ts'

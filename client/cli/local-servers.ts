@@ -4,7 +4,7 @@ import { closeSync, mkdirSync, openSync, readFileSync, renameSync, statSync } fr
 import { createServer } from 'node:net'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { hostOf, portOf } from '../../proto/address.ts'
+import { hostOf, portOf } from '../../proto/transport/address.ts'
 
 /** How long a server may take to stop before it is killed, in milliseconds. */
 const STOP_MS_MAX = 5_000

@@ -1,7 +1,7 @@
 import { excerptAt, offsetAt } from '../../lang/source.ts'
 import { quoted } from '../../lang/tools/visible.ts'
 import type { Entry } from '../../proto/gen/decree/v1/store.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError, type Note, type Position } from '../errors.ts'
 import { errorJson } from '../json/answer.ts'
 import { formatEntries, formatValue } from '../json/value.ts'

@@ -1,4 +1,4 @@
-import { shown } from '../../lang/shown.ts'
+import { shown } from '../../lang/diagnostics/shown.ts'
 import { DecreeError } from '../errors.ts'
 import { parseValue } from '../json/value.ts'
 import type { Parameters } from '../program/program.ts'

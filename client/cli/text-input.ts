@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { buffer as readAll } from 'node:stream/consumers'
-import { type DecodedText, decodeText } from '../../proto/decode-text.ts'
+import { type DecodedText, decodeText } from '../../proto/util/decode-text.ts'
 import { UsageError } from './usage.ts'
 
 /** Reads a text file. `encoding` applies if the file has no byte-order mark; default UTF-8. Throws `UsageError`. */

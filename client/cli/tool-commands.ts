@@ -1,5 +1,5 @@
 import { visible } from '../../lang/tools/visible.ts'
-import type { DecodedText } from '../../proto/decode-text.ts'
+import type { DecodedText } from '../../proto/util/decode-text.ts'
 import { systemReason } from '../admin/words.ts'
 import { DecreeError } from '../errors.ts'
 import { explain, format } from '../program/tools.ts'

@@ -1,4 +1,4 @@
-import { shown } from '../../lang/shown.ts'
+import { shown } from '../../lang/diagnostics/shown.ts'
 import { DecreeError } from '../errors.ts'
 import type { Input, Value } from '../value.ts'
 

@@ -9,7 +9,7 @@ export default defineConfig({
   root: here,
   // The page may be reached below a path of a proxy.
   base: './',
-  // Replaced in each response, see client/http/console.ts.
+  // Replaced in each response, see client/frontends/http/console.ts.
   html: { cspNonce: 'NONCE-OF-THE-RESPONSE' },
   plugins: [languageForBrowsers()],
   worker: { format: 'es', plugins: () => [languageForBrowsers()] },

@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { type DataPlace, membersIn } from '../../node/runtime/local.ts'
-import { hostOf } from '../../proto/address.ts'
+import { hostOf } from '../../proto/transport/address.ts'
 import { startError } from './start-error.ts'
 
 /** The nodes' host names begin with this, and end with a number. */

@@ -12,9 +12,9 @@ import {
   TRUE_START,
 } from '../../lang/json/scanner.ts'
 import { limits } from '../../lang/limits.ts'
-import { isDigit } from '../../lang/literal-text.ts'
+import { isDigit } from '../../lang/parse/literal-text.ts'
 import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { PairSorter } from '../wire/key-order.ts'
 import { type ValueWriter, writeValue } from '../wire/writer.ts'
 

@@ -1,7 +1,7 @@
 import { formatFloat } from '../../lang/builtins/number-text.ts'
 import { visible } from '../../lang/tools/visible.ts'
 import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { Output } from '../wire/output.ts'
 import { ValueReader } from '../wire/reader.ts'
 

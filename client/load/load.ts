@@ -1,5 +1,5 @@
 import { keyProblem } from '../../lang/keys.ts'
-import { TTL_MS_MAX } from '../../lang/ttl.ts'
+import { TTL_MS_MAX } from '../../lang/runtime/ttl.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'

@@ -1,4 +1,4 @@
-import type { WireValue } from '../../proto/wire-value.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { encodeValue } from '../value.ts'
 import { listValue } from '../wire/parts.ts'
 import type { LoadEntry } from './options.ts'

@@ -1,4 +1,4 @@
-import { shown } from '../../lang/shown.ts'
+import { shown } from '../../lang/diagnostics/shown.ts'
 import { invalid } from '../arguments.ts'
 import { programOf, type Request, unexpected } from '../program/requests.ts'
 import type { ProgramResult } from '../session/call.ts'

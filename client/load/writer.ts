@@ -1,5 +1,5 @@
+import { shown } from '../../lang/diagnostics/shown.ts'
 import { limits } from '../../lang/limits.ts'
-import { shown } from '../../lang/shown.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { programOf, type Request } from '../program/requests.ts'

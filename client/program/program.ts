@@ -1,4 +1,4 @@
-import { shown } from '../../lang/shown.ts'
+import { shown } from '../../lang/diagnostics/shown.ts'
 import type { Program as WireProgram } from '../../proto/gen/decree/v1/store.ts'
 import { checkObject, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'

@@ -1,5 +1,5 @@
 import type { Program as WireProgram } from '../../proto/gen/decree/v1/store.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError } from '../errors.ts'
 import type { CallOptions, ProgramResult } from '../session/call.ts'
 import type { Session } from '../session/session.ts'

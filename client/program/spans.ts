@@ -1,6 +1,6 @@
 import type { Attributes, Tracer, TracerProvider } from '@opentelemetry/api'
-import { withoutLiterals } from '../../lang/without-literals.ts'
-import { hostOf, portOf } from '../../proto/address.ts'
+import { withoutLiterals } from '../../lang/parse/without-literals.ts'
+import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { DecreeError } from '../errors.ts'
 import type { Session } from '../session/session.ts'
 

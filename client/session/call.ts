@@ -1,5 +1,5 @@
 import type { Aborted, Committed, Failed, Program, Request } from '../../proto/gen/decree/v1/store.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError, type ErrorCode, isAboutTheProgram, type Outcome } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { notesIn } from '../program/notes.ts'

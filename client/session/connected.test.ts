@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { createServer, type Server, type Socket } from 'node:net'
 import { afterEach, expect, test, vi } from 'vitest'
-import { hostOf, portOf } from '../../proto/address.ts'
 import { freeAddress } from '../../proto/testing/addresses.ts'
+import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { closeAll, join, serve } from '../testing/connections.ts'
 
 afterEach(closeAll)

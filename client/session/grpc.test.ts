@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { expect, it } from 'vitest'
-import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
+import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 import type { Ending } from './channel.ts'
 import { dialGrpc } from './grpc.ts'
 

@@ -1,6 +1,6 @@
 import { type ChannelCredentials, status } from '@grpc/grpc-js'
-import { type CallEvents, type OutgoingCall, OutgoingConnection } from '../../proto/http2/outgoing.ts'
-import { nextTick } from '../../proto/timers.ts'
+import { type CallEvents, type OutgoingCall, OutgoingConnection } from '../../proto/transport/http2/outgoing.ts'
+import { nextTick } from '../../proto/util/timers.ts'
 import { LIMITS } from '../limits.ts'
 
 /** The connection to one server, which is made when a call needs it, and again after it has ended. */

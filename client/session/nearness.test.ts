@@ -1,6 +1,5 @@
 import { type handleUnaryCall, Metadata, Server } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
 import {
   type NearRequest,
   type NearResponse,
@@ -9,8 +8,9 @@ import {
   type StatusResponse,
   StoreService,
 } from '../../proto/gen/decree/v1/store.ts'
-import { HEADERS } from '../../proto/headers.ts'
 import { listen } from '../../proto/testing/addresses.ts'
+import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
+import { HEADERS } from '../../proto/wire/headers.ts'
 import { Nearness } from './nearness.ts'
 
 const EVERY_MS = 5

@@ -1,6 +1,6 @@
 import { type ChannelCredentials, Metadata } from '@grpc/grpc-js'
 import { NearClient, type ServerFrame, type StatusResponse, StoreClient } from '../../proto/gen/decree/v1/store.ts'
-import { HEADERS } from '../../proto/headers.ts'
+import { HEADERS } from '../../proto/wire/headers.ts'
 import { CHANNEL_OPTIONS, LIMITS } from '../limits.ts'
 import { unary } from './unary.ts'
 

@@ -1,4 +1,4 @@
-import { tlsTrouble } from '../../proto/tls/trouble.ts'
+import { tlsTrouble } from '../../proto/transport/tls/trouble.ts'
 
 /** Error messages of the operating system and grpc-js, with plain explanations. */
 const REASONS: readonly (readonly [RegExp, string])[] = [

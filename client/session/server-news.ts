@@ -1,4 +1,4 @@
-import { nextTick } from '../../proto/timers.ts'
+import { nextTick } from '../../proto/util/timers.ts'
 import { invalid } from '../arguments.ts'
 import type { DecreeError } from '../errors.ts'
 

@@ -1,5 +1,5 @@
 import type { Membership, Request, Response, ServerFrame } from '../../proto/gen/decree/v1/store.ts'
-import { nextTick } from '../../proto/timers.ts'
+import { nextTick } from '../../proto/util/timers.ts'
 import type { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { Channel, Ending, Greeting, Line } from './channel.ts'

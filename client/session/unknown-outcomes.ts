@@ -1,4 +1,4 @@
-import { unshared } from '../../proto/encode.ts'
+import { unshared } from '../../proto/wire/encode.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError, type ErrorCode } from '../errors.ts'
 import { LIMITS } from '../limits.ts'

@@ -12,11 +12,11 @@ import type {
   RangeRequest,
   RangeResponse,
 } from '../../proto/gen/etcd.ts'
-import { type Call, headerAt } from '../etcd/call.ts'
-import { authenticationFailed, EtcdError } from '../etcd/errors.ts'
-import { serveGrpc } from '../etcd/grpc.ts'
-import { type Method, methodsOf } from '../etcd/methods.ts'
-import { chosen } from '../etcd/order.ts'
+import { type Call, headerAt } from '../frontends/etcd/call.ts'
+import { authenticationFailed, EtcdError } from '../frontends/etcd/errors.ts'
+import { serveGrpc } from '../frontends/etcd/grpc.ts'
+import { type Method, methodsOf } from '../frontends/etcd/methods.ts'
+import { chosen } from '../frontends/etcd/order.ts'
 
 /** An etcd in this process, with what is needed to read all of it. */
 export class FakeEtcd {

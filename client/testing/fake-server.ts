@@ -10,9 +10,9 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from '../../proto/gen/decree/v1/store.ts'
-import { encodeMembers, HEADERS } from '../../proto/headers.ts'
 import { listen } from '../../proto/testing/addresses.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
+import { encodeMembers, HEADERS } from '../../proto/wire/headers.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { GREETING_TEXT } from '../session/call.ts'
 import { encodeValue } from '../value.ts'
 import { NULL_VALUE } from '../wire/parts.ts'

@@ -1,6 +1,6 @@
 import type { Value } from '../../lang/index.ts'
 import { Value as ValueTree } from '../../proto/gen/decree/v1/value.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 
 /** Decodes a value with the generated codec, which is the reference for the hand-written ones. */
 export function kindOf(wire: WireValue | undefined): ValueTree['kind'] {

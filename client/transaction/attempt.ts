@@ -1,6 +1,6 @@
 import { compareKeys } from '../../lang/values.ts'
-import { unshared } from '../../proto/encode.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
+import { unshared } from '../../proto/wire/encode.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { checkWaiting, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { type Request, readKey } from '../program/requests.ts'

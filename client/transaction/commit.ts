@@ -1,4 +1,4 @@
-import type { WireValue } from '../../proto/wire-value.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { programOf, type Request, unexpected } from '../program/requests.ts'

@@ -1,5 +1,5 @@
-import { unshared } from '../../proto/encode.ts'
 import type { WatchBatch, WatchBegin, WatchRequest, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
+import { unshared } from '../../proto/wire/encode.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { Ending, Line } from '../session/channel.ts'

@@ -1,4 +1,4 @@
-import { setImmediate } from '../../proto/timers.ts'
+import { setImmediate } from '../../proto/util/timers.ts'
 
 /** Hands one batch to a reader, and returns its size in bytes. `nowMs` is the time by `performance.now`. */
 export type Delivery = (nowMs: number) => number

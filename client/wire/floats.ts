@@ -1,6 +1,6 @@
 import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
-import { decodeKey } from '../../proto/wire-text.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
+import { decodeKey } from '../../proto/wire/wire-text.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { ValueReader } from './reader.ts'
 
 /**

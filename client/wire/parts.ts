@@ -1,7 +1,7 @@
 import type { Entry } from '../../proto/gen/decree/v1/store.ts'
 import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
-import { decodeKey, decodeString } from '../../proto/wire-text.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
+import { decodeKey, decodeString } from '../../proto/wire/wire-text.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { type Kind, ValueReader } from './reader.ts'
 import { writeValue } from './writer.ts'
 

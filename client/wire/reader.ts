@@ -1,5 +1,5 @@
 import { ValueListTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError, missingKind } from '../errors.ts'
 
 /** The tag of the field that holds the contents of a value. */

@@ -1,5 +1,5 @@
 import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { ValueReader } from './reader.ts'
 
 /**

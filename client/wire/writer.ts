@@ -1,5 +1,5 @@
 import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
-import type { WireValue } from '../../proto/wire-value.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { Output } from './output.ts'
 
 /** Returns the value that `write` writes. A small value shares its memory with other buffers, as with `Buffer.from`. */

@@ -1,9 +1,9 @@
-import type { Builtin, CallContext } from '../builtin.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { keyProblem } from '../keys.ts'
 import { limits } from '../limits.ts'
 import { opened, type Value } from '../value.ts'
 import { equalValues, isList, isMap, spendBytes, typeName } from '../values.ts'
+import type { Builtin, CallContext } from './builtin.ts'
 import { entriesWeight, Meter } from './weights.ts'
 
 /** One call of a built-in function: the context, and checks with uniform error messages. */

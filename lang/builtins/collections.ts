@@ -1,4 +1,4 @@
-import { elements } from '../shown.ts'
+import { elements } from '../diagnostics/shown.ts'
 import { opened, type Value } from '../value.ts'
 import { compareKeys, isList, isMap, typeName } from '../values.ts'
 import { type Call, define } from './call.ts'

@@ -1,4 +1,4 @@
-import type { Builtin } from '../builtin.ts'
+import type { Builtin } from './builtin.ts'
 import { collections } from './collections.ts'
 import { conversions } from './conversions.ts'
 import { entries } from './entries.ts'

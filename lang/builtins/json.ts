@@ -1,7 +1,7 @@
+import { shown } from '../diagnostics/shown.ts'
 import type { TokenError } from '../errors.ts'
 import { type Reading, readJson } from '../json/read.ts'
 import { writeJson } from '../json/write.ts'
-import { shown } from '../shown.ts'
 import type { Value } from '../value.ts'
 import { type Call, define } from './call.ts'
 import { characterCount } from './characters.ts'

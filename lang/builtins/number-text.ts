@@ -1,4 +1,4 @@
-import { digitsEnd, exponentEnd } from '../literal-text.ts'
+import { digitsEnd, exponentEnd } from '../parse/literal-text.ts'
 
 /** The end and the type of the number that begins at `start`; undefined if there is none. */
 export function scanNumber(

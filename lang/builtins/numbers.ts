@@ -1,4 +1,4 @@
-import { shown } from '../shown.ts'
+import { shown } from '../diagnostics/shown.ts'
 import { opened, type Value } from '../value.ts'
 import { isList } from '../values.ts'
 import { type Call, define } from './call.ts'

@@ -1,4 +1,4 @@
-import { compareStrings } from '../compare.ts'
+import { compareStrings } from '../runtime/compare.ts'
 import type { Value } from '../value.ts'
 import { typeName } from '../values.ts'
 import type { Call } from './call.ts'

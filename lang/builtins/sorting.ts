@@ -1,4 +1,4 @@
-import { elements, shown } from '../shown.ts'
+import { elements, shown } from '../diagnostics/shown.ts'
 import { type Opened, opened, type Value } from '../value.ts'
 import { isList, isMap, typeName, valueUnder } from '../values.ts'
 import { type Call, define } from './call.ts'

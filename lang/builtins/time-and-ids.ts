@@ -1,4 +1,4 @@
-import { shown } from '../shown.ts'
+import { shown } from '../diagnostics/shown.ts'
 import { define } from './call.ts'
 import { weights } from './weights.ts'
 

@@ -1,6 +1,6 @@
 import { builtins } from '../builtins/index.ts'
-import type { Frame } from '../frame.ts'
 import { costs } from '../limits.ts'
+import type { Frame } from '../runtime/frame.ts'
 import type { Value } from '../value.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
 import type { CallOfChange } from './in-place.ts'

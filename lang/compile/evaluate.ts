@@ -1,5 +1,5 @@
 import type { Expression } from '../ast.ts'
-import type { Frame } from '../frame.ts'
+import type { Frame } from '../runtime/frame.ts'
 import type { Value } from '../value.ts'
 
 /** Evaluates an expression in a frame. Throws a TokenError. */

@@ -1,7 +1,7 @@
-import { add, divide, multiply, negate, type Operation, remainder, subtract } from '../arithmetic.ts'
 import type { Comparison, Expression, Product, Sum } from '../ast.ts'
-import { compareValues } from '../compare.ts'
 import { TokenError } from '../errors.ts'
+import { add, divide, multiply, negate, type Operation, remainder, subtract } from '../runtime/arithmetic.ts'
+import { compareValues } from '../runtime/compare.ts'
 import { equalValues, typeName } from '../values.ts'
 import type { Compile, Evaluate, EvaluateBool } from './evaluate.ts'
 

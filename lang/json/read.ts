@@ -1,6 +1,6 @@
 import type { Call } from '../builtins/call.ts'
 import { type Meter, weights } from '../builtins/weights.ts'
-import { shown } from '../shown.ts'
+import { shown } from '../diagnostics/shown.ts'
 import { isWellFormed } from '../text.ts'
 import { compareKeys } from '../values.ts'
 import {

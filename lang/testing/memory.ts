@@ -9,7 +9,7 @@ import {
   type ViewEntry,
 } from '../index.ts'
 import { endOfScan, later } from '../keys.ts'
-import { firstIndex } from '../own-keys.ts'
+import { firstIndex } from '../runtime/own-keys.ts'
 import { ownedBy } from './scanned.ts'
 
 /** A store in memory for tests, which runs programs one at a time. */

@@ -1,9 +1,9 @@
-import { grammar } from '../grammar.ts'
-import type { ParseOutcome } from '../parse.ts'
-import { scan } from '../scan.ts'
-import { syntaxFault } from '../syntax-fault.ts'
-import { Tokens } from '../tokens.ts'
-import { TreeBuilder } from '../tree-builder.ts'
+import { syntaxFault } from '../diagnostics/syntax-fault.ts'
+import { grammar } from '../parse/grammar.ts'
+import type { ParseOutcome } from '../parse/parse.ts'
+import { scan } from '../parse/scan.ts'
+import { Tokens } from '../parse/tokens.ts'
+import { TreeBuilder } from '../parse/tree-builder.ts'
 
 /**
  * Returns what `parseShape` returns for the shape of a text, but parses the text itself with grammar.ohm. Throws a

@@ -1,5 +1,5 @@
 import { builtins } from '../builtins/index.ts'
-import { scanWords } from '../words.ts'
+import { scanWords } from '../parse/words.ts'
 import { highlight, KEY_WORDS, type Span } from './highlight.ts'
 import { quoted } from './visible.ts'
 

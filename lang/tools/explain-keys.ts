@@ -1,4 +1,4 @@
-import type { Facts, KeyUse } from '../check.ts'
+import type { Facts, KeyUse } from '../compile/check.ts'
 import type { Value } from '../value.ts'
 import { compareKeys } from '../values.ts'
 

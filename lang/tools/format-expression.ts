@@ -1,5 +1,5 @@
 import type { Call, Expression, ListNode, MapEntry, MapNode, Path, Scan, Step } from '../ast.ts'
-import { clauseWords } from '../words.ts'
+import { clauseWords } from '../parse/words.ts'
 import { closing, group, indent, type Layout, line, softline } from './layout.ts'
 import type { WrittenLiteral } from './pieces.ts'
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { reservedWords } from '../words.ts'
+import { reservedWords } from '../parse/words.ts'
 import { highlight } from './highlight.ts'
 
 function looks(text: string): readonly string[] {
@@ -138,7 +138,7 @@ describe('highlight', () => {
 })
 
 test('the reserved words are those of the grammar', () => {
-  const grammar = readFileSync(new URL('../grammar.ohm', import.meta.url), 'utf8')
+  const grammar = readFileSync(new URL('../parse/grammar.ohm', import.meta.url), 'utf8')
   const rule = /^ {2}reserved\s+=\s*([\s\S]*?)(?=\n {2}\w)/m.exec(grammar)?.[1] ?? ''
   const words = Array.from(rule.matchAll(/"(\w+)"/g), ([, word]) => word)
   expect([...words].sort()).toEqual([...reservedWords].sort())

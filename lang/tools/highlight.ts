@@ -1,7 +1,7 @@
 import { builtins } from '../builtins/index.ts'
 import { TextFault } from '../errors.ts'
-import { type ScanListener, scan, type TokenKind } from '../scan.ts'
-import { clauseWords, constantWords, keyWords, reservedWords, scanWords } from '../words.ts'
+import { type ScanListener, scan, type TokenKind } from '../parse/scan.ts'
+import { clauseWords, constantWords, keyWords, reservedWords, scanWords } from '../parse/words.ts'
 
 /** How a piece of text is displayed. */
 export type Look =

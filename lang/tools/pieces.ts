@@ -1,4 +1,4 @@
-import { type ScanListener, scan, type TokenKind } from '../scan.ts'
+import { type ScanListener, scan, type TokenKind } from '../parse/scan.ts'
 
 /** A token or a comment. Offsets are in UTF-16 units. */
 export interface Piece {

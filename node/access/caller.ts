@@ -1,4 +1,4 @@
-import { hashOfSecret } from '../../proto/secret.ts'
+import { hashOfSecret } from '../../proto/util/secret.ts'
 import type { TokenGuard } from './token.ts'
 
 /** Who sent a request over the network, by the access token that came with it. */

@@ -1,5 +1,5 @@
 import type { Metadata, status } from '@grpc/grpc-js'
-import { nextTick } from '../../proto/timers.ts'
+import { nextTick } from '../../proto/util/timers.ts'
 import { ASK_AGAIN, type Respond, type Response } from '../exec/requests.ts'
 import { FrameQueue } from '../shared/frames.ts'
 import { LIMITS } from '../shared/limits.ts'

@@ -1,5 +1,5 @@
 import { ClientFrameTag, ClientHelloTag, OutcomeTag, RequestTag } from '../../proto/gen/decree/v1/store.tags.ts'
-import { WireReader } from '../../proto/reader.ts'
+import { WireReader } from '../../proto/wire/reader.ts'
 import type { Caller } from '../access/index.ts'
 import { sessionName } from '../codec/session-name.ts'
 import type { Request } from '../exec/requests.ts'

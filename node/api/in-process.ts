@@ -1,6 +1,6 @@
 import { type Metadata, status } from '@grpc/grpc-js'
 import { ClientFrame, ServerFrame, WatchRequest, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
-import { setImmediate } from '../../proto/timers.ts'
+import { setImmediate } from '../../proto/util/timers.ts'
 import { asBuffer } from '../codec/records.ts'
 import type { Refusal, StreamCall } from './answer-stream.ts'
 import type { ApiHandler } from './handler.ts'

@@ -1,5 +1,5 @@
-import { SlicedWork } from '../../proto/sliced-work.ts'
-import type { WorkClock } from '../../proto/time-budget.ts'
+import { SlicedWork } from '../../proto/util/sliced-work.ts'
+import type { WorkClock } from '../../proto/util/time-budget.ts'
 import { LIMITS } from '../shared/limits.ts'
 
 /** The clients whose requests are not yet read. They cost units as `requestUnits` says. */

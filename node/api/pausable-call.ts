@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events'
-import { setImmediate } from '../../proto/timers.ts'
+import { setImmediate } from '../../proto/util/timers.ts'
 
 /** The server's end of a call without a socket. It holds the client's frames while the server has paused it. */
 export abstract class PausableCall extends EventEmitter {

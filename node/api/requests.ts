@@ -1,7 +1,7 @@
 import type { Value } from '../../lang/index.ts'
 import { limits } from '../../lang/limits.ts'
 import { ParameterTag, ProgramTag } from '../../proto/gen/decree/v1/store.tags.ts'
-import type { WireReader } from '../../proto/reader.ts'
+import type { WireReader } from '../../proto/wire/reader.ts'
 import { readUntrusted } from '../codec/encoded-value.ts'
 import { BeyondLimit, quoted, shortened, ValueReader } from '../codec/value-reader.ts'
 import { type ErrorCode, type Failure, failed, programCall, type Request } from '../exec/requests.ts'

@@ -1,6 +1,6 @@
-import { encoded, encodedBriefly, encodedBy } from '../../proto/encode.ts'
 import { ResponseTag, ServerFrameTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
+import { encoded, encodedBriefly, encodedBy } from '../../proto/wire/encode.ts'
 import { encodeWhole } from '../codec/result.ts'
 import { failed, type Response } from '../exec/requests.ts'
 import { reasonOf } from '../shared/reason.ts'

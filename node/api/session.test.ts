@@ -8,7 +8,7 @@ import {
   type Request as WireRequest,
   type Response as WireResponse,
 } from '../../proto/gen/decree/v1/store.ts'
-import { decodeMembers } from '../../proto/headers.ts'
+import { decodeMembers } from '../../proto/wire/headers.ts'
 import { ANONYMOUS } from '../access/index.ts'
 import { encodeValue } from '../codec/testing/wire-value.ts'
 import type { Response } from '../exec/requests.ts'

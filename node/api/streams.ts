@@ -1,5 +1,5 @@
 import { status } from '@grpc/grpc-js'
-import type { ThreadCall } from '../../proto/thread-call.ts'
+import type { ThreadCall } from '../../proto/wire/thread-call.ts'
 import type { StreamCall } from './answer-stream.ts'
 import type { ApiHandler } from './handler.ts'
 import { Intake } from './intake.ts'

@@ -1,5 +1,5 @@
 import { type sendUnaryData, status } from '@grpc/grpc-js'
-import type { WireReader } from '../../proto/reader.ts'
+import type { WireReader } from '../../proto/wire/reader.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import type { Refusal } from './answer-stream.ts'

@@ -1,7 +1,7 @@
 import { status } from '@grpc/grpc-js'
 import { beforeEach, expect, test, vi } from 'vitest'
 import { WatchRequest, type WatchResponse } from '../../proto/gen/decree/v1/store.ts'
-import { nextTurn } from '../../proto/timers.ts'
+import { nextTurn } from '../../proto/util/timers.ts'
 import { asBuffer } from '../codec/records.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { TestNode } from '../watch/testing/fixture.ts'

@@ -1,7 +1,7 @@
 import { FIELD_BYTES } from '../../lang/size.ts'
 import type { Container, Value } from '../../lang/value.ts'
 import { ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
-import { decodeKey, decodeString } from '../../proto/wire-text.ts'
+import { decodeKey, decodeString } from '../../proto/wire/wire-text.ts'
 import { contentOf, endOf } from './canonical.ts'
 import { copyOf, NO_ITEMS, NO_PAIRS } from './value-reader.ts'
 

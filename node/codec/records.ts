@@ -1,4 +1,3 @@
-import { encoded } from '../../proto/encode.ts'
 import {
   type Accepted as RecordAccepted,
   type Ballot as RecordBallot,
@@ -6,6 +5,7 @@ import {
   Config as RecordConfig,
   Decree as RecordDecree,
 } from '../../proto/gen/decree/v1/record.ts'
+import { encoded } from '../../proto/wire/encode.ts'
 import {
   type Accepted,
   type Ballot,

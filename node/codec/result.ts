@@ -1,10 +1,10 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { LanguageErrorCode } from '../../lang/errors.ts'
 import type { Note, Value } from '../../lang/index.ts'
-import { encoded, encodedBriefly } from '../../proto/encode.ts'
-import type { CallErrorCode } from '../../proto/error-codes.ts'
 import { AbortedTag, CommittedTag, ResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { Notes, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
+import { encoded, encodedBriefly } from '../../proto/wire/encode.ts'
+import type { CallErrorCode } from '../../proto/wire/error-codes.ts'
 import { writeEntry, writeValueField } from './value-writer.ts'
 
 /** All error codes that a node responds with. */

@@ -3,7 +3,7 @@ import { type Limit, limits } from '../../lang/limits.ts'
 import { FIELD_BYTES } from '../../lang/size.ts'
 import { compareKeys } from '../../lang/values.ts'
 import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
-import type { WireReader } from '../../proto/reader.ts'
+import type { WireReader } from '../../proto/wire/reader.ts'
 import { finite } from './values.ts'
 
 type ParameterLimit = Extract<Limit, 'parametersBytesMax' | 'valueNestingMax' | 'elementsMax'>

@@ -2,8 +2,8 @@ import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { type PeerCertificate, TLSSocket } from 'node:tls'
 import { Metadata, status } from '@grpc/grpc-js'
-import type { Headers } from '../../proto/http2/hpack.ts'
-import type { Status, Stream, StreamEvents, Written } from '../../proto/http2/stream.ts'
+import type { Headers } from '../../proto/transport/http2/hpack.ts'
+import type { Status, Stream, StreamEvents, Written } from '../../proto/transport/http2/stream.ts'
 
 const RESPONSE = { ':status': '200', 'content-type': 'application/grpc+proto' } as const
 

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { OPENINGS } from '../../proto/http2/frames.ts'
+import { OPENINGS } from '../../proto/transport/http2/frames.ts'
 
 /** How long a new connection may take to send its first bytes, in ms. */
 const OPENING_MS_MAX = 10_000

@@ -2,7 +2,7 @@ import { createServer, type Http2Server, type ServerHttp2Stream } from 'node:htt
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { type Server, status } from '@grpc/grpc-js'
-import { distrustOf, type Trust, trustOf } from '../../proto/tls/trust.ts'
+import { distrustOf, type Trust, trustOf } from '../../proto/transport/tls/trust.ts'
 import type { NodeIdentity } from '../tls/identity.ts'
 import type { Protocol } from './opening.ts'
 

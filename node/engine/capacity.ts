@@ -1,4 +1,4 @@
-import { sizeText } from '../../proto/size.ts'
+import { sizeText } from '../../proto/util/size.ts'
 import type { NodeId } from '../core/index.ts'
 import { UNMEASURED, type Usage } from '../store/index.ts'
 import type { EngineHost, EngineOptions } from './host.ts'

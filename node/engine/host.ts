@@ -1,5 +1,5 @@
 import type { ParseJob, ParseOutcome } from '../../lang/index.ts'
-import type { WorkClock } from '../../proto/time-budget.ts'
+import type { WorkClock } from '../../proto/util/time-budget.ts'
 import type { CoreOptions, NodeId, Notice, Write } from '../core/index.ts'
 import type { ExecutorOptions, Programs } from '../exec/index.ts'
 import type { PeerMessage } from '../peer/index.ts'

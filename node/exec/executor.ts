@@ -1,5 +1,5 @@
 import { type CacheStats, type ParseOutcome, ProgramCache } from '../../lang/index.ts'
-import { TimeBudget } from '../../proto/time-budget.ts'
+import { TimeBudget } from '../../proto/util/time-budget.ts'
 import type { Caller } from '../access/index.ts'
 import type { ReadView } from '../store/index.ts'
 import { changeTokens } from './change-tokens.ts'

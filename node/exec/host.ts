@@ -1,5 +1,5 @@
 import type { ParseJob, Program } from '../../lang/index.ts'
-import type { WorkClock } from '../../proto/time-budget.ts'
+import type { WorkClock } from '../../proto/util/time-budget.ts'
 import type { Caller } from '../access/index.ts'
 import type { Backing } from '../core/index.ts'
 import type { AccessRules } from './access.ts'

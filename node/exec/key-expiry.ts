@@ -1,4 +1,4 @@
-import type { TimeBudget } from '../../proto/time-budget.ts'
+import type { TimeBudget } from '../../proto/util/time-budget.ts'
 import type { ReadView } from '../store/index.ts'
 import { Interrupted } from './heads.ts'
 import type { Layers } from './layers.ts'

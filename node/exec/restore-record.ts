@@ -1,5 +1,5 @@
-import { encoded } from '../../proto/encode.ts'
 import { RestoreProgress } from '../../proto/gen/decree/v1/record.ts'
+import { encoded } from '../../proto/wire/encode.ts'
 import { isOfKind, sessionId, sessionName } from '../codec/session-name.ts'
 import type { Layer, Layers } from './layers.ts'
 import { recordResult } from './sessions.ts'

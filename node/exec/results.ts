@@ -1,7 +1,7 @@
 import { LANGUAGE_ERROR_CODES } from '../../lang/errors.ts'
 import type { Value } from '../../lang/index.ts'
-import { CALL_ERROR_CODES } from '../../proto/error-codes.ts'
 import { type Entry, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
+import { CALL_ERROR_CODES } from '../../proto/wire/error-codes.ts'
 import { trustedValue } from '../codec/encoded-value.ts'
 import { type ErrorCode, encodeWhole, failed, type Result } from '../codec/result.ts'
 

@@ -1,6 +1,5 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Value } from '../../lang/index.ts'
-import { encodedBriefly, encodedBy } from '../../proto/encode.ts'
 import {
   ForwardAnswersTag,
   ForwardedRequestTag,
@@ -14,7 +13,8 @@ import {
   Request as WireRequest,
   Response as WireResponse,
 } from '../../proto/gen/decree/v1/store.ts'
-import { WireReader } from '../../proto/reader.ts'
+import { encodedBriefly, encodedBy } from '../../proto/wire/encode.ts'
+import { WireReader } from '../../proto/wire/reader.ts'
 import { callerWith } from '../access/index.ts'
 import { timeoutMs } from '../api/requests.ts'
 import { encodeResponse } from '../api/responses.ts'

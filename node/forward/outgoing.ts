@@ -1,6 +1,6 @@
-import { encoded } from '../../proto/encode.ts'
 import { ForwardFrame, ForwardService } from '../../proto/gen/decree/v1/peer.ts'
-import type { OutgoingCall, OutgoingConnection } from '../../proto/http2/outgoing.ts'
+import type { OutgoingCall, OutgoingConnection } from '../../proto/transport/http2/outgoing.ts'
+import { encoded } from '../../proto/wire/encode.ts'
 import type { Backing } from '../core/index.ts'
 import type { Request, Respond, Response } from '../exec/requests.ts'
 import { FrameQueue } from '../shared/frames.ts'

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import { hostOf, portOf } from '../../proto/address.ts'
-import { whyDeaf } from '../../proto/deaf.ts'
+import { hostOf, portOf } from '../../proto/transport/address.ts'
+import { whyDeaf } from '../../proto/util/deaf.ts'
 
 /** Each connection takes one of the file descriptors that are reserved for the node itself. */
 const CONNECTIONS_MAX = 8

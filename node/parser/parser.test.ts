@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { type ParseJob, type ParseOutcome, ProgramCache, parseShape } from '../../lang/index.ts'
-import { SEPARATOR } from '../../lang/shape-writer.ts'
+import { SEPARATOR } from '../../lang/parse/shape-writer.ts'
 import { differentStatements } from '../../lang/testing/large.ts'
 import { Parser } from './parser.ts'
 

@@ -1,4 +1,4 @@
-import { setImmediate } from '../../proto/timers.ts'
+import { setImmediate } from '../../proto/util/timers.ts'
 import type { Link, Network, NetworkEvents } from './network.ts'
 
 /** A network whose nodes can be cut off from all others, on top of any other network. */

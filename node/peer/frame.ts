@@ -1,5 +1,5 @@
-import { encodedBriefly, encodedBy } from '../../proto/encode.ts'
 import { PeerFrame, type PeerHello } from '../../proto/gen/decree/v1/peer.ts'
+import { encodedBriefly, encodedBy } from '../../proto/wire/encode.ts'
 import { ProtocolError } from '../codec/protocol-error.ts'
 import type { MessageBody } from '../core/index.ts'
 import { LIMITS } from '../shared/limits.ts'

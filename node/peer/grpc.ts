@@ -5,10 +5,10 @@ import {
   type ServiceDefinition,
   status,
 } from '@grpc/grpc-js'
-import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
 import { type PeerAck, PeerService } from '../../proto/gen/decree/v1/peer.ts'
-import { OutgoingConnection } from '../../proto/http2/outgoing.ts'
-import { loggable } from '../../proto/log-text.ts'
+import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
+import { OutgoingConnection } from '../../proto/transport/http2/outgoing.ts'
+import { loggable } from '../../proto/util/log-text.ts'
 import { RAW_REQUESTS } from '../shared/frames.ts'
 import { encodeFrame, trafficOf } from './frame.ts'
 import { incomingStreams } from './incoming.ts'

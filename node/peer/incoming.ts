@@ -1,6 +1,6 @@
 import { Metadata, type ServerDuplexStream, status } from '@grpc/grpc-js'
-import { isAddress } from '../../proto/address.ts'
 import type { PeerAck, PeerHello } from '../../proto/gen/decree/v1/peer.ts'
+import { isAddress } from '../../proto/transport/address.ts'
 import { ProtocolError } from '../codec/protocol-error.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { provesHost } from '../tls/peer-name.ts'

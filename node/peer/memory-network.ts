@@ -1,4 +1,4 @@
-import { setImmediate } from '../../proto/timers.ts'
+import { setImmediate } from '../../proto/util/timers.ts'
 import type { Network, Traffic } from './network.ts'
 
 /**

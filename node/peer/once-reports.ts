@@ -1,4 +1,4 @@
-import { loggable } from '../../proto/log-text.ts'
+import { loggable } from '../../proto/util/log-text.ts'
 
 /** Maximum number of distinct reports while the node runs. */
 const REPORTS_MAX = 100

@@ -1,6 +1,6 @@
-import { encoded, encodedBy } from '../../proto/encode.ts'
 import { BackupEntryTag, BackupPieceTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
+import { encoded, encodedBy } from '../../proto/wire/encode.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import { behindAll } from '../shared/sorted-keys.ts'
 import type { Row } from './connection.ts'

@@ -1,6 +1,6 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { endOfScan } from '../../lang/keys.ts'
-import { TimeBudget } from '../../proto/time-budget.ts'
+import { TimeBudget } from '../../proto/util/time-budget.ts'
 import { ACCESS_KEY, type Tokens } from '../access/index.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import {

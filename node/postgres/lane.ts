@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { nextTurn } from '../../proto/timers.ts'
+import { nextTurn } from '../../proto/util/timers.ts'
 import {
   ASK_AGAIN,
   failed,

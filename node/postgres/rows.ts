@@ -1,7 +1,7 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Value } from '../../lang/index.ts'
-import { encodedBy } from '../../proto/encode.ts'
 import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
+import { encodedBy } from '../../proto/wire/encode.ts'
 import { trustedValue } from '../codec/encoded-value.ts'
 import { writeValue } from '../codec/value-writer.ts'
 import type { Entry } from '../store/index.ts'

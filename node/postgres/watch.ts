@@ -1,6 +1,6 @@
 import { later } from '../../lang/keys.ts'
-import { encodedBy } from '../../proto/encode.ts'
 import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
+import { encodedBy } from '../../proto/wire/encode.ts'
 import { behind, behindAll, FIRST_NAMED } from '../shared/sorted-keys.ts'
 import { type Batch, EncodedBatches, type Progress, type StreamedWatch } from '../watch/index.ts'
 import type { ChangeReader } from './change-reader.ts'

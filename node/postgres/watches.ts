@@ -1,4 +1,4 @@
-import { SlicedWork } from '../../proto/sliced-work.ts'
+import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import { DEFAULT_WATCH_OPTIONS, type ServedCall, type StreamHub, type WatchCall, WatchStream } from '../watch/index.ts'
 import { changeReader } from './change-reader.ts'
 import type { Connector } from './connector.ts'

@@ -1,5 +1,5 @@
 import { randomInt, randomUUID } from 'node:crypto'
-import { later, setImmediate } from '../../proto/timers.ts'
+import { later, setImmediate } from '../../proto/util/timers.ts'
 import type { Gatekeeper } from '../access/index.ts'
 import {
   type AdminHandler,

@@ -1,4 +1,4 @@
-import { Alarm } from '../../proto/timers.ts'
+import { Alarm } from '../../proto/util/timers.ts'
 import { TICK_MS } from '../shared/tick.ts'
 
 /** What a ticker drives. */

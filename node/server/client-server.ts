@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import type { ThreadCall } from '../../proto/thread-call.ts'
+import type { ThreadCall } from '../../proto/wire/thread-call.ts'
 import type { Gatekeeper } from '../access/index.ts'
 import {
   type AdminHandler,

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest'
-import type { ServingOptions } from '../../client/serving/options.ts'
+import type { ServingOptions } from '../../client/frontends/shared/options.ts'
 import { HttpThread } from './http-thread.ts'
 
 const OPTIONS: ServingOptions = {

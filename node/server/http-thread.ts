@@ -2,10 +2,10 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { Worker } from 'node:worker_threads'
 import { status } from '@grpc/grpc-js'
-import type { ServingNews, ServingOptions } from '../../client/serving/options.ts'
-import { hostOf, portOf } from '../../proto/address.ts'
-import { whyDeaf } from '../../proto/deaf.ts'
-import type { ThreadCall } from '../../proto/thread-call.ts'
+import type { ServingNews, ServingOptions } from '../../client/frontends/shared/options.ts'
+import { hostOf, portOf } from '../../proto/transport/address.ts'
+import { whyDeaf } from '../../proto/util/deaf.ts'
+import type { ThreadCall } from '../../proto/wire/thread-call.ts'
 import { ServedThreadCall } from '../api/index.ts'
 import { type Settings, type UsageError, usage } from '../settings/index.ts'
 import { reasonOf } from '../shared/reason.ts'
@@ -24,8 +24,8 @@ const HEAP_MIB_MAX = 512
 
 /** What a thread can serve, by setting: its name in the log, and the script. */
 export const FACES = {
-  http: { name: 'HTTP', script: new URL('../../client/http/thread.js', import.meta.url) },
-  etcd: { name: "etcd's clients", script: new URL('../../client/etcd/thread.js', import.meta.url) },
+  http: { name: 'HTTP', script: new URL('../../client/frontends/http/thread.js', import.meta.url) },
+  etcd: { name: "etcd's clients", script: new URL('../../client/frontends/etcd/thread.js', import.meta.url) },
 }
 
 type Face = (typeof FACES)['http']

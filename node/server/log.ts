@@ -1,5 +1,5 @@
 import { type Logger, pino } from 'pino'
-import { onOneLine } from '../../proto/log-text.ts'
+import { onOneLine } from '../../proto/util/log-text.ts'
 import type { Log } from '../runtime/node.ts'
 import type { Settings } from '../settings/index.ts'
 import { LogOutput } from './log-output.ts'

@@ -1,7 +1,7 @@
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { ADMIN_TOKEN_FILE, hashOfSecret, newSecret } from '../../proto/secret.ts'
+import { ADMIN_TOKEN_FILE, hashOfSecret, newSecret } from '../../proto/util/secret.ts'
 import { type DeletedFiles, serveNear } from '../api/index.ts'
 import { clientsMax, descriptorsMax } from '../connections/index.ts'
 import { Forwarder, serveForwarded } from '../forward/index.ts'

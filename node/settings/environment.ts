@@ -1,4 +1,4 @@
-import { nearestName } from '../../lang/suggestion.ts'
+import { nearestName } from '../../lang/diagnostics/suggestion.ts'
 import { usage } from './error.ts'
 import type { SettingName } from './table.ts'
 

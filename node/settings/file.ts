@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
-import { nearestName } from '../../lang/suggestion.ts'
-import { decodeText } from '../../proto/decode-text.ts'
+import { nearestName } from '../../lang/diagnostics/suggestion.ts'
+import { decodeText } from '../../proto/util/decode-text.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { usage } from './error.ts'
 import { parseSettingsJson } from './json.ts'

@@ -1,4 +1,4 @@
-import type { TlsSettings } from '../../proto/tls/credentials.ts'
+import type { TlsSettings } from '../../proto/transport/tls/credentials.ts'
 import { TICK_MS } from '../shared/tick.ts'
 import type { Environment } from './environment.ts'
 import { usage } from './error.ts'

@@ -1,5 +1,5 @@
-import { parseAddresses } from '../../proto/address.ts'
-import { parsePath } from '../../proto/path.ts'
+import { parseAddresses } from '../../proto/transport/address.ts'
+import { parsePath } from '../../proto/util/path.ts'
 import { usage } from './error.ts'
 
 /** The JSON types that a settings file can use for a value. */

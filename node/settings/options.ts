@@ -1,4 +1,4 @@
-import { nearestName } from '../../lang/suggestion.ts'
+import { nearestName } from '../../lang/diagnostics/suggestion.ts'
 import { UsageError, usage } from './error.ts'
 import { parseSettings, type Settings } from './index.ts'
 import { textsOf } from './kinds.ts'

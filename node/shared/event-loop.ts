@@ -1,5 +1,5 @@
-import type { WorkClock } from '../../proto/time-budget.ts'
-import { later, setImmediate } from '../../proto/timers.ts'
+import type { WorkClock } from '../../proto/util/time-budget.ts'
+import { later, setImmediate } from '../../proto/util/timers.ts'
 
 /** What code knows of its process if the simulator runs it, too. There, time is simulated. */
 export interface EventLoop {

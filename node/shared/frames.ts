@@ -1,4 +1,4 @@
-import { unshared } from '../../proto/encode.ts'
+import { unshared } from '../../proto/wire/encode.ts'
 
 /** For methods of gRPC whose handlers get the encoded requests. */
 export const RAW_REQUESTS = {

@@ -1,4 +1,4 @@
-import { MESSAGE_BYTES_MAX, STREAM_WINDOW_BYTES } from '../../proto/http2/frames.ts'
+import { MESSAGE_BYTES_MAX, STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
 
 const KiB = 1024
 const MiB = 1024 * KiB

@@ -1,5 +1,5 @@
-import { formatFor, isKnownFormat, TRACKED_FORMAT } from '../../proto/entries-format.ts'
 import { EntryRow, SessionRow, Chunk as WireChunk } from '../../proto/gen/decree/v1/record.ts'
+import { formatFor, isKnownFormat, TRACKED_FORMAT } from '../../proto/wire/entries-format.ts'
 import { cursorOf, type Position } from './cursor.ts'
 import { type Entry, entryOfRow, type Session, sessionOfRow, slotOf } from './rows.ts'
 import { type Paused, type Rows, textOf, walk } from './tables.ts'

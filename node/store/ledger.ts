@@ -1,6 +1,6 @@
-import { encoded } from '../../proto/encode.ts'
 import { LogRecord } from '../../proto/gen/decree/v1/record.ts'
-import type { TimeBudget } from '../../proto/time-budget.ts'
+import type { TimeBudget } from '../../proto/util/time-budget.ts'
+import { encoded } from '../../proto/wire/encode.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import { assert, assertMarks, assertPromise, assertVote, type Config, voteOf, type Write } from '../core/index.ts'
 import { reasonOf } from '../shared/reason.ts'

@@ -1,4 +1,4 @@
-import { setImmediate } from '../../proto/timers.ts'
+import { setImmediate } from '../../proto/util/timers.ts'
 import { type DurableStore, type DurableStoreOptions, openStore } from './durable-store.ts'
 import { StoreError } from './errors.ts'
 import { MemoryTables } from './memory-tables.ts'

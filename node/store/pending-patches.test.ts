@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { TimeBudget } from '../../proto/time-budget.ts'
-import { nextTurn } from '../../proto/timers.ts'
+import { TimeBudget } from '../../proto/util/time-budget.ts'
+import { nextTurn } from '../../proto/util/timers.ts'
 import { EVENT_LOOP } from '../shared/event-loop.ts'
 import { openStore } from './durable-store.ts'
 import { createMemoryDisk, openMemoryStore } from './memory.ts'

@@ -1,4 +1,4 @@
-import type { TimeBudget } from '../../proto/time-budget.ts'
+import type { TimeBudget } from '../../proto/util/time-budget.ts'
 import type { Patch, PatchEntry, SessionUpdate } from './patch.ts'
 
 /** Merges the rows of a patch into the tables. Merging a row twice must be harmless. */

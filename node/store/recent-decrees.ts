@@ -1,5 +1,5 @@
-import { encoded } from '../../proto/encode.ts'
 import { type Accepted as AcceptedMark, Decree as WireDecree } from '../../proto/gen/decree/v1/record.ts'
+import { encoded } from '../../proto/wire/encode.ts'
 import { decodeAccepted, decodeDecree, encodeDecree } from '../codec/records.ts'
 import type { Accepted, ChosenDecree, Decree } from '../core/index.ts'
 import { partition } from '../shared/sorted-keys.ts'

@@ -1,4 +1,4 @@
-import { setImmediate } from '../../proto/timers.ts'
+import { setImmediate } from '../../proto/util/timers.ts'
 import { StoreError } from './errors.ts'
 import type { LogPlace, WriteAheadLog } from './wal/log.ts'
 

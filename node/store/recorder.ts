@@ -1,4 +1,4 @@
-import { TimeBudget, type WorkClock } from '../../proto/time-budget.ts'
+import { TimeBudget, type WorkClock } from '../../proto/util/time-budget.ts'
 import type { Write } from '../core/index.ts'
 import { StoreError } from './errors.ts'
 import { type Checkpoint, Ledger } from './ledger.ts'

@@ -1,4 +1,4 @@
-import type { TimeBudget } from '../../proto/time-budget.ts'
+import type { TimeBudget } from '../../proto/util/time-budget.ts'
 import type { Config, DurableState, NodeId } from '../core/index.ts'
 import type { Entry, Session } from './rows.ts'
 import type { StorageUsage } from './storage.ts'

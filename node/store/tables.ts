@@ -1,4 +1,4 @@
-import { decodeString } from '../../proto/wire-text.ts'
+import { decodeString } from '../../proto/wire/wire-text.ts'
 import { asBuffer } from '../codec/records.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { nextTurn } from '../../proto/timers.ts'
+import { nextTurn } from '../../proto/util/timers.ts'
 import { WriteError } from './errors.ts'
 import type { LogRange } from './record-log.ts'
 import type { RowChange } from './tables.ts'

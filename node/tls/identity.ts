@@ -11,8 +11,8 @@ import {
   TlsError,
   type TlsFiles,
   type TlsIdentity,
-} from '../../proto/tls/credentials.ts'
-import { isTrusted, type Trust } from '../../proto/tls/trust.ts'
+} from '../../proto/transport/tls/credentials.ts'
+import { isTrusted, type Trust } from '../../proto/transport/tls/trust.ts'
 
 /** Interval at which the files are read again, in ms. */
 const LOOK_MS = 2_000

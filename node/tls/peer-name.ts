@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import type { PeerCertificate } from 'node:tls'
 import type { ServerDuplexStream } from '@grpc/grpc-js'
-import { hostOf } from '../../proto/address.ts'
+import { hostOf } from '../../proto/transport/address.ts'
 
 /** Whether the other end of a call has a certificate for the host of `address`. */
 export function provesHost(

@@ -1,6 +1,6 @@
-import { encodedBy } from '../../proto/encode.ts'
 import { WatchBatchTag, WatchResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
-import { WireReader } from '../../proto/reader.ts'
+import { encodedBy } from '../../proto/wire/encode.ts'
+import { WireReader } from '../../proto/wire/reader.ts'
 
 /** A `WatchBatch` without the id of its watch. */
 export interface Batch {

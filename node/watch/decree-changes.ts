@@ -1,5 +1,5 @@
 import { PatchEntryTag, PatchTag } from '../../proto/gen/decree/v1/record.tags.ts'
-import { WireReader } from '../../proto/reader.ts'
+import { WireReader } from '../../proto/wire/reader.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { isOwnRecord } from '../shared/sorted-keys.ts'
 import type { Batch } from './batch.ts'

@@ -1,7 +1,7 @@
-import { encodedBy } from '../../proto/encode.ts'
 import { EntryRowTag } from '../../proto/gen/decree/v1/record.tags.ts'
 import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
-import { WireReader } from '../../proto/reader.ts'
+import { encodedBy } from '../../proto/wire/encode.ts'
+import { WireReader } from '../../proto/wire/reader.ts'
 
 /** The merged entries with their tombstones, as encoded rows. `MergedRows` of the store has them. */
 export interface WatchedRows {

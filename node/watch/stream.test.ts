@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest'
-import { SlicedWork } from '../../proto/sliced-work.ts'
+import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { WatchStream } from './stream.ts'
 

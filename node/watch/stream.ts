@@ -1,6 +1,6 @@
-import { encodedBy } from '../../proto/encode.ts'
 import { WatchResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
-import type { SlicedWork } from '../../proto/sliced-work.ts'
+import type { SlicedWork } from '../../proto/util/sliced-work.ts'
+import { encodedBy } from '../../proto/wire/encode.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { type EncodedBatches, encodeRefusal } from './batch.ts'
 import type { WatchOptions } from './options.ts'

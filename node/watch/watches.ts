@@ -1,5 +1,5 @@
-import { SlicedWork } from '../../proto/sliced-work.ts'
-import type { WorkClock } from '../../proto/time-budget.ts'
+import { SlicedWork } from '../../proto/util/sliced-work.ts'
+import type { WorkClock } from '../../proto/util/time-budget.ts'
 import { type Merged, WatchHub } from './hub.ts'
 import type { WatchOptions } from './options.ts'
 import type { WatchedRows } from './rows.ts'

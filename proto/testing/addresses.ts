@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { promisify } from 'node:util'
 import { type Server, ServerCredentials } from '@grpc/grpc-js'
-import { hostOf } from '../address.ts'
+import { hostOf } from '../transport/address.ts'
 
 // The system gives a port that was just released to the next server on the same host, now and then. So an address that a test releases, to
 // use it later or to find nobody there, is on a host of its own. Only Linux has such hosts without any set-up.

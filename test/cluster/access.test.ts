@@ -18,7 +18,7 @@ import {
   type TokensResponse,
   WatchRequest,
 } from '../../proto/gen/decree/v1/store.ts'
-import { hashOfSecret, newSecret } from '../../proto/secret.ts'
+import { hashOfSecret, newSecret } from '../../proto/util/secret.ts'
 import { allMethods, bearing, callAny, type Ended } from '../support/any-call.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'

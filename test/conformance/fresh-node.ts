@@ -8,7 +8,7 @@ import { Node } from '../../node/runtime/node.ts'
 import { SERVER_OPTIONS } from '../../node/shared/limits.ts'
 import { openMemoryStore } from '../../node/store/index.ts'
 import { listen } from '../../proto/testing/addresses.ts'
-import type { ThreadCall } from '../../proto/thread-call.ts'
+import type { ThreadCall } from '../../proto/wire/thread-call.ts'
 
 const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined, debug: () => undefined }
 const ADDRESS = 'alone:1'

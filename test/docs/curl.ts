@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
-import { createApp } from '../../client/http/app.ts'
-import type { ServingLog } from '../../client/serving/options.ts'
+import { createApp } from '../../client/frontends/http/app.ts'
+import type { ServingLog } from '../../client/frontends/shared/options.ts'
 import { runCommand } from '../support/commands.ts'
 import type { Stage } from './stage.ts'
 

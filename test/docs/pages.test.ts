@@ -3,10 +3,10 @@ import { basename, dirname, join, normalize } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { FINDINGS } from '../../client/admin/doctor/finding.ts'
 import { DecreeError, ERROR_CODES } from '../../client/errors.ts'
-import { HTTP_ONLY, STATUSES } from '../../client/http/problem.ts'
+import { HTTP_ONLY, STATUSES } from '../../client/frontends/http/problem.ts'
 import { builtins } from '../../lang/builtins/index.ts'
 import { costs } from '../../lang/limits.ts'
-import { reservedWords } from '../../lang/words.ts'
+import { reservedWords } from '../../lang/parse/words.ts'
 import { type Page, pages, ROOT, readPage, tableRows } from './blocks.ts'
 import { examplesOf, isExampleTable } from './examples.ts'
 import { SCRIPTS } from './shell.ts'
@@ -144,8 +144,9 @@ describe('what operators read of the log', () => {
   )
 
   it('explains every line that a node logs at info or above, under its level', () => {
-    const logged = [...sources('node', /\/(local|embedded)\.ts$/), ...sources('client/http')].flatMap((source) =>
-      [...source.matchAll(LOGGED)].map(({ groups = {} }) => ({ level: groups.level, message: groups.message ?? '' })),
+    const logged = [...sources('node', /\/(local|embedded)\.ts$/), ...sources('client/frontends/http')].flatMap(
+      (source) =>
+        [...source.matchAll(LOGGED)].map(({ groups = {} }) => ({ level: groups.level, message: groups.message ?? '' })),
     )
     expect(logged.length).toBeGreaterThan(10)
     const isExplained = ({ level, message }: (typeof logged)[number]) =>
@@ -158,7 +159,9 @@ describe('what operators read of the log', () => {
     ['problems of a first start', messages('docs/operating/deployment.md', 'First start')],
   ])('%s: explains no line that none logs', (_name, lines) => {
     expect(lines.length).toBeGreaterThan(5)
-    const all = [...sources('node'), ...sources('client/http'), ...sources('client/serving')].join('\n')
+    const all = [...sources('node'), ...sources('client/frontends/http'), ...sources('client/frontends/shared')].join(
+      '\n',
+    )
     const parts = lines.flatMap((line) => line.split('…').map((part) => part.trim().replace(/SIGTERM$/, '')))
     expect(parts.filter((part) => !all.includes(part))).toEqual([])
   })

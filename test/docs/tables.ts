@@ -1,4 +1,4 @@
-import { LIMITS as HTTP_LIMITS } from '../../client/http/limits.ts'
+import { LIMITS as HTTP_LIMITS } from '../../client/frontends/http/limits.ts'
 import { LIMITS as CLIENT_LIMITS } from '../../client/limits.ts'
 import { limits as LANGUAGE_LIMITS } from '../../lang/limits.ts'
 import { CAPACITY } from '../../node/engine/capacity.ts'

@@ -10,8 +10,8 @@ import { connect, type Database, DecreeError } from '../../client/index.ts'
 import { asking, type Request } from '../../client/program/requests.ts'
 import { type Server, startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
-import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 
 /** Every second, because backups are named by the second. */
 const EVERY_MS = 1_000

@@ -1,7 +1,7 @@
 import { connect as connectHttp2 } from 'node:http2'
 import { Etcd3, type IOptions } from 'etcd3'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { serveEtcd } from '../../client/etcd/server.ts'
+import { serveEtcd } from '../../client/frontends/etcd/server.ts'
 import { connect, type Database } from '../../client/index.ts'
 import { freeAddress } from '../../proto/testing/addresses.ts'
 import { startFreshNode } from '../conformance/fresh-node.ts'

@@ -23,10 +23,10 @@ import { NodeServer, type Protection, takeConnections } from '../../node/connect
 import { serveForwarded } from '../../node/forward/index.ts'
 import { grpcPeers } from '../../node/peer/index.ts'
 import { NodeIdentity } from '../../node/tls/identity.ts'
-import { credentialsFor, renewConnections } from '../../proto/channel.ts'
 import * as clientServices from '../../proto/gen/client.ts'
 import * as peerServices from '../../proto/gen/decree/v1/peer.ts'
 import * as storeServices from '../../proto/gen/decree/v1/store.ts'
+import { credentialsFor, renewConnections } from '../../proto/transport/channel.ts'
 import { type CertificateFiles, TestAuthority } from '../support/certificates.ts'
 
 const { ForwardFrame, ForwardService, PeerFrame, PeerService } = peerServices

@@ -1,5 +1,5 @@
-import { parseShape } from '../../lang/parse.ts'
-import { scan } from '../../lang/scan.ts'
+import { parseShape } from '../../lang/parse/parse.ts'
+import { scan } from '../../lang/parse/scan.ts'
 import type { Value } from '../../lang/value.ts'
 import type { Case } from './naive.ts'
 import type { State } from './naive-store.ts'

@@ -1,5 +1,5 @@
 import { limits } from '../../lang/limits.ts'
-import { scan } from '../../lang/scan.ts'
+import { scan } from '../../lang/parse/scan.ts'
 
 /** A program of nearly the largest size. */
 export function filled(before: string, unit: string, after: string): string {

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from 'vitest'
 import { LanguageError, limits, type ParseJob, type Program, ProgramCache, parseShape } from '../../lang/index.ts'
-import { scan } from '../../lang/scan.ts'
+import { scan } from '../../lang/parse/scan.ts'
 import { leastCpuMs } from '../../lang/testing/cpu-time.ts'
 import { Memory } from '../../lang/testing/memory.ts'
 import { filled, nests, sized } from './extremes.ts'

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { mayWrite } from '../../client/program/program.ts'
-import { parseShape } from '../../lang/parse.ts'
-import { scan } from '../../lang/scan.ts'
+import { parseShape } from '../../lang/parse/parse.ts'
+import { scan } from '../../lang/parse/scan.ts'
 import { randomTexts } from './random-text.ts'
 
 /** Whether a statement that writes stands anywhere in the program. */

@@ -1,4 +1,4 @@
-import type { ProgramView, ViewEntry, Written } from '../../lang/run.ts'
+import type { ProgramView, ViewEntry, Written } from '../../lang/runtime/run.ts'
 import { ownedBy, scanned } from '../../lang/testing/scanned.ts'
 import type { Value } from '../../lang/value.ts'
 import { compareStrings, mapOf } from './naive-values.ts'

@@ -13,7 +13,7 @@ import type {
   Statement,
   Step,
 } from '../../lang/ast.ts'
-import type { RunResult } from '../../lang/run.ts'
+import type { RunResult } from '../../lang/runtime/run.ts'
 import type { Value } from '../../lang/value.ts'
 import { add, arithmetic, negate } from './naive-arithmetic.ts'
 import { naiveBuiltins, type World } from './naive-builtins.ts'

@@ -1,4 +1,4 @@
-import type { ViewEntry } from '../../lang/run.ts'
+import type { ViewEntry } from '../../lang/runtime/run.ts'
 import type { Value } from '../../lang/value.ts'
 import type { Choices } from './choices.ts'
 import type { State } from './naive-store.ts'

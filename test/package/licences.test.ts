@@ -17,7 +17,7 @@ function packagesIn(text: string): ReadonlySet<string> {
 }
 
 test('the package has the licence of every package whose code it contains', () => {
-  const files = ['dist/package', 'dist/client/http', 'dist/node'].flatMap((directory) =>
+  const files = ['dist/package', 'dist/client/frontends/http', 'dist/node'].flatMap((directory) =>
     readdirSync(join(ROOT, directory), { recursive: true, encoding: 'utf8' }).map((file) =>
       join(ROOT, directory, file),
     ),

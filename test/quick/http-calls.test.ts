@@ -1,10 +1,10 @@
 import { status } from '@grpc/grpc-js'
 import { describe, expect, it, vi } from 'vitest'
-import { nodeChannel } from '../../client/serving/node-channel.ts'
+import { nodeChannel } from '../../client/frontends/shared/node-channel.ts'
 import type { Ending, Greeting, Line } from '../../client/session/channel.ts'
 import { ServedThreadCall } from '../../node/api/index.ts'
-import { PLAIN_CREDENTIALS } from '../../proto/channel.ts'
 import { ServerFrame } from '../../proto/gen/decree/v1/store.ts'
+import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 20_000, interval: 2 })
 const FRAME = Buffer.from(

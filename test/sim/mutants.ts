@@ -631,7 +631,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant('a parsed shape is still waited for', 'node/exec/parking.ts', '    this.#forget(shape, waiting)\n', ''),
   mutant(
     'a key expires by the clock of its reader',
-    'lang/frame.ts',
+    'lang/runtime/frame.ts',
     'let before = entry === undefined || entry.value === null ? undefined : entry',
     'let before = entry === undefined || entry.value === null || Number(entry.expiresMs) <= this.nowMs ? undefined : entry',
   ),
@@ -803,8 +803,8 @@ export const MUTANTS: readonly Mutant[] = [
     'state.electionAt - tick + 1',
   ),
   mutant('a request does not end the rest', 'node/runtime/ticker.ts', '    this.catchUp()\n    this.#restFor(1)\n', ''),
-  mutant('writes are not checked', 'lang/guard.ts', '!guard.mayWrite(key)', 'false'),
-  mutant('reads are not checked', 'lang/guard.ts', '!guard.mayRead(key)', 'false'),
+  mutant('writes are not checked', 'lang/runtime/guard.ts', '!guard.mayWrite(key)', 'false'),
+  mutant('reads are not checked', 'lang/runtime/guard.ts', '!guard.mayRead(key)', 'false'),
   mutant('a revoked token still works', 'node/exec/change-tokens.ts', '  term.tokens = next\n', ''),
   mutant(
     'records are left for those who may not write',

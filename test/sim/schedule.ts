@@ -1,4 +1,4 @@
-import { nextTick } from '../../proto/timers.ts'
+import { nextTick } from '../../proto/util/timers.ts'
 import { Failure } from './failure.ts'
 
 /** More than any run needs. It stops a run in which nodes keep creating events forever. */

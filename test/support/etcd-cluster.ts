@@ -1,5 +1,5 @@
-import { hostOf } from '../../proto/address.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { hostOf } from '../../proto/transport/address.ts'
 import { ProcessCluster } from './cluster.ts'
 import { orStop } from './commands.ts'
 import { waitFor } from './wait.ts'

@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify'
-import { createApp } from '../../client/http/app.ts'
-import { type HttpLimits, LIMITS } from '../../client/http/limits.ts'
-import type { ServingOptions } from '../../client/serving/options.ts'
+import { createApp } from '../../client/frontends/http/app.ts'
+import { type HttpLimits, LIMITS } from '../../client/frontends/http/limits.ts'
+import type { ServingOptions } from '../../client/frontends/shared/options.ts'
 import { startFreshNode } from '../conformance/fresh-node.ts'
 
 /** The HTTP server of a node inside this process. */

@@ -1,6 +1,6 @@
-import { formatFor } from '../../../proto/entries-format.ts'
 import { Patch, type PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { RestoreRequest, RestoreResponse } from '../../../proto/gen/decree/v1/store.ts'
+import { formatFor } from '../../../proto/wire/entries-format.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { countedBytes } from '../../wire/size.ts'

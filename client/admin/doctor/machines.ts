@@ -1,4 +1,4 @@
-import { sizeText } from '../../../proto/size.ts'
+import { sizeText } from '../../../proto/util/size.ts'
 import { clientLine } from '../command-lines.ts'
 import { certificateFault, clockFault, deletedFilesFault, timeFault } from '../remarks.ts'
 import { countText, listText, msText, sentence } from '../words.ts'

@@ -1,4 +1,4 @@
-import { sizeText } from '../../../proto/size.ts'
+import { sizeText } from '../../../proto/util/size.ts'
 import { absenceText, type ServerStatus } from '../../admin/ask.ts'
 import { highestApplied, judge } from '../../admin/health.ts'
 import { changeOf, changeText, joiningText } from '../../admin/member-list.ts'

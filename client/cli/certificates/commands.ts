@@ -1,5 +1,5 @@
 import { isIPv4, isIPv6 } from 'node:net'
-import { DEFAULT_PORT, hostOf, portOf } from '../../../proto/address.ts'
+import { DEFAULT_PORT, hostOf, portOf } from '../../../proto/transport/address.ts'
 import { addressesIn, type Define, type SharedOptions, type Streams } from '../given.ts'
 import { parseCount, UsageError } from '../usage.ts'
 import type { Request } from './certify.ts'

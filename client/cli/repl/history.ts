@@ -1,7 +1,7 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { parsePath } from '../../../proto/path.ts'
+import { parsePath } from '../../../proto/util/path.ts'
 import { VARIABLES, variable } from '../../environment.ts'
 import { UsageError } from '../usage.ts'
 

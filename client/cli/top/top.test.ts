@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream'
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { PLAIN_CREDENTIALS } from '../../../proto/channel.ts'
 import { freeAddress } from '../../../proto/testing/addresses.ts'
+import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
 import { silent } from '../../admin/doctor/testing/case.ts'
 import { healthy } from '../../admin/doctor/testing/statuses.ts'
 import { closeAll, serve } from '../../testing/connections.ts'

@@ -1,4 +1,4 @@
-import { sizeText } from '../../../proto/size.ts'
+import { sizeText } from '../../../proto/util/size.ts'
 import { absenceText } from '../../admin/ask.ts'
 import { highestApplied, judge } from '../../admin/health.ts'
 import { type Interval, type ProgramRate, percentile } from '../../admin/top/interval.ts'

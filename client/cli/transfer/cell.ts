@@ -1,5 +1,5 @@
 import { quoted, visible } from '../../../lang/tools/visible.ts'
-import type { WireValue } from '../../../proto/wire-value.ts'
+import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { DecreeError } from '../../errors.ts'
 import { formatValue, parseValue } from '../../json/value.ts'
 import type { Input } from '../../value.ts'

@@ -1,4 +1,4 @@
-import { shown } from '../../../lang/shown.ts'
+import { shown } from '../../../lang/diagnostics/shown.ts'
 import type { Input } from '../../value.ts'
 import { UsageError } from '../usage.ts'
 import { parseCell, parseText } from './cell.ts'

@@ -1,5 +1,5 @@
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
-import type { WireValue } from '../../../proto/wire-value.ts'
+import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { entriesOf } from '../../admin/backup/entries.ts'
 import { openBackup } from '../../admin/backup/reader.ts'
 import { withConnection } from '../../admin/diagnosis.ts'

@@ -1,6 +1,6 @@
 import { extname } from 'node:path'
+import { shown } from '../../../lang/diagnostics/shown.ts'
 import { type JsonPiece, JsonPieces, type Shape } from '../../../lang/json/pieces.ts'
-import { shown } from '../../../lang/shown.ts'
 import { UsageError } from '../usage.ts'
 import { isConsulEntry } from './consul.ts'
 import type { ImportFormat, ReadOptions } from './options.ts'

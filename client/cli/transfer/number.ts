@@ -1,4 +1,4 @@
-import { shown } from '../../../lang/shown.ts'
+import { shown } from '../../../lang/diagnostics/shown.ts'
 import { Float, type Input } from '../../value.ts'
 
 /** No int of 64 bits has more characters. */

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { shown } from '../../../lang/shown.ts'
+import { shown } from '../../../lang/diagnostics/shown.ts'
 import type { Input } from '../../value.ts'
 
 /** The name of the column or field with the key, unless `--key` names another. */

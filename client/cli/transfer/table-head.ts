@@ -1,5 +1,5 @@
 import { CsvError, parse } from 'csv-parse/sync'
-import { shownNames } from '../../../lang/shown.ts'
+import { shownNames } from '../../../lang/diagnostics/shown.ts'
 import { countLines } from '../../../lang/text.ts'
 import { UsageError } from '../usage.ts'
 import { indexOfName, KEY } from './record.ts'

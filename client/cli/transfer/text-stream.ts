@@ -1,5 +1,5 @@
 import { countLines } from '../../../lang/text.ts'
-import { decodePart, encodingOf } from '../../../proto/decode-text.ts'
+import { decodePart, encodingOf } from '../../../proto/util/decode-text.ts'
 import { decoding } from '../text-input.ts'
 
 /** Enough bytes to recognize an encoding. */

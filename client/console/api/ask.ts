@@ -1,4 +1,4 @@
-import type { Problem as Described } from '../../http/problem.ts'
+import type { Problem as Described } from '../../frontends/http/problem.ts'
 import { anotherToken, token } from './token.ts'
 
 export interface AskOptions {

@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { sizeText } from '../../../proto/size.ts'
+import { sizeText } from '../../../proto/util/size.ts'
 import { bytesIn, typeOf } from '../api/json-text.ts'
 import { LATER } from '../api/read.ts'
 import { outage } from '../cluster/feed.ts'

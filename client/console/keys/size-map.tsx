@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks'
-import { sizeText } from '../../../proto/size.ts'
+import { sizeText } from '../../../proto/util/size.ts'
 import { token } from '../api/token.ts'
 import { Button } from '../ui/button.tsx'
 import { countText } from '../ui/format.ts'

@@ -1,6 +1,6 @@
 import { useId, useMemo, useRef } from 'preact/hooks'
 import { limits } from '../../../lang/limits.ts'
-import { sizeText } from '../../../proto/size.ts'
+import { sizeText } from '../../../proto/util/size.ts'
 import { bytesIn } from '../api/json-text.ts'
 import { late } from '../ui/late.tsx'
 import { bytesJson, converted, type Fault, type Format, hexText, type Written } from './value-text.ts'

@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import type { Plugin } from 'vite'
-import { shapeGrammar } from '../../../lang/grammar.ts'
+import { shapeGrammar } from '../../../lang/parse/grammar.ts'
 
 const BUFFER = fileURLToPath(new URL('./buffer.ts', import.meta.url))
 
@@ -25,7 +25,7 @@ export function languageForBrowsers(): Plugin {
     name: 'decree-language',
     enforce: 'pre',
     load: {
-      filter: { id: /\/lang\/grammar\.ts$/ },
+      filter: { id: /\/lang\/parse\/grammar\.ts$/ },
       handler: () => `
         import { makeRecipe } from ${MATCHING[0]}
         import ${MATCHING[1]}

@@ -1,4 +1,4 @@
-import { sizeText } from '../../../proto/size.ts'
+import { sizeText } from '../../../proto/util/size.ts'
 
 /** `1,235`; `3.2` below ten. Null: `–`. */
 export function countText(count: number | null): string {

@@ -1,7 +1,7 @@
 import type { Value } from '../../../lang/index.ts'
-import { encodedBy } from '../../../proto/encode.ts'
 import { Value as ValueTree } from '../../../proto/gen/decree/v1/value.ts'
-import type { WireValue } from '../../../proto/wire-value.ts'
+import { encodedBy } from '../../../proto/wire/encode.ts'
+import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { writeValue } from '../value-writer.ts'
 import { finite, inKeyOrder } from '../values.ts'
 

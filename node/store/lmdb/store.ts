@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, openSync, readdirSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { ADMIN_TOKEN_FILE } from '../../../proto/secret.ts'
+import { ADMIN_TOKEN_FILE } from '../../../proto/util/secret.ts'
 import { EVENT_LOOP } from '../../shared/event-loop.ts'
 import { reasonOf } from '../../shared/reason.ts'
 import {

@@ -1,5 +1,5 @@
 import type { Database, RootDatabase, Transaction } from 'lmdb'
-import { nextTurn } from '../../../proto/timers.ts'
+import { nextTurn } from '../../../proto/util/timers.ts'
 import { LIMITS } from '../../shared/limits.ts'
 import { reasonOf } from '../../shared/reason.ts'
 import { behindAll } from '../../shared/sorted-keys.ts'

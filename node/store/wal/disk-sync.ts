@@ -1,6 +1,6 @@
 import { fdatasync, fdatasyncSync } from 'node:fs'
 import { performance } from 'node:perf_hooks'
-import { later } from '../../../proto/timers.ts'
+import { later } from '../../../proto/util/timers.ts'
 
 /** A sync that takes longer than this is slow, in ms. */
 export const SLOW_SYNC_MS = 2

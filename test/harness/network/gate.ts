@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
-import { hostOf, portOf } from '../../../proto/address.ts'
+import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import { Flow } from './flow.ts'
 import type { Condition, Party, Path } from './network.ts'
 

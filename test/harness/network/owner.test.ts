@@ -2,8 +2,8 @@ import { on, once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { hostOf, portOf } from '../../../proto/address.ts'
 import { freeAddress } from '../../../proto/testing/addresses.ts'
+import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import { Owners } from './owner.ts'
 
 const CONNECTIONS = 10

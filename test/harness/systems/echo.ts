@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { hostOf, portOf } from '../../../proto/address.ts'
+import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import type { Driver, DriverOptions } from '../callers/driver.ts'
 import { type Listener, startListener } from './listener.ts'
 

@@ -1,5 +1,4 @@
 import { behindAll } from '../../../node/shared/sorted-keys.ts'
-import { encoded } from '../../../proto/encode.ts'
 import {
   Compare,
   Compare_CompareTarget,
@@ -12,6 +11,7 @@ import {
   WatchRequest,
   WatchResponse,
 } from '../../../proto/gen/etcd.ts'
+import { encoded } from '../../../proto/wire/encode.ts'
 import type { DriverOptions } from '../callers/driver.ts'
 import { EtcdCallers, type EtcdChannel } from './etcd-callers.ts'
 import { GrpcConnection } from './grpc-connection.ts'

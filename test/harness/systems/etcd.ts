@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
-import { hostOf, portOf } from '../../../proto/address.ts'
 import { freeAddresses } from '../../../proto/testing/addresses.ts'
+import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import { Processes } from '../../support/cluster.ts'
 import { orStop } from '../../support/commands.ts'
 import { waitFor } from '../../support/wait.ts'

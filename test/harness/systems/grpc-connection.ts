@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
-import { hostOf, portOf } from '../../../proto/address.ts'
+import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import {
   ACK,
   DATA,
@@ -21,8 +21,8 @@ import {
   SETTINGS,
   UINT31_MAX,
   WINDOW_UPDATE,
-} from '../../../proto/http2/frames.ts'
-import { encodeHeaders } from '../../../proto/http2/hpack.ts'
+} from '../../../proto/transport/http2/frames.ts'
+import { encodeHeaders } from '../../../proto/transport/http2/hpack.ts'
 
 // The part of HTTP/2 (RFC 9113) that is needed for many concurrent gRPC calls over one connection, with one response or a
 // stream of them. It uses very little CPU time, because the benchmark should measure the server, not the client.

@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net'
-import { hostOf, portOf } from '../../../proto/address.ts'
+import { hostOf, portOf } from '../../../proto/transport/address.ts'
 
 /** The response to a request. */
 export interface HttpResponse {

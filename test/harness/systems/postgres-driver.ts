@@ -1,5 +1,5 @@
 import pg from 'pg'
-import { hostOf, portOf } from '../../../proto/address.ts'
+import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import { textOf } from '../callers/documents.ts'
 import { type Driver, type DriverOptions, FailedCall, type Operation } from '../callers/driver.ts'
 import type { Keys } from '../callers/keys.ts'

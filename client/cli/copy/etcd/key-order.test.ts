@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { compareKeys } from '../../../../lang/values.ts'
 import type { BackupEntry } from '../../../../proto/gen/decree/v1/store.ts'
-import { isPlain, keyOf } from '../../../etcd/keys.ts'
+import { isPlain, keyOf } from '../../../frontends/etcd/keys.ts'
 import { inKeyOrder } from './key-order.ts'
 
 const entryOf = (key: string) => ({ key }) as BackupEntry

@@ -9,7 +9,7 @@ import {
   RangeRequest,
 } from '../../../../proto/gen/etcd.ts'
 import { invalid } from '../../../arguments.ts'
-import { isPlain, keyOf, LEASES, leaseKey, storedValue } from '../../../etcd/keys.ts'
+import { isPlain, keyOf, LEASES, leaseKey, storedValue } from '../../../frontends/etcd/keys.ts'
 import { encodeValue } from '../../../value.ts'
 import { countedBytes } from '../../../wire/size.ts'
 import type { DataSource } from '../data-source.ts'
@@ -107,7 +107,7 @@ async function* placed(pages: AsyncIterable<readonly KeyValue[]>): AsyncGenerato
   for await (const page of pages) yield page.map((found) => ({ entry: entryOf(found), isPlain: isPlain(found.key) }))
 }
 
-// What the server would have stored if etcd's clients had written to it. See client/etcd.
+// What the server would have stored if etcd's clients had written to it. See client/frontends/etcd.
 
 /** Characters of a key that an error shows. */
 const SHOWN_MAX = 200

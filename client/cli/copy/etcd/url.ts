@@ -1,9 +1,9 @@
 import { unescape as decoded } from 'node:querystring'
 import { type ChannelCredentials, credentials } from '@grpc/grpc-js'
-import { isAddress } from '../../../../proto/address.ts'
-import { credentialsFor } from '../../../../proto/channel.ts'
 import type { AuthenticateRequest } from '../../../../proto/gen/etcd.ts'
-import { contextOf, readIdentity, TlsError } from '../../../../proto/tls/credentials.ts'
+import { isAddress } from '../../../../proto/transport/address.ts'
+import { credentialsFor } from '../../../../proto/transport/channel.ts'
+import { contextOf, readIdentity, TlsError } from '../../../../proto/transport/tls/credentials.ts'
 import { UsageError } from '../../usage.ts'
 
 /** What the URL of an etcd says. */

@@ -1,4 +1,0 @@
-import { serveInThread } from '../serving/in-thread.ts'
-import { serveEtcd } from './server.ts'
-
-await serveInThread(serveEtcd)

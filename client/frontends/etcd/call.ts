@@ -1,0 +1,70 @@
+import type { ResponseHeader } from '../../../proto/gen/etcd.ts'
+import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
+import type { ProgramResult } from '../../session/call.ts'
+import type { PooledSession, SessionPool } from '../shared/session-pool.ts'
+
+/** What a call needs apart from its request. */
+export interface Call {
+  /** The access token; empty: none. */
+  readonly token: string
+  readonly timeoutMs: number
+  /** Fires when the client goes away. */
+  readonly signal: AbortSignal
+  readonly sessions: SessionPool
+}
+
+/** Messages of one type, in both forms. */
+export interface Codec<Message> {
+  encode(message: Message): { finish(): Uint8Array }
+  decode(bytes: Uint8Array): Message
+  // biome-ignore lint/suspicious/noExplicitAny: generated.
+  fromJSON(object: any): Message
+  toJSON(message: Message): unknown
+}
+
+/** Resolves when the client can take more. */
+export type Send<Response> = (response: Response) => Promise<void>
+
+/** What serves the methods of a service of etcd. Those that are missing are refused. */
+export type Serving<Service extends { readonly methods: object }> = {
+  readonly [Name in keyof Service['methods']]?: Serve<Service['methods'][Name]>
+}
+
+/** One request has one response, unless the method sends several. */
+type Serve<Method> = Method extends {
+  readonly requestType: Codec<infer Request>
+  readonly responseType: Codec<infer Response>
+  readonly responseStream: infer IsStream
+}
+  ? IsStream extends true
+    ? (call: Call, requests: AsyncIterable<Request>, send: Send<Response>) => Promise<void>
+    : (call: Call, request: Request) => Promise<Response>
+  : never
+
+/** Runs a program, and asks for a result without `reads`. Rejects with a `DecreeError`. */
+export function run(call: Call, text: string, parameters: Parameters = {}): Promise<ProgramResult> {
+  return withSession(call, ({ session }) => {
+    const { timeoutMs, signal } = call
+    return session.execute(encodeProgram(text, parameters, true), mayWrite(text), { timeoutMs, signal })
+  })
+}
+
+export function withSession<T>(
+  { sessions, token, timeoutMs }: Call,
+  act: (pooled: PooledSession) => Promise<T>,
+): Promise<T> {
+  return sessions.run(token, timeoutMs, act)
+}
+
+/** Clients take a zero for a missing value. */
+export function headerAt(revision: number): ResponseHeader {
+  return { clusterId: CLUSTER, memberId: CLUSTER, revision: BigInt(revision), raftTerm: 1n }
+}
+
+/** Of a program's result. One that was aborted has no revision. */
+export function headerOf(answer: ProgramResult): ResponseHeader {
+  return headerAt(answer.$case === 'committed' ? answer.value.revision : 0)
+}
+
+/** All nodes answer for the whole cluster, like one member. */
+const CLUSTER = 0x6465637265650001n

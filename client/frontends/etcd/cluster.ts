@@ -1,0 +1,102 @@
+import { status } from '@grpc/grpc-js'
+import type { StatusResponse as NodeStatus } from '../../../proto/gen/decree/v1/store.ts'
+import type {
+  AuthDefinition,
+  ClusterDefinition,
+  MaintenanceDefinition,
+  ResponseHeader,
+} from '../../../proto/gen/etcd.ts'
+import { askOne } from '../../admin/ask.ts'
+import { DecreeError } from '../../errors.ts'
+import { type Call, headerAt, headerOf, run, type Serving } from './call.ts'
+import { authenticationFailed, EtcdError } from './errors.ts'
+
+/** The version of etcd whose API this is. Some clients choose their paths by it. */
+export const VERSION = '3.4.23'
+
+/** What this node is to etcd's clients. */
+export interface Place {
+  /** `host:port` of the node. */
+  readonly address: string
+  /** Where it serves them. */
+  readonly url: string
+}
+
+/**
+ * The members, each at the port at which this node serves etcd's clients. They replace the addresses that clients were
+ * given, so all nodes must use one port.
+ */
+export const cluster = ({ address, url }: Place): Serving<typeof ClusterDefinition> => ({
+  async memberList(call) {
+    const node = await statusAt(call, address)
+    // A server for PostgreSQL knows no others.
+    const members = node.members.length === 0 ? [node] : node.members
+    return {
+      header: headerAt(0),
+      members: members.map((member) => ({
+        ID: idOf(member.id),
+        name: member.address,
+        peerURLs: [`${new URL(url).protocol}//${member.address}`],
+        clientURLs: [url.replace(/[^/]+(?=:\d+$)/, member.address.replace(/:\d+$/, ''))],
+        isLearner: false,
+      })),
+    }
+  },
+})
+
+export const maintenance = ({ address }: Place): Serving<typeof MaintenanceDefinition> => ({
+  async status(call) {
+    const { revision, id, held, leader, applied, ballot } = await statusAt(call, address)
+    return {
+      // A client recognizes the leader by comparing the two.
+      header: { ...headerAt(revision), memberId: idOf(id) },
+      version: VERSION,
+      dbSize: BigInt(held?.fileBytes ?? 0),
+      dbSizeInUse: BigInt(held?.usedBytes ?? 0),
+      leader: idOf(leader),
+      raftIndex: BigInt(applied),
+      raftAppliedIndex: BigInt(applied),
+      raftTerm: BigInt(ballot),
+      errors: [],
+      isLearner: false,
+    }
+  },
+  /** Alarms are on the page of the console, and among the metrics. */
+  alarm: async (call) => ({ header: await headerNow(call) }),
+  /** There is nothing to do. */
+  defragment: async (call) => ({ header: await headerNow(call) }),
+})
+
+export const authentication = {
+  /** The password is an access token, and so is what the client sends from then on. */
+  async authenticate(call, { password }) {
+    if (await isValid(call, '')) throw new EtcdError(status.FAILED_PRECONDITION, 'authentication is not enabled')
+    if (!(await isValid(call, password))) throw authenticationFailed()
+    return { header: headerAt(0), token: password }
+  },
+} satisfies Serving<typeof AuthDefinition>
+
+async function statusAt({ sessions, token }: Call, address: string): Promise<NodeStatus> {
+  const found = await askOne(await sessions.accessOf(token), address)
+  if (!found.reached) throw new DecreeError(found.isRefusal ? 'not_allowed' : 'unreachable', found.why)
+  return found.status
+}
+
+async function isValid({ sessions }: Call, token: string): Promise<boolean> {
+  try {
+    await sessions.accessOf(token)
+    return true
+  } catch (error) {
+    if (error instanceof DecreeError && error.code === 'not_allowed') return false
+    throw error
+  }
+}
+
+async function headerNow(call: Call): Promise<ResponseHeader> {
+  return headerOf(await run(call, ''))
+}
+
+/** The id of a node; 0: none. */
+function idOf(id: string): bigint {
+  return BigInt(`0x${id || 0}`)
+}

@@ -1,0 +1,56 @@
+import type { KeyValue } from '../../../proto/gen/etcd.ts'
+import type { WireValue } from '../../../proto/wire/wire-value.ts'
+import { unexpected } from '../../program/requests.ts'
+import { asInt, asPairs, asString, isNull } from '../../wire/parts.ts'
+import { bytesOf, leaseId, valueBytes } from './keys.ts'
+
+/** An entry as `entry(key)` gives it, or as a watch does. */
+interface Described {
+  readonly value: WireValue | undefined
+  readonly version: number
+  readonly revision: number
+  /** 0: not known, unless the version is 0. */
+  readonly created: number
+  /** Empty: none. */
+  readonly owner: string
+}
+
+export function keyValue(key: string, { value, version, revision, created, owner }: Described): KeyValue {
+  return {
+    key: bytesOf(key),
+    // Older software does not write down when a key was created. It was not now, and must not seem to be absent.
+    createRevision: BigInt(created || (version === 0 ? revision : 1)),
+    modRevision: BigInt(revision),
+    version: BigInt(version + 1),
+    value: valueBytes(value),
+    lease: leaseId(owner),
+  }
+}
+
+/** What `entry(key)` has given; undefined: there is no such key. */
+export function foundEntry(key: string, entry: WireValue | undefined): KeyValue | undefined {
+  if (isNull(entry)) return undefined
+  const pairs = asPairs(entry)
+  if (pairs === undefined) throw unexpected('entry()')
+  const properties = new Map(pairs.map((pair) => [pair.key, pair.value]))
+  const count = (name: string): number => Number(asInt(properties.get(name)) ?? 0)
+  return keyValue(key, {
+    value: properties.get('value'),
+    version: count('version'),
+    revision: count('revision'),
+    created: count('created'),
+    owner: asString(properties.get('owner')) ?? '',
+  })
+}
+
+export function intOf(value: WireValue | undefined): bigint {
+  const int = asInt(value)
+  if (int === undefined) throw unexpected('a number')
+  return int
+}
+
+export function textIn(value: WireValue | undefined): string {
+  const text = asString(value)
+  if (text === undefined) throw unexpected('a text')
+  return text
+}

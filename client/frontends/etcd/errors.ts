@@ -1,0 +1,61 @@
+import { status } from '@grpc/grpc-js'
+import { DecreeError, type ErrorCode } from '../../errors.ts'
+
+/** An error with the code and the text of etcd, which its clients compare. */
+export class EtcdError extends Error {
+  readonly code: status
+
+  /** `source`: the part of etcd that says it. */
+  constructor(code: status, message: string, source = 'etcdserver: ') {
+    super(source + message)
+    this.code = code
+  }
+}
+
+const invalid = (message: string) => () => new EtcdError(status.INVALID_ARGUMENT, message)
+
+export const emptyKey = invalid('key is not provided')
+export const keyNotFound = invalid('key not found')
+export const valueProvided = invalid('value is provided')
+export const leaseProvided = invalid('lease is provided')
+export const duplicateKey = invalid('duplicate key given in txn request')
+export const tooLarge = invalid('request is too large')
+export const authenticationFailed = invalid('authentication failed, invalid user ID or password')
+export const compacted = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision has been compacted')
+export const futureRevision = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision is a future revision')
+export const leaseNotFound = (code = status.NOT_FOUND) => new EtcdError(code, 'requested lease not found')
+export const leaseExists = () => new EtcdError(status.FAILED_PRECONDITION, 'lease already exists')
+export const leaseTooLong = () => new EtcdError(status.OUT_OF_RANGE, 'too large lease TTL')
+
+export const noLeader = () => new EtcdError(status.UNKNOWN, 'no leader', 'election: ')
+export const notLeader = () => new EtcdError(status.UNKNOWN, 'not leader', 'election: ')
+export const noLeaderKey = () => new EtcdError(status.UNKNOWN, '"leader" field must be provided', '')
+
+/** What Decree does not do in etcd's way. `instead`: a sentence that says how it is done. */
+export function unserved(what: string, instead: string): EtcdError {
+  return new EtcdError(status.UNIMPLEMENTED, `Decree serves no ${what}. ${instead}`)
+}
+
+/** What etcd says for errors of the library. */
+const ANSWERS: { readonly [code in ErrorCode]?: readonly [status, string] } = {
+  limit_exceeded: [status.INVALID_ARGUMENT, 'request is too large'],
+  invalid_key: [status.INVALID_ARGUMENT, 'request is too large'],
+  overloaded: [status.RESOURCE_EXHAUSTED, 'too many requests'],
+  timeout: [status.UNAVAILABLE, 'request timed out'],
+  conflict: [status.UNAVAILABLE, 'request timed out'],
+  session_expired: [status.UNAVAILABLE, 'request timed out'],
+  unreachable: [status.UNAVAILABLE, 'no leader'],
+}
+
+/** What etcd would answer in place of an error of the library. `token`: that of the call; empty: none. */
+export function etcdError(error: unknown, token = ''): EtcdError {
+  if (error instanceof EtcdError) return error
+  const { code, message } = DecreeError.from(error)
+  if (code === 'not_allowed') {
+    if (/may not|does not allow/.test(message)) return new EtcdError(status.PERMISSION_DENIED, 'permission denied')
+    if (token === '') return new EtcdError(status.INVALID_ARGUMENT, 'user name is empty')
+    return new EtcdError(status.UNAUTHENTICATED, 'invalid auth token')
+  }
+  const isEnd = code === 'cancelled' || code === 'closed'
+  return new EtcdError(...(ANSWERS[code] ?? ([isEnd ? status.CANCELLED : status.INTERNAL, message] as const)))
+}

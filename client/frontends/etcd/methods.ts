@@ -1,0 +1,70 @@
+import {
+  AuthDefinition,
+  ClusterDefinition,
+  KVDefinition,
+  LeaseDefinition,
+  MaintenanceDefinition,
+  WatchDefinition,
+} from '../../../proto/gen/etcd.ts'
+import { ElectionDefinition } from '../../../proto/gen/etcd-election.ts'
+import { LockDefinition } from '../../../proto/gen/etcd-lock.ts'
+import type { Call, Codec, Send } from './call.ts'
+import { authentication, cluster, maintenance, type Place } from './cluster.ts'
+import { type EtcdError, unserved } from './errors.ts'
+import { keyValues } from './kv.ts'
+import { leases } from './leases.ts'
+import { election, locks } from './queues.ts'
+import { watches } from './watches.ts'
+
+/** A method as both faces serve it. Exactly one of the functions is there. */
+export interface Method {
+  readonly requestType: Codec<unknown>
+  readonly responseType: Codec<unknown>
+  readonly answer?: (call: Call, request: unknown) => Promise<unknown>
+  readonly converse?: (call: Call, requests: AsyncIterable<unknown>, send: Send<unknown>) => Promise<void>
+  /** Whether it may wait for others, for as long as the client does. */
+  readonly waits: boolean
+}
+
+/** A method as its service defines it. */
+interface Definition extends Pick<Method, 'requestType' | 'responseType'> {
+  readonly name: string
+  readonly responseStream: boolean
+}
+
+const WAITING: ReadonlySet<unknown> = new Set([locks.lock, election.campaign])
+
+/** All methods, by path. */
+export function methodsOf(place: Place): ReadonlyMap<string, Method> {
+  const services = [
+    [KVDefinition, keyValues],
+    [WatchDefinition, watches],
+    [LeaseDefinition, leases],
+    [ClusterDefinition, cluster(place)],
+    [MaintenanceDefinition, maintenance(place)],
+    [AuthDefinition, authentication],
+    [LockDefinition, locks],
+    [ElectionDefinition, election],
+  ] as const
+  const methods = services.flatMap(([{ fullName, methods }, serving]) =>
+    Object.entries(serving).map(([key, serve]) => {
+      const { name, responseStream, ...types } = (methods as Readonly<Record<string, unknown>>)[key] as Definition
+      const act = responseStream ? { converse: serve } : { answer: serve }
+      return [`/${fullName}/${name}`, { ...types, ...act, waits: WAITING.has(serve) }]
+    }),
+  )
+  return new Map(methods as [path: string, method: Method][])
+}
+
+/** What a method that is not served is called, and how Decree does it. */
+const OTHERS: readonly (readonly [path: RegExp, what: string, instead: string])[] = [
+  [/auth/i, 'users and roles', 'Use access tokens: `client token`.'],
+  [/member/i, 'changes of members', 'Use `client member`.'],
+  [/snapshot|hash/i, 'snapshots of its files', 'Use `client backup`, and `client status --hash`.'],
+  [/leader/i, 'choice of the leader', 'Use `client handoff`.'],
+]
+
+export function unknownMethod(path: string): EtcdError {
+  const [, what, instead] = OTHERS.find(([pattern]) => pattern.test(path)) ?? ['', path, 'See docs/etcd.md.']
+  return unserved(what, instead)
+}

@@ -1,0 +1,4 @@
+import { serveInThread } from '../shared/in-thread.ts'
+import { serveEtcd } from './server.ts'
+
+await serveInThread(serveEtcd)

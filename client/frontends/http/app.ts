@@ -1,0 +1,200 @@
+import compress from '@fastify/compress'
+import swagger from '@fastify/swagger'
+import { Ajv } from 'ajv'
+import Fastify, {
+  type FastifyInstance,
+  type FastifyReply,
+  type FastifyRequest,
+  type FastifySchemaCompiler,
+} from 'fastify'
+import type { CallNode } from '../shared/node-channel.ts'
+import type { ServingLog, ServingOptions } from '../shared/options.ts'
+import { SessionPool } from '../shared/session-pool.ts'
+import { addBackupRoute } from './backup.ts'
+import { tokenOf } from './calls.ts'
+import { certificateOptions, protect } from './certificates.ts'
+import { closeInTime } from './connections.ts'
+import { addConsole } from './console.ts'
+import { addDkvRoutes } from './dkv.ts'
+import { addEntryRoutes } from './entries.ts'
+import { addHandOffRoute } from './hand-off.ts'
+import { bodyType, mayBeJson, parseBody } from './json-body.ts'
+import { type HttpLimits, LIMITS } from './limits.ts'
+import { addListRoute } from './list.ts'
+import { addMemberRoutes } from './members.ts'
+import { refuseOtherMethods } from './methods.ts'
+import { addOgorodRoutes } from './ogorod.ts'
+import { guardOrigins } from './origins.ts'
+import { HttpError, type Problem, problemOf, problemOfRepeat } from './problem.ts'
+import { addProgramRoutes } from './programs.ts'
+import { checkQueries } from './queries.ts'
+import { JSON_WANTED, refusalIn, refuseConnection, violationError } from './refusals.ts'
+import type { AddRoutes } from './schema-types.ts'
+import { CHANGES, ENTRY, LIST, PROBLEM, RESULT } from './schemas.ts'
+import { addStatusRoute, STATUS, TOP } from './status.ts'
+import { addTokenRoutes } from './tokens.ts'
+import { addTopRoute } from './top.ts'
+import { addWatchRoute } from './watch.ts'
+
+/** What is served below `/v1`, in the order of the description. */
+const ROUTES: readonly AddRoutes[] = [
+  addEntryRoutes,
+  addListRoute,
+  addProgramRoutes,
+  addWatchRoute,
+  addStatusRoute,
+  addTopRoute,
+  addTokenRoutes,
+  addMemberRoutes,
+  addHandOffRoute,
+  addBackupRoute,
+]
+
+/** The APIs of other stores. */
+const OTHERS: readonly AddRoutes[] = [addOgorodRoutes, addDkvRoutes]
+
+/** Shorter bodies are never compressed. */
+const COMPRESSED_BYTES_MIN = 1_024
+
+/**
+ * Builds the HTTP server of a node. It begins to listen with `listen`, and ends with `close`. `callNode` passes a call to the node if
+ * that is in the same process.
+ */
+export async function createApp(
+  options: ServingOptions,
+  log: ServingLog,
+  callNode: CallNode | null = null,
+  limits: HttpLimits = LIMITS,
+): Promise<FastifyInstance> {
+  const sessions = new SessionPool(options, callNode)
+  const tls = options.tls === null || options.tls.isOptional ? null : options.tls
+  const serverOptions = { maxHeaderSize: limits.headerBytesMax, connectionsCheckingInterval: limits.checkMs }
+  const tlsOptions = tls && { ...certificateOptions(tls), handshakeTimeout: limits.headersMs }
+  const describe = (error: unknown): Problem => {
+    const problem = problemOf(refusalIn(error) ?? error)
+    if (problem.status === 500) log.error({ err: error }, 'an HTTP request failed')
+    return problem
+  }
+  const app = Fastify({
+    ...(tlsOptions === null ? { http: serverOptions } : { https: { ...serverOptions, ...tlsOptions } }),
+    bodyLimit: limits.bodyBytesMax,
+    requestTimeout: limits.requestMs,
+    keepAliveTimeout: limits.idleMs,
+    connectionTimeout: limits.unreadMs,
+    forceCloseConnections: true,
+    routerOptions: { maxParamLength: limits.pathLengthMax },
+    schemaErrorFormatter: violationError,
+    frameworkErrors: (error, _request, reply: FastifyReply) => sendProblem(reply, describe(error)),
+    clientErrorHandler: refuseConnection,
+  }) as unknown as FastifyInstance
+  app.server.maxConnections = options.connectionsMax
+  app.server.headersTimeout = limits.headersMs
+  if (tls !== null) protect(app, tls, log)
+  closeInTime(app)
+  app.addHook('onClose', async () => sessions.close())
+
+  app.setValidatorCompiler(schemaCompiler)
+  // Responses are written by the handlers. The schemas only describe them.
+  app.setSerializerCompiler(() => (data) => JSON.stringify(data))
+  app.removeAllContentTypeParsers()
+  app.addContentTypeParser('*', { parseAs: 'buffer' }, async (request: FastifyRequest, body: string | Buffer) => {
+    if (!mayBeJson(bodyType(request))) throw new HttpError('invalid_argument', 415, JSON_WANTED)
+    return parseBody(Buffer.from(body), request.routeOptions.config.valueDepth)
+  })
+  app.setErrorHandler((error, { method, headers }, reply) => {
+    const problem = describe(error)
+    const mayRepeat = method !== 'GET' && headers['idempotency-key'] !== undefined
+    return sendProblem(reply, mayRepeat ? problemOfRepeat(problem) : problem)
+  })
+  await app.register(compress, { threshold: COMPRESSED_BYTES_MIN, onUnsupportedRequestEncoding: unknownEncoding })
+  app.setNotFoundHandler((request) => {
+    throw notFound(request)
+  })
+  // The hooks that every request passes are no async functions, which would cost more than what they do.
+  app.addHook('onRequest', (_request, reply, done) => {
+    // A browser must neither render a value as a page, nor show the console inside another page.
+    reply.header('x-content-type-options', 'nosniff').header('x-frame-options', 'DENY')
+    done()
+  })
+  guardOrigins(app, options)
+  // Whoever may not do anything here cannot keep the thread busy with a large body.
+  app.addHook('onRequest', (request, _reply, done) => {
+    if (request.is404) throw notFound(request)
+    done()
+  })
+  app.addHook('preParsing', (request, _reply, _body, done) => {
+    const { headers } = request
+    const hasBody = headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined
+    if (hasBody) sessions.admit(tokenOf(request), done)
+    else done()
+  })
+
+  for (const schema of [ENTRY, LIST, RESULT, CHANGES, PROBLEM, STATUS, TOP]) app.addSchema(schema)
+  await app.register(swagger, {
+    openapi: {
+      openapi: '3.1.0',
+      info: {
+        title: 'Decree',
+        version: options.version,
+        description: 'See docs/reference/http.md.',
+        license: { name: 'MIT', identifier: 'MIT' },
+      },
+      servers: [{ url: '/', description: 'This node.' }],
+      components: { securitySchemes: { token: { type: 'http', scheme: 'bearer' } } },
+      security: [{}, { token: [] }],
+    },
+    refResolver: { buildLocalReference: ({ $id }, _base, _fragment, index) => String($id ?? `schema${index}`) },
+  })
+  await app.register(async (api) => {
+    api.addHook('onRequest', (_request, reply, done) => {
+      reply.header('cache-control', 'no-store')
+      done()
+    })
+    const refuse = refuseOtherMethods(api)
+    const context = { limits, log }
+    await api.register(async (own) => {
+      checkQueries(own)
+      for (const add of ROUTES) add(own.withTypeProvider(), sessions, context)
+      own.get('/v1/openapi.json', { schema: { hide: true } }, () => app.swagger())
+    })
+    // Those stores ignore parameters that they do not know.
+    for (const add of OTHERS) add(api.withTypeProvider(), sessions, context)
+    refuse()
+  })
+  await app.register(addConsole)
+  return app
+}
+
+function sendProblem(reply: FastifyReply, problem: Problem): FastifyReply {
+  if (problem.status === 401) reply.header('www-authenticate', 'Bearer')
+  if (problem.retryAfterMs !== undefined) reply.header('retry-after', Math.ceil(problem.retryAfterMs / 1_000))
+  return reply.code(problem.status).type('application/problem+json').send(JSON.stringify(problem))
+}
+
+function notFound({ url, method }: FastifyRequest): HttpError {
+  const path = url.replace(/\?.*/, '')
+  return new HttpError('invalid_argument', 404, `There is no ${method} ${path}; see /v1/openapi.json.`)
+}
+
+function unknownEncoding(encoding: string): HttpError {
+  return new HttpError(
+    'invalid_argument',
+    415,
+    `The body has the encoding ${encoding}; gzip, br and deflate are possible.`,
+  )
+}
+
+/**
+ * `int64` tells generators of clients which type they need. Checking each schema by that of JSON Schema would take half of the time in
+ * which a node begins to serve HTTP.
+ */
+const COMMON = { strict: false, formats: { int64: true }, meta: false, validateSchema: false } as const
+
+/** Bodies are taken as they are. */
+const exact = new Ajv(COMMON)
+/** In paths, queries and headers everything is a string, also numbers. */
+const coercing = new Ajv({ ...COMMON, coerceTypes: 'array', useDefaults: true })
+
+/** Compiles the schemas that validate requests. */
+const schemaCompiler: FastifySchemaCompiler<object> = ({ schema, httpPart }) =>
+  (httpPart === 'body' ? exact : coercing).compile(schema)

@@ -1,0 +1,41 @@
+import { once } from 'node:events'
+import { PassThrough } from 'node:stream'
+import { backUp } from '../../admin/backup/backup.ts'
+import type { SessionPool } from '../shared/session-pool.ts'
+import { tokenOf } from './calls.ts'
+import type { Api, HttpContext } from './schema-types.ts'
+import { responses, some, TIMEOUT } from './schemas.ts'
+
+/** Adds the download of backups. */
+export function addBackupRoute(app: Api, sessions: SessionPool, { log }: HttpContext): void {
+  const schema = {
+    operationId: 'backUp',
+    summary: 'Download all entries, as they are at one moment',
+    description: 'The file is for `client restore`, which refuses it if the download was interrupted.',
+    querystring: some(TIMEOUT),
+    response: responses({
+      200: {
+        description: 'The file.',
+        content: { 'application/gzip': { schema: { type: 'string', format: 'binary' } } },
+      },
+    }),
+  }
+  app.get('/v1/backup', { schema, exposeHeadRoute: false }, async (request, reply) => {
+    const { timeoutMs } = request.query
+    const file = new PassThrough()
+    const saved = backUp(await sessions.accessOf(tokenOf(request)), file, { timeoutMs })
+    // A backup that cannot begin is a response of its own.
+    await Promise.race([saved, once(file, 'readable')])
+    saved.catch((error: unknown) => {
+      // The connection is closed before the end of the file, which tells the client that the file is not complete.
+      if (!reply.raw.destroyed) log.warn({ err: error }, 'a backup over HTTP has failed')
+      file.destroy()
+    })
+    const name = `decree-${new Date().toISOString().slice(0, 19).replaceAll(':', '-')}.gz`
+    return reply
+      .type('application/gzip')
+      .header('content-disposition', `attachment; filename="${name}"`)
+      .header('cache-control', 'no-store')
+      .send(file)
+  })
+}

@@ -1,0 +1,86 @@
+import type { IncomingHttpHeaders } from 'node:http'
+import type { FastifyReply } from 'fastify'
+import { DecreeError } from '../../errors.ts'
+import type { Parsed } from '../../json/value.ts'
+import { encodeProgram, mayWrite } from '../../program/program.ts'
+import type { ProgramResult } from '../../session/call.ts'
+import type { SessionPool } from '../shared/session-pool.ts'
+import { goneSignal } from './connections.ts'
+import { executeOnce } from './once.ts'
+import { HttpError, invalid } from './problem.ts'
+
+/** The access token of a request; empty: none. */
+export function tokenOf({ headers: { authorization } }: { readonly headers: IncomingHttpHeaders }): string {
+  if (authorization === undefined) return ''
+  const token = /^Bearer +([\x21-\x7e]+)$/i.exec(authorization)?.[1]
+  if (token !== undefined) return token
+  throw new HttpError('not_allowed', 401, 'The header Authorization must be "Bearer" and an access token.')
+}
+
+/** A request with a deadline. */
+export interface Asked {
+  readonly headers: IncomingHttpHeaders
+  readonly query: { readonly timeoutMs: number }
+}
+
+/** The header `Idempotency-Key`; undefined without one. Its draft demands quotes, and many clients omit them. */
+function idempotencyKeyOf({ headers }: Asked): string | undefined {
+  const header = headers['idempotency-key']
+  if (typeof header !== 'string') return undefined
+  const key = header.trim().replace(/^"(.*)"$/, '$1')
+  if (key !== '') return key
+  throw invalid('The header Idempotency-Key must not be empty.')
+}
+
+/** The program that an HTTP request stands for. */
+export interface HttpProgram {
+  readonly text: string
+  readonly parameters: { readonly [name: string]: Parsed }
+  /**
+   * Names a program that is part of this API, and not of the request. By this name and the parameters, all nodes recognize a
+   * repeat, even if their versions of the program differ.
+   */
+  readonly name?: string
+  /** The HTTP client has written the program, so errors may speak of it. */
+  readonly isOfClient?: boolean
+  /** Whether the header `Idempotency-Key` has a meaning. Default true. */
+  readonly isRepeatable?: boolean
+  /** Whether the result's `reads` are needed. Default false. */
+  readonly reads?: boolean
+}
+
+/**
+ * Runs a program. With an idempotency key, a repeat of the same call within ten minutes gets the first answer. Programs that only
+ * read are run again.
+ */
+export async function runCall(
+  sessions: SessionPool,
+  request: Asked,
+  reply: Pick<FastifyReply, 'raw'>,
+  { text, parameters, name = text, isOfClient = false, isRepeatable = true, reads = false }: HttpProgram,
+): Promise<ProgramResult> {
+  const { timeoutMs } = request.query
+  const waiting = { timeoutMs, signal: goneSignal(reply) }
+  const key = idempotencyKeyOf(request)
+  return sessions.run(tokenOf(request), timeoutMs, async (pooled) => {
+    try {
+      const program = encodeProgram(text, parameters, !reads)
+      const writes = mayWrite(text)
+      if (key === undefined || !isRepeatable || !writes) return await pooled.session.execute(program, writes, waiting)
+      return await executeOnce(pooled, program, { key, name }, waiting)
+    } catch (error) {
+      throw isOfClient ? error : aboutTheRequest(error)
+    }
+  })
+}
+
+/** Removes what only makes sense to the author of the program: a position in it, and that the key is its parameter `$key`. */
+function aboutTheRequest(error: unknown): unknown {
+  if (!(error instanceof DecreeError)) return error
+  const { code, outcome, position, retryAfterMs, readable } = error
+  const message = error.message
+    .replace(/ \(line \d+, column \d+\)$/, '')
+    .replace(/^(?:the parameter )?\$(\w+)(?: is an? [^,]*, which| is the [^,]*, which)?/, 'the $1')
+  if (message === error.message && position === undefined) return error
+  return new DecreeError(code, message, { outcome, retryAfterMs, readable, cause: error })
+}

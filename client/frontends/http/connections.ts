@@ -1,0 +1,60 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import type { FastifyInstance, FastifyReply } from 'fastify'
+import { within } from '../../session/deadline.ts'
+
+// Listeners are added once for each connection. For each request they would take more time than the rest of this API.
+
+/** How long requests in progress may take when the node stops, in ms. */
+const ENDING_MS_MAX = 1_000
+
+/**
+ * Closes connections in time:
+ *
+ * - One that is silent for long, unless its client waits for a response. A client that does not read its response makes the connection
+ *   silent, too.
+ * - All when the server closes, but requests in progress may end before. Event streams never end.
+ */
+export function closeInTime(app: FastifyInstance): void {
+  /** The latest response of each connection. */
+  const latest = new Map<Socket, ServerResponse>()
+  const listen = ({ socket }: IncomingMessage, response: ServerResponse) => {
+    if (!latest.has(socket)) socket.once('close', () => latest.delete(socket))
+    latest.set(socket, response)
+  }
+  app.server.on('request', listen)
+  app.server.on('timeout', (socket: Socket) => {
+    const isWaiting = latest.get(socket)?.closed === false
+    if (!isWaiting || socket.writableLength > 0) socket.destroy()
+  })
+  app.addHook('preClose', async () => {
+    const open = [...latest.values()].filter((response) => !response.closed && !isEventStream(response))
+    await within(ENDING_MS_MAX, Promise.all(open.map(closed)))
+  })
+}
+
+function isEventStream(response: ServerResponse): boolean {
+  return String(response.getHeader('content-type')).startsWith('text/event-stream')
+}
+
+/** Resolves when the client has gone, or has got everything. */
+export function closed(response: ServerResponse): Promise<void> {
+  return new Promise((resolve) => {
+    if (response.closed) resolve()
+    else response.once('close', resolve)
+  })
+}
+
+const SIGNALS = new WeakMap<Socket, AbortSignal>()
+
+/** Fires when the client goes away. All requests of a connection share the signal. */
+export function goneSignal({ raw }: Pick<FastifyReply, 'raw'>): AbortSignal {
+  const { socket } = raw.req
+  const known = SIGNALS.get(socket)
+  if (known !== undefined) return known
+  const gone = new AbortController()
+  SIGNALS.set(socket, gone.signal)
+  if (socket.destroyed) gone.abort()
+  else socket.once('close', () => gone.abort())
+  return gone.signal
+}

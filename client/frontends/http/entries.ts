@@ -1,0 +1,287 @@
+import { isUtf8 } from 'node:buffer'
+import type { FastifyReply, FastifyRequest } from 'fastify'
+import { TTL_MS_MAX } from '../../../lang/runtime/ttl.ts'
+import type { WireValue } from '../../../proto/wire/wire-value.ts'
+import { formatValue, type Parsed } from '../../json/value.ts'
+import { listOf, unexpected } from '../../program/requests.ts'
+import { needingTtl, ttlFor } from '../../program/ttl.ts'
+import type { ProgramResult } from '../../session/call.ts'
+import { asBool, asBytes, asInt, asString } from '../../wire/parts.ts'
+import type { SessionPool } from '../shared/session-pool.ts'
+import { type Asked, type HttpProgram, runCall } from './calls.ts'
+import { bodyType, decodeText, mayBeJson, parseBody } from './json-body.ts'
+import { CHECK, etagOf, isCurrent, preconditionOf } from './preconditions.ts'
+import { HttpError, invalid } from './problem.ts'
+import type { Api } from './schema-types.ts'
+import {
+  DELETED,
+  ETAG,
+  IDEMPOTENCY,
+  json,
+  jsonResponse,
+  KEY,
+  REST,
+  responses,
+  some,
+  TIMEOUT,
+  text,
+  VALUE,
+  WRITTEN,
+} from './schemas.ts'
+
+const READ = 'get $key; return [version $key, revision $key];'
+
+/** Programs that write, by what they do, which is also their `name` in `HttpProgram`. */
+const WRITES = {
+  put: writing('put $key $value;'),
+  /** Servers that do not know `ttl` can run the others. */
+  'put with ttl': writing('put $key $value ttl $ttl;'),
+  delete: writing('delete $key;'),
+} as const
+
+/** The program for a statement, with a precondition and without. Each node on its way copies the text, so the second one is faster. */
+function writing(statement: string): { readonly checked: string; readonly plain: string } {
+  return { checked: `${CHECK} ${statement} return at > 0;`, plain: `at = revision $key; ${statement} return at > 0;` }
+}
+
+/** A request about one key. */
+interface ReadRequest extends Asked {
+  readonly query: Asked['query'] & { readonly raw?: string }
+}
+
+interface WriteRequest extends Asked {
+  readonly query: Asked['query'] & { readonly ttlMs?: number; readonly owner?: string }
+  readonly body: Parsed | undefined
+}
+
+/** Proxies may decode and shorten a path, but leave the query as it is. */
+export const KEY_PARAMETER = {
+  key: text('The key. Unlike a path, a query reaches the node unchanged through any proxy.'),
+} as const
+
+/** A parameter that needs no value. */
+export const RAW = {
+  raw: {
+    type: 'string',
+    enum: ['', 'true'],
+    description: 'The body is only the value: a string as plain text, bytes as they are, anything else as JSON.',
+  },
+} as const
+
+/** Runs a program that writes, if the precondition of the request holds. */
+function runWrite(
+  sessions: SessionPool,
+  request: Asked,
+  reply: FastifyReply,
+  name: keyof typeof WRITES,
+  parameters: HttpProgram['parameters'],
+): Promise<ProgramResult> {
+  const { headers } = request
+  const { checked, plain } = WRITES[name]
+  // All versions recognize the repeat of a request by its parameters, which therefore include an empty precondition.
+  const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
+  const program = isPlain
+    ? { name, text: plain, parameters }
+    : { name, text: checked, parameters: { ...parameters, ...preconditionOf(headers) } }
+  return runCall(sessions, request, reply, program)
+}
+
+/** Responds with the entry of the key. */
+export async function readEntry(
+  sessions: SessionPool,
+  key: string,
+  request: ReadRequest,
+  reply: FastifyReply,
+): Promise<FastifyReply> {
+  const answer = await runCall(sessions, request, reply, { name: 'read', text: READ, parameters: { key }, reads: true })
+  const quoted = JSON.stringify(key)
+  const [version, revision] = listOf(answer.value.value).map(asInt)
+  const value = answer.value.reads[0]?.value
+  if (value === undefined || version === undefined || revision === undefined) {
+    throw new HttpError('not_found', 404, `There is no key ${quoted}.`)
+  }
+  // A browser may keep the entry, but must ask each time whether it is still the present one.
+  reply.header('etag', etagOf(revision)).header('cache-control', 'no-cache')
+  const { 'if-match': match, 'if-none-match': none, accept = '' } = request.headers
+  if (match !== undefined && !isCurrent(match, revision)) throw clash(Number(revision), 'it was not sent')
+  if (isCurrent(none, revision)) return reply.code(304).send()
+  if (request.query.raw !== undefined || RAW_WANTED.test(accept)) return sendRaw(reply, value)
+  return reply
+    .type('application/json')
+    .send(`{"key":${quoted},"value":${formatValue(value, 'compact')},"version":${version},"revision":${revision}}`)
+}
+
+/** Clients that prefer text or bytes to JSON. Browsers prefer HTML, which is not served here. */
+const RAW_WANTED = /^\s*(?:text\/plain|application\/octet-stream)\s*(?:[,;]|$)/i
+
+/** A string is sent as text, bytes as they are, and everything else as JSON. */
+function sendRaw(reply: FastifyReply, value: WireValue): FastifyReply {
+  const text = asString(value)
+  if (text !== undefined) return reply.type('text/plain; charset=utf-8').send(text)
+  const bytes = asBytes(value)
+  if (bytes !== undefined) return reply.type('application/octet-stream').send(Buffer.from(bytes))
+  return reply.type('application/json').send(formatValue(value, 'compact'))
+}
+
+/** Reads the value that a body stands for: with `raw` the text or the bytes that it has, otherwise what its type says. */
+function parseEntry(request: FastifyRequest, body: Buffer): Parsed | undefined {
+  const type = bodyType(request)
+  const isRaw = (request.query as ReadRequest['query']).raw !== undefined
+  if (!isRaw && mayBeJson(type)) return parseBody(body, 0, '; add ?raw to write the body as it is')
+  const isText = isRaw && !type.startsWith('text/') ? isUtf8(body) : type.startsWith('text/')
+  return isText ? decodeText(body) : body
+}
+
+/** Writes the body as the value of the key, and responds with the revision. */
+async function writeEntry(
+  sessions: SessionPool,
+  key: string,
+  request: WriteRequest,
+  reply: FastifyReply,
+): Promise<FastifyReply> {
+  const { body: value } = request
+  const ttl = ttlFor(request.query)
+  if (value === undefined) throw invalid('The body is missing. It must be the value, as JSON.')
+  if (value === null) throw invalid('The value must not be null. To delete the key, use DELETE.')
+  const answer = await (ttl === undefined
+    ? runWrite(sessions, request, reply, 'put', { key, value })
+    : needingTtl(runWrite(sessions, request, reply, 'put with ttl', { key, value, ttl })))
+  const { revision, existed } = writtenBy(answer)
+  return reply
+    .code(existed ? 200 : 201)
+    .header('etag', etagOf(revision))
+    .type('application/json')
+    .send(`{"revision":${revision}}`)
+}
+
+/** Adds reading, writing and deleting of single keys. */
+export function addEntryRoutes(app: Api, sessions: SessionPool): void {
+  // The body of these routes is a value, and may be text or bytes.
+  app.register(async (entries) => {
+    entries.removeAllContentTypeParsers()
+    entries.addContentTypeParser('*', { parseAs: 'buffer' }, async (request: FastifyRequest, body: string | Buffer) =>
+      parseEntry(request, Buffer.from(body)),
+    )
+    addRoutes(entries.withTypeProvider(), sessions)
+  })
+}
+
+function addRoutes(app: Api, sessions: SessionPool): void {
+  const read = (key: string, request: ReadRequest, reply: FastifyReply) => readEntry(sessions, key, request, reply)
+
+  const write = (key: string, request: WriteRequest, reply: FastifyReply) => writeEntry(sessions, key, request, reply)
+
+  const remove = async (key: string, request: Asked, reply: FastifyReply) => {
+    const answer = await runWrite(sessions, request, reply, 'delete', { key })
+    const { revision, existed } = writtenBy(answer)
+    return reply.type('application/json').send(`{"revision":${revision},"existed":${existed}}`)
+  }
+
+  const timeout = some(TIMEOUT)
+  const ttl = {
+    ttlMs: {
+      type: 'integer',
+      minimum: 1,
+      maximum: Number(TTL_MS_MAX),
+      description: 'The key expires after this time.',
+    },
+    owner: text('The key is deleted together with this one.'),
+  } as const
+  const conditions = {
+    'if-match': text('Only if the key has this `ETag`; `*`: only if it exists.'),
+    'if-none-match': text('Only if the key has another `ETag`; `*`: only if it does not exist.'),
+  }
+  const headers = some({ ...conditions, ...IDEMPOTENCY })
+  const written = (description: string, more = {}) => ({ description, ...more, content: json(WRITTEN) })
+  const failed = ['412', '422'] as const
+  const routes = [
+    {
+      method: 'GET',
+      handler: read,
+      schema: {
+        operationId: 'getEntry',
+        summary: 'Read a key',
+        querystring: some({ ...TIMEOUT, ...RAW }),
+        headers: some({
+          'if-match': text('Only if the key still has this `ETag`, otherwise 412.'),
+          'if-none-match': text('An `ETag`. If it is still that of the key: 304.'),
+        }),
+        response: responses(
+          {
+            200: { description: 'The entry.', headers: ETAG, content: json({ $ref: 'Entry#' }) },
+            304: { description: 'The key still has the `ETag` of `If-None-Match`.', headers: ETAG, type: 'null' },
+          },
+          ['404', '412'],
+        ),
+      },
+    },
+    {
+      method: 'PUT',
+      handler: write,
+      schema: {
+        operationId: 'putEntry',
+        summary: 'Write a key',
+        querystring: some({ ...TIMEOUT, ...ttl, ...RAW }),
+        headers,
+        consumes: ['application/json', 'text/plain', 'application/octet-stream'],
+        body: VALUE,
+        response: responses(
+          {
+            200: written('The key has a new value.', { headers: ETAG }),
+            201: written('The key is new.', { headers: ETAG }),
+          },
+          failed,
+        ),
+      },
+    },
+    {
+      method: 'DELETE',
+      handler: remove,
+      schema: {
+        operationId: 'deleteEntry',
+        summary: 'Delete a key; one that does not exist is no error',
+        querystring: timeout,
+        headers,
+        response: responses({ 200: jsonResponse('The key does not exist any more.', DELETED) }, failed),
+      },
+    },
+  ] as const
+  for (const { method, handler, schema } of routes) {
+    app.route({
+      method,
+      url: '/v1/kv/:key',
+      schema: { ...schema, params: KEY },
+      handler: (request, reply) => handler(request.params.key, request, reply),
+    })
+    app.route({
+      method,
+      url: '/v1/kv/*',
+      schema: { ...schema, params: REST, hide: true },
+      handler: (request, reply) => handler(request.params['*'], request, reply),
+    })
+    // Without a key, `GET /v1/kv` is the list, which therefore has that route.
+    if (method === 'GET') continue
+    const operationId = `${schema.operationId}ByParameter`
+    const properties = { ...KEY_PARAMETER, ...schema.querystring.properties }
+    const querystring = { type: 'object', required: ['key'], properties } as const
+    app.route({
+      method,
+      url: '/v1/kv',
+      schema: { ...schema, operationId, querystring },
+      handler: (request, reply) => handler(request.query.key, request, reply),
+    })
+  }
+}
+
+function writtenBy(answer: ProgramResult): { readonly revision: number; readonly existed: boolean } {
+  const { value } = answer.value
+  if (answer.$case === 'committed') return { revision: answer.value.revision, existed: asBool(value) === true }
+  const revision = asInt(value)
+  if (revision === undefined) throw unexpected('a write')
+  throw clash(Number(revision), 'nothing was changed')
+}
+
+function clash(revision: number, effect: string): HttpError {
+  const state = revision === 0 ? 'The key does not exist' : `The key has the revision ${revision}`
+  return new HttpError('precondition_failed', 412, `${state}; ${effect}.`, { revision })
+}

@@ -1,0 +1,65 @@
+import { expect, test } from 'vitest'
+import { DecreeError } from '../../errors.ts'
+import type { WholeBatch } from '../../watch/parts.ts'
+import { eventsOf } from './events.ts'
+
+const HEARTBEAT_MS = 20
+
+function batch(revision: number, ...keys: string[]): WholeBatch {
+  const changes = keys.map((key) => ({
+    key,
+    revision,
+    version: 0,
+    value: undefined,
+    expiresMs: 0,
+    created: 0,
+    owner: '',
+  }))
+  return { revision, changes, merged: false, reset: false, bytes: 0 }
+}
+
+/** All text of a watch that gives these batches and errors, one after the other. */
+async function textOf(...steps: readonly (WholeBatch | Error | undefined)[]): Promise<string> {
+  const left = [...steps]
+  const next = async () => {
+    const step = left.shift()
+    if (step instanceof Error) throw step
+    return step
+  }
+  const first = next()
+  first.catch(() => undefined)
+  let text = ''
+  for await (const piece of eventsOf(first, next, HEARTBEAT_MS)) text += piece
+  return text
+}
+
+const changed = (revision: number) =>
+  `id: ${revision}\ndata: {"revision":${revision},"changes":[{"key":"a","value":null,"version":0,"revision":${revision}}],"merged":false,"reset":false}\n\n`
+
+test('a first batch without changes only tells where the watch begins', async () => {
+  expect(await textOf(batch(7), batch(8, 'a'), undefined)).toBe(`:\n\nid: 7\n\n${changed(8)}`)
+  expect(await textOf(batch(8, 'a'), undefined)).toBe(`:\n\n${changed(8)}`)
+})
+
+test('an error is the last event, unless the client itself has gone', async () => {
+  const text = await textOf(
+    batch(8, 'a'),
+    new DecreeError('not_allowed', 'the access token is not valid: it was revoked'),
+  )
+  const [, data = ''] = /^:\n\nid: 8\n.*\n\nevent: problem\ndata: (.*)\n\n$/.exec(text) ?? []
+  expect(JSON.parse(data)).toMatchObject({ status: 401, code: 'not_allowed' })
+  expect(await textOf(new DecreeError('cancelled', 'the watch was cancelled'))).toBe(':\n\n')
+})
+
+test('comments are sent while nothing happens, and none while the client does not read', async () => {
+  let resolve = (_batch: WholeBatch | undefined) => {}
+  const next = () =>
+    new Promise<WholeBatch | undefined>((taken) => {
+      resolve = taken
+    })
+  const events = eventsOf(next(), next, HEARTBEAT_MS)
+  for (let n = 0; n < 3; n += 1) expect(await events.next()).toMatchObject({ value: ':\n\n' })
+  resolve(batch(8, 'a'))
+  expect(await events.next()).toMatchObject({ value: changed(8) })
+  await events.return(undefined)
+})

@@ -1,0 +1,33 @@
+import { nodeAddress } from '../../admin/administer.ts'
+import { handOff } from '../../admin/hand-off.ts'
+import type { SessionPool } from '../shared/session-pool.ts'
+import { tokenOf } from './calls.ts'
+import type { Api } from './schema-types.ts'
+import { jsonResponse, object, responses, some, TIMEOUT, text } from './schemas.ts'
+
+/** Null: the request has no body. */
+const BODY = {
+  type: ['object', 'null'],
+  additionalProperties: false,
+  properties: { to: text('The member that should lead. Without it: any other one.') },
+} as const
+
+const RESULT = object({ from: text('The node that has led.'), leader: text('The node that leads now.') })
+
+/** Adds the transfer of the leadership. */
+export function addHandOffRoute(app: Api, sessions: SessionPool): void {
+  const schema = {
+    operationId: 'handOff',
+    summary: 'Transfer the leadership',
+    querystring: some(TIMEOUT),
+    body: BODY,
+    response: responses({ 200: jsonResponse('The leadership is where it is wanted.', RESULT) }),
+  }
+  app.post('/v1/handoff', { schema }, async (request) => {
+    const { to } = request.body ?? {}
+    const wanted = to === undefined ? undefined : nodeAddress(to)
+    const result = await handOff(await sessions.accessOf(tokenOf(request)), wanted, request.query.timeoutMs)
+    if ('error' in result) throw result.error
+    return result
+  })
+}

@@ -1,0 +1,90 @@
+import type { IncomingHttpHeaders } from 'node:http'
+import { type Parsed, parseEncoding } from '../../json/value.ts'
+import { LIMITS } from './limits.ts'
+import { HttpError, invalid } from './problem.ts'
+
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    /** Where the route's JSON body has values for the store; see `parseEncoding`. Default: it has none. */
+    readonly valueDepth?: number
+  }
+}
+
+/** Keeps a byte order mark, because it belongs to the text. */
+const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+
+/** The media type of a request's body; empty: it has none. */
+export function bodyType({ headers }: { readonly headers: IncomingHttpHeaders }): string {
+  return (headers['content-type'] ?? '').replace(/;.*/s, '').trim().toLowerCase()
+}
+
+/** `curl -d` calls every body a form, and other clients say nothing. */
+export function mayBeJson(type: string): boolean {
+  return type === '' || type === 'application/x-www-form-urlencoded' || /[/+]json$/.test(type)
+}
+
+/**
+ * Parses the body of a request; undefined: it is empty. Ints keep all their digits, which `JSON.parse` would lose. Text that is not
+ * UTF-8 is refused, because a replacement character would change it silently. `advice` ends the error of a text that is no JSON.
+ * `valueDepth` is where the body has values for the store; see `parseEncoding`.
+ */
+export function parseBody(body: Uint8Array, valueDepth = Number.POSITIVE_INFINITY, advice = ''): Parsed | undefined {
+  if (body.length === 0) return undefined
+  // Checking the shape takes a pass over the body. A short body cannot have too many parts, and the parser stops at one that
+  // is nested too deeply, so the check can wait until parsing has failed.
+  if (body.length > LIMITS.bodyPartsMax) checkShape(body)
+  try {
+    return parseEncoding(decodeText(body).replace(/^\ufeff/, ''), valueDepth, LIMITS.bodyNestingMax)
+  } catch (error) {
+    checkShape(body)
+    if (!(error instanceof SyntaxError)) throw error
+    throw invalid(`The body is not valid JSON: ${error.message}${advice}.`)
+  }
+}
+
+function checkShape(body: Uint8Array): void {
+  const problem = shapeProblem(body)
+  if (problem !== undefined) throw new HttpError('limit_exceeded', 413, `The body ${problem}.`)
+}
+
+export function decodeText(body: Uint8Array): string {
+  try {
+    return UTF8.decode(body)
+  } catch {
+    throw invalid('The body is not valid UTF-8.')
+  }
+}
+
+const QUOTE = 0x22
+const BACKSLASH = 0x5c
+const isOpening = (sign: number | undefined) => sign === 0x5b || sign === 0x7b
+const isClosing = (sign: number | undefined) => sign === 0x5d || sign === 0x7d
+const COMMA = 0x2c
+const COLON = 0x3a
+
+/**
+ * Why a JSON text would take too long to parse, as the end of a sentence; undefined: it does not. Much smaller texts than the largest
+ * one can have millions of numbers or lists, and all requests wait while one is parsed. The text need not be valid.
+ */
+export function shapeProblem(text: Uint8Array): string | undefined {
+  let depth = 0
+  /** The elements of lists, and the keys and values of objects. */
+  let parts = 0
+  for (let at = 0; at < text.length; at += 1) {
+    const sign = text[at]
+    if (sign === QUOTE) {
+      for (at += 1; at < text.length && text[at] !== QUOTE; at += 1) if (text[at] === BACKSLASH) at += 1
+    } else if (sign === COMMA || sign === COLON) parts += 1
+    else if (isOpening(sign)) {
+      depth += 1
+      if (!isClosing(text[at + 1])) parts += 1
+      if (depth > LIMITS.bodyNestingMax) return `is nested deeper than ${LIMITS.bodyNestingMax} lists and objects`
+    } else if (isClosing(sign)) depth -= 1
+  }
+  return parts > LIMITS.bodyPartsMax ? `has more than ${LIMITS.bodyPartsMax} elements` : undefined
+}
+
+/** The fields of a JSON body; of one that is no object, none. */
+export function fieldsOf(body: unknown): { readonly [name: string]: Parsed | undefined } {
+  return typeof body === 'object' && body !== null ? (body as { readonly [name: string]: Parsed }) : {}
+}

@@ -1,0 +1,179 @@
+import type { FastifyRequest } from 'fastify'
+import { limits } from '../../../lang/limits.ts'
+import type { WireValue } from '../../../proto/wire/wire-value.ts'
+import { DecreeError } from '../../errors.ts'
+import { formatValue } from '../../json/value.ts'
+import { listOf } from '../../program/requests.ts'
+import { asString } from '../../wire/parts.ts'
+import type { SessionPool } from '../shared/session-pool.ts'
+import { runCall } from './calls.ts'
+import { KEY_PARAMETER, RAW, readEntry } from './entries.ts'
+import { LIMITS } from './limits.ts'
+import { HttpError, invalid } from './problem.ts'
+import type { Api } from './schema-types.ts'
+import { jsonResponse, responses, some, TIMEOUT, text } from './schemas.ts'
+
+/** Returns up to `$limit` items: `[key, value, version, revision]` of an entry. */
+const FLAT = `
+items = [];
+for key, value in scan $prefix after $after limit $limit {
+  items = append(items, [key, value, version key, revision key]);
+}
+return items;
+`
+
+/**
+ * Does a step for each element of `$steps`. A step finds the next key. If it has the delimiter after the prefix, the item is its
+ * beginning up to there, and the next step begins at the last possible key with that beginning. So the number of such keys does not
+ * matter.
+ */
+const FOLDED = `
+items = [];
+at = $after;
+isOver = false;
+for step in $steps {
+  if !isOver {
+    found = scan $prefix after at limit 1;
+    isOver = len(found) == 0;
+    for key, value in found {
+      at = key;
+      parts = split(slice(key, $prefixLength), $delimiter);
+      if len(parts) == 1 { items = append(items, [key, value, version key, revision key]); }
+      else {
+        start = $prefix + parts[0] + $delimiter;
+        room = $keyBytes - len(bytes(start));
+        at = start + slice($last, 0, room / 4) + $ends[room % 4];
+        items = append(items, start);
+      }
+    }
+  }
+}
+return items;
+`
+
+/** The last characters in the order of keys with 0, 1, 2, 3 and 4 bytes. */
+const LAST = ['', '\u007f', '\u07ff', '\uffff', '\u{10ffff}'] as const
+
+interface Query {
+  /** Read this key instead of the list. */
+  readonly key?: string
+  readonly prefix: string
+  readonly after?: string
+  readonly limit: number
+  readonly delimiter?: string
+}
+
+const QUERY = {
+  prefix: { type: 'string', default: '', description: 'Only keys that start with this.' },
+  after: text(
+    'Only what comes after this key, which need not exist, or after all keys with this element of `prefixes`.',
+  ),
+  limit: {
+    type: 'integer',
+    minimum: 1,
+    maximum: LIMITS.listEntriesMax,
+    default: LIMITS.listEntries,
+    description: 'The largest number of entries and prefixes together. Large values can make a page shorter.',
+  },
+  delimiter: {
+    type: 'string',
+    minLength: 1,
+    description:
+      'Keys that have this after the prefix are not listed. What they have in common up to there is in `prefixes`.',
+  },
+} as const
+
+/** Adds the list of keys. */
+export function addListRoute(app: Api, sessions: SessionPool): void {
+  const schema = {
+    operationId: 'listEntries',
+    summary: 'List keys with their values',
+    description: 'With `key`, it reads this key, and the response is that of `/v1/kv/{key}`, an `Entry`.',
+    querystring: some({ ...KEY_PARAMETER, ...RAW, ...QUERY, ...TIMEOUT }),
+    response: responses({
+      200: jsonResponse('A page of the list, from one state of the store.', { $ref: 'List#' }),
+    }),
+  }
+  // Before the defaults of the parameters are added.
+  const preValidation = async ({ query }: FastifyRequest) => {
+    const given = Object.keys(query as object)
+    if (given.includes('raw') && !given.includes('key')) {
+      throw invalid('raw is for reading one key; add key=…')
+    }
+    const other = given.includes('key') ? given.find((name) => name in QUERY) : undefined
+    if (other === undefined) return
+    throw invalid(`key is for reading one key, ${other} for the list; omit one of them.`)
+  }
+  app.get('/v1/kv', { schema, preValidation }, async (request, reply) => {
+    const query = request.query
+    if (query.key !== undefined) return readEntry(sessions, query.key, request, reply)
+    // One more than wanted shows whether there is a next page.
+    const items = await fitting(query.limit + 1, async (count) => {
+      const answer = await runCall(sessions, request, reply, programFor(query, count))
+      const found = listOf(answer.value.value)
+      return { shown: found.slice(0, query.limit), hasMore: found.length === count }
+    })
+    return reply.type('application/json').send(pageJson(items))
+  })
+}
+
+/** What a page has, and whether there is more. */
+interface Items {
+  readonly shown: readonly WireValue[]
+  readonly hasMore: boolean
+}
+
+/** Calls `list` with smaller counts for as long as the entries exceed what one program may read. */
+async function fitting(most: number, list: (count: number) => Promise<Items>): Promise<Items> {
+  for (let count = most; ; count = Math.ceil(count / 4)) {
+    try {
+      return await list(count)
+    } catch (error) {
+      if (!(error instanceof DecreeError) || error.code !== 'limit_exceeded' || count === 1) throw error
+    }
+  }
+}
+
+/** Finds up to `count` items. */
+function programFor({ prefix, after = '', delimiter }: Query, count: number) {
+  if (delimiter === undefined) return { name: 'list', text: FLAT, parameters: { prefix, after, limit: count } }
+  const parameters = {
+    prefix,
+    after: skipping(after, prefix, delimiter),
+    delimiter,
+    steps: Array.from({ length: count }, () => 0),
+    prefixLength: [...prefix].length,
+    keyBytes: limits.keyBytesMax,
+    last: LAST[4].repeat(limits.keyBytesMax / 4),
+    ends: LAST.slice(0, 4),
+  }
+  return { name: 'list with delimiter', text: FOLDED, parameters }
+}
+
+/** If `after` is an element of `prefixes`, or a key with one, all keys with it were listed. */
+function skipping(after: string, prefix: string, delimiter: string): string {
+  const at = after.startsWith(prefix) ? after.indexOf(delimiter, prefix.length) : -1
+  if (at < 0) return after
+  const start = after.slice(0, at + delimiter.length)
+  const room = limits.keyBytesMax - Buffer.byteLength(start)
+  if (room < 0) throw new HttpError('invalid_key', 400, `after has more than ${limits.keyBytesMax} bytes.`)
+  return start + LAST[4].repeat(Math.floor(room / 4)) + LAST[room % 4]
+}
+
+function pageJson({ shown, hasMore }: Items): string {
+  const entries: string[] = []
+  const prefixes: string[] = []
+  let last = 'null'
+  for (const item of shown) {
+    const prefix = asString(item)
+    if (prefix !== undefined) {
+      last = JSON.stringify(prefix)
+      prefixes.push(last)
+    } else {
+      const [key, value, version, revision] = listOf(item).map((part) => formatValue(part, 'compact'))
+      last = String(key)
+      entries.push(`{"key":${key},"value":${value},"version":${version},"revision":${revision}}`)
+    }
+  }
+  return `{"entries":[${entries.join()}],"prefixes":[${prefixes.join()}],"next":${hasMore ? last : 'null'}}`
+}

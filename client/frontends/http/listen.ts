@@ -1,0 +1,66 @@
+import { lookup } from 'node:dns/promises'
+import { once } from 'node:events'
+import { Server as TlsServer } from 'node:https'
+import { createServer, isIPv6, type Server, type Socket } from 'node:net'
+import type { FastifyInstance } from 'fastify'
+import { hostOf, portOf } from '../../../proto/transport/address.ts'
+import { whyDeaf } from '../../../proto/util/deaf.ts'
+import type { ServingLog } from '../shared/options.ts'
+
+/** The machine does not have the address, although its list of hosts does, as in containers without IPv6. */
+const ABSENT: ReadonlySet<unknown> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT'])
+
+/**
+ * Listens at `address` (`host:port`). `localhost` often has an address of IPv4 and one of IPv6, and browsers use either. Fastify would
+ * make a further server for the second one, without the demand for certificates and most limits.
+ */
+export async function listen(app: FastifyInstance, address: string, log: ServingLog): Promise<void> {
+  const host = hostOf(address)
+  const found = host === 'localhost' ? await lookup(host, { all: true }) : [{ address: host }]
+  const hosts = found.map((each) => each.address)
+  await listenAt(app, hosts, portOf(address), log)
+}
+
+/** Listens at the first host, and at the others as far as possible. One server has all connections, so its settings hold for them. */
+export async function listenAt(
+  app: FastifyInstance,
+  [host = '', ...others]: readonly string[],
+  port: number,
+  log: ServingLog,
+): Promise<void> {
+  // As in Node.js's own servers: only without TLS may a client end its side of the connection before the response.
+  const options = { allowHalfOpen: !(app.server instanceof TlsServer), noDelay: true }
+  const entrances = others.map((each) => ({
+    address: isIPv6(each) ? `[${each}]:${port}` : `${each}:${port}`,
+    server: createServer(options, (socket) => pass(socket, app.server)),
+  }))
+  app.addHook('preClose', async () => {
+    for (const { server } of entrances) server.close()
+  })
+  await app.listen({ host, port })
+  for (const { address, server } of entrances) {
+    server.listen(port, hostOf(address))
+    try {
+      await once(server, 'listening')
+    } catch (error) {
+      if (ABSENT.has((error as NodeJS.ErrnoException).code)) continue
+      log.warn({ why: whyDeaf(address, error) }, 'HTTP is served at one address of localhost only')
+    }
+  }
+}
+
+/** The largest number of connections applies to all addresses together. */
+function pass(socket: Socket, server: Server): void {
+  server.getConnections((_error, open) => {
+    // One is left for the first address, because 0 would mean any number.
+    if (open >= server.maxConnections || server.maxConnections === 1) {
+      socket.destroy()
+      return
+    }
+    server.maxConnections -= 1
+    socket.once('close', () => {
+      server.maxConnections += 1
+    })
+    server.emit('connection', socket)
+  })
+}

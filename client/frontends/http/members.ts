@@ -1,0 +1,110 @@
+import { nodeAddress } from '../../admin/administer.ts'
+import type { Wish } from '../../admin/member-plan.ts'
+import { changeMembers } from '../../admin/members.ts'
+import { DecreeError } from '../../errors.ts'
+import type { SessionPool } from '../shared/session-pool.ts'
+import { type Asked, tokenOf } from './calls.ts'
+import { HttpError } from './problem.ts'
+import type { Api } from './schema-types.ts'
+import { INTEGER, jsonResponse, object, responses, some, text } from './schemas.ts'
+
+const ADDRESS = text('Of the node: `host:port`, or `host` with the port 50051.')
+
+const BODY = {
+  ...object(
+    { address: ADDRESS },
+    {
+      replaces: text(
+        'The member that leaves in exchange. The same address: a node with an empty disk takes the place of the one that had it.',
+      ),
+    },
+  ),
+  additionalProperties: false,
+} as const
+
+const TIMEOUT = {
+  timeoutMs: {
+    ...INTEGER,
+    minimum: 1,
+    maximum: 600_000,
+    default: 5_000,
+    description: 'How long to wait for the change. It goes on after that.',
+  },
+} as const
+
+const OUTCOME = object(
+  {
+    status: {
+      enum: ['done', 'waiting'],
+      description: '`waiting`: the change goes on. The same request continues to wait for it.',
+    },
+    why: { type: ['string', 'null'], description: 'How far the change is.' },
+  },
+  {
+    members: { type: 'array', items: ADDRESS },
+    tolerates: { ...INTEGER, description: 'How many members can fail.' },
+  },
+)
+
+/** Adds the changes of the members. */
+export function addMemberRoutes(app: Api, sessions: SessionPool): void {
+  const change = async (request: Asked, wish: Wish, isConfirmed: boolean) => {
+    let progress = ''
+    const options = {
+      // The client waits no longer, even if there is progress.
+      signal: AbortSignal.timeout(request.query.timeoutMs),
+      onProgress: (text: string) => {
+        progress = text
+      },
+      confirm: (warning: string) => {
+        if (isConfirmed) return true
+        throw new HttpError('needs_confirmation', 409, warning)
+      },
+    }
+    const token = tokenOf(request)
+    // Before anything is done at an address that the client has chosen.
+    await sessions.admission.checkAdministrator(token)
+    try {
+      const { members, tolerates } = await changeMembers(await sessions.accessOf(token), wish, options)
+      return { status: 'done', why: null, members, tolerates }
+    } catch (error) {
+      if (error instanceof DecreeError && error.code === 'cancelled') return { status: 'waiting', why: progress }
+      throw error
+    }
+  }
+  const response = responses({ 200: jsonResponse('The change is done, or goes on.', OUTCOME) })
+
+  const adding = {
+    operationId: 'addMember',
+    summary: 'Make a running node a member, in place of another one if wanted',
+    querystring: some(TIMEOUT),
+    body: BODY,
+    response,
+  }
+  app.post('/v1/members', { schema: adding }, (request) => {
+    const { address, replaces } = request.body
+    const node = nodeAddress(address)
+    const wish: Wish =
+      replaces === undefined
+        ? { type: 'add', address: node }
+        : { type: 'replace', old: nodeAddress(replaces), address: node }
+    return change(request, wish, false)
+  })
+
+  const confirmed = {
+    type: 'boolean',
+    default: false,
+    description:
+      'Also if the cluster tolerates no failure after that. Without it, the code is then `needs_confirmation`.',
+  } as const
+  const removing = {
+    operationId: 'removeMember',
+    summary: 'Remove a member, or cancel its addition',
+    params: object({ address: ADDRESS }),
+    querystring: some({ ...TIMEOUT, confirmed }),
+    response,
+  }
+  app.delete('/v1/members/:address', { schema: removing }, (request) =>
+    change(request, { type: 'remove', address: nodeAddress(request.params.address) }, request.query.confirmed),
+  )
+}

@@ -1,0 +1,120 @@
+import type { FastifyReply } from 'fastify'
+import type { WireValue } from '../../../proto/wire/wire-value.ts'
+import { formatValue, type Parsed } from '../../json/value.ts'
+import { unexpected } from '../../program/requests.ts'
+import type { ProgramResult } from '../../session/call.ts'
+import { encodeValue } from '../../value.ts'
+import { asInt, isNull, NULL_VALUE } from '../../wire/parts.ts'
+import type { SessionPool } from '../shared/session-pool.ts'
+import { type Asked, type HttpProgram, runCall } from './calls.ts'
+import { fieldsOf } from './json-body.ts'
+import { HttpError, invalid } from './problem.ts'
+import type { Api } from './schema-types.ts'
+import { jsonResponse, KEY, object, responses, some, TIMEOUT, VALUE } from './schemas.ts'
+
+const READ = 'get $key; return version $key;'
+const PUT = 'put $key $value; return version $key;'
+/** Only a conflict needs the old value. `get $key` would add it to the reads even if the branch is not executed. */
+const CAS = `
+if version $key != $expected { key = $key; get key; abort version key; }
+put $key $value;
+return version $key;
+`
+
+const DESCRIPTION = 'For programs that were written for Ogorod. See docs/reference/compatibility.md.'
+
+const ENTRY = object({ version: { type: 'integer', format: 'int64' }, value: VALUE })
+
+const CHANGE = {
+  description: 'An object with the `version` that was read, or null to create the key, and the new `value`.',
+} as const
+
+interface KeyRequest extends Asked {
+  readonly params: { readonly key: string }
+}
+
+/** Adds the API of Ogorod, for programs that were written for it. docs/reference/compatibility.md describes it. */
+export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
+  const run = (request: KeyRequest, reply: FastifyReply, text: string, parameters: HttpProgram['parameters']) => {
+    const program = {
+      text,
+      parameters: { key: request.params.key, ...parameters },
+      isRepeatable: false,
+      reads: text !== PUT,
+    }
+    return runCall(sessions, request, reply, program)
+  }
+  const schemaOf = (operationId: string, summary: string) => ({
+    operationId,
+    summary,
+    description: DESCRIPTION,
+    params: KEY,
+    querystring: some(TIMEOUT),
+    response: responses({ 200: jsonResponse('The key.', ENTRY) }),
+  })
+
+  app.get('/api/:key', { schema: schemaOf('getOgorodKey', 'Read a key as with Ogorod') }, async (request, reply) => {
+    const answer = await run(request, reply, READ, {})
+    const version = versionIn(answer)
+    if (version === null) throw new HttpError('not_found', 404, 'There is no such key.')
+    return reply.type('application/json').send(entryJson(version, valueIn(answer)))
+  })
+
+  app.put(
+    '/api/:key',
+    { schema: { ...schemaOf('putOgorodKey', 'Write a key as with Ogorod'), body: VALUE }, config: { valueDepth: 0 } },
+    async (request, reply) => {
+      const value = storable(request.body)
+      const version = versionIn(await run(request, reply, PUT, { value }))
+      return reply.type('application/json').send(entryJson(version, encodeValue(value, 'the value')))
+    },
+  )
+
+  app.post(
+    '/api/:key/cas',
+    {
+      schema: { ...schemaOf('casOgorodKey', 'Replace a version of a key as with Ogorod'), body: CHANGE },
+      config: { valueDepth: 1 },
+    },
+    async (request, reply) => {
+      const { version: expected, value: next } = fieldsOf(request.body)
+      if (expected !== null && typeof expected !== 'bigint') {
+        throw invalid('"version" must be the version that was read, or null to create the key.')
+      }
+      const value = storable(next)
+      const answer = await run(request, reply, CAS, { expected, value })
+      const version = versionIn(answer)
+      if (answer.$case === 'committed') {
+        return reply.type('application/json').send(entryJson(version, encodeValue(value, 'the value')))
+      }
+      const state = version === null ? 'The key does not exist' : `The key has the version ${version}`
+      const { problem } = new HttpError('precondition_failed', 409, `${state}; nothing was changed.`)
+      const present = entryJson(version, valueIn(answer))
+      return reply
+        .code(problem.status)
+        .type('application/problem+json')
+        .send(`${JSON.stringify(problem).slice(0, -1)},${present.slice(1)}`)
+    },
+  )
+}
+
+function entryJson(version: bigint | null, value: WireValue): string {
+  return `{"version":${version},"value":${formatValue(value, 'compact')}}`
+}
+
+/** What the program has returned, or aborted with. Null: there is no such key. */
+function versionIn({ value: { value } }: ProgramResult): bigint | null {
+  const version = isNull(value) ? null : asInt(value)
+  if (version === undefined) throw unexpected('the version of a key')
+  return version
+}
+
+/** The value that the program has read. An absent key is not among the reads. */
+function valueIn({ value: { reads } }: ProgramResult): WireValue {
+  return reads[0]?.value ?? NULL_VALUE
+}
+
+function storable(value: Parsed | undefined): Parsed {
+  if (value === undefined || value === null) throw invalid('The value is missing. It can be any JSON but null.')
+  return value
+}

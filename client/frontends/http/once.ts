@@ -1,0 +1,145 @@
+import { createHash } from 'node:crypto'
+import { setTimeout as pause } from 'node:timers/promises'
+import type { ServiceError } from '@grpc/grpc-js'
+import {
+  type ExecuteRequest,
+  type Failed,
+  Program,
+  type Response,
+  StoreClient,
+} from '../../../proto/gen/decree/v1/store.ts'
+import { DecreeError, type ErrorCode, errorCode } from '../../errors.ts'
+import { CHANNEL_OPTIONS } from '../../limits.ts'
+import { programOf, unexpected } from '../../program/requests.ts'
+import { checkStart, type ProgramResult, programBytes } from '../../session/call.ts'
+import { explain } from '../../session/grpc.ts'
+import { unary } from '../../session/unary.ts'
+import { encodeValue } from '../../value.ts'
+import { asString } from '../../wire/parts.ts'
+import type { PooledSession } from '../shared/session-pool.ts'
+import { HttpError } from './problem.ts'
+
+/** How long one node may take to respond before another one is asked, in ms. */
+const SILENT_MS_MAX = 2_000
+/** Pause between two attempts while no node leads, in ms. */
+const RETRY_MS = 50
+
+/** With these, the same request may succeed later or elsewhere. It has an id, so it is executed once at most. */
+const TEMPORARY: ReadonlySet<ErrorCode> = new Set(['unreachable', 'overloaded', 'closed', 'timeout'])
+
+/** How long an HTTP client waits. */
+export interface Waiting {
+  readonly timeoutMs: number
+  /** Fires when the HTTP client goes away. */
+  readonly signal: AbortSignal
+}
+
+/**
+ * Returns the request to which the key belongs. The cluster records the result of a program that could write, so every further
+ * request with the key gets the first one's value.
+ */
+const CLAIM = 'for key in [] { delete key; } return $request;'
+
+/**
+ * Executes a program under an id that the caller has chosen: the header `Idempotency-Key`. With the parameters of the program,
+ * `name` tells apart different requests with the same key. Whoever repeats the same program with the same token and key
+ * within ten minutes gets the first answer, from any node. Throws an `HttpError` if the key belongs to another request, because
+ * its caller would take the first answer for that of the second request.
+ */
+export async function executeOnce(
+  pooled: PooledSession,
+  program: Program,
+  { key, name }: { readonly key: string; readonly name: string },
+  waiting: Waiting,
+): Promise<ProgramResult> {
+  checkStart(programBytes(program), waiting.signal)
+  const request = digestOf(name, program)
+  const execute = repeating(pooled, waiting)
+  // Callers with different tokens never share a result, even if they use the same key.
+  const id = digest(JSON.stringify([pooled.token, key]))
+  const claim = await execute(programOf(CLAIM, { request: encodeValue(request, 'request') }), id)
+  const owner = asString(claim.value.value)
+  if (owner === undefined) throw unexpected('a claim')
+  if (owner !== request) {
+    const detail =
+      'Another request has used this Idempotency-Key within the last ten minutes. Each request needs a new one.'
+    throw new HttpError('key_reused', 422, detail)
+  }
+  // The claim expires first. Then another request may use the key, and must not get this one's answer.
+  return execute(program, `${id}.${request}`)
+}
+
+function digestOf(name: string, { parameters }: Program): string {
+  const sorted = [...parameters].sort((a, b) => (a.name < b.name ? -1 : 1))
+  return digest(Program.encode({ text: name, parameters: sorted }).finish())
+}
+
+function digest(data: string | Uint8Array): string {
+  return createHash('sha256').update(data).digest('base64url')
+}
+
+/**
+ * Returns a function that executes programs under ids. It repeats a request, under the same id and on any node, until one gives
+ * the answer or the time is over. It throws a `DecreeError`.
+ */
+export function repeating({ session, credentials }: PooledSession, { timeoutMs, signal }: Waiting) {
+  const untilMs = performance.now() + timeoutMs
+  /** The presumed leader. */
+  let address = session.routes.leader.address
+
+  /** Sends the request to one node. If there is no response, returns a failure that says why. */
+  const ask = async (request: ExecuteRequest): Promise<Response['kind']> => {
+    const client = new StoreClient(address, credentials, CHANNEL_OPTIONS)
+    const waiting = { timeoutMs: Math.min(request.timeoutMs, SILENT_MS_MAX), signal }
+    try {
+      return (await unary<Response>((...rest) => client.execute(request, ...rest), waiting)).kind
+    } catch (cause) {
+      const { error, fatal, arrived } = explain(address, cause as ServiceError)
+      if (fatal) throw error
+      const { code, message } = error
+      return { $case: 'failed', value: { code, message, unknown: arrived, position: undefined, retryAfterMs: 0 } }
+    } finally {
+      client.close()
+    }
+  }
+
+  return async (program: Program, requestId: string): Promise<ProgramResult> => {
+    let trouble = 'no node leads'
+    let hasHopped = false
+    for (;;) {
+      const leftMs = untilMs - performance.now()
+      if (leftMs <= 0 || signal.aborted) break
+      const kind = await ask({ program, timeoutMs: Math.ceil(leftMs), requestId })
+      if (kind?.$case === 'committed' || kind?.$case === 'aborted') return kind
+      if (kind?.$case === 'failed') {
+        trouble = kind.value.message
+        await waitAfter(kind.value, untilMs)
+      } else if (kind?.$case === 'redirect') {
+        const { address: named } = kind.value
+        // Two nodes that take each other for the leader would otherwise be asked without a pause.
+        if (named !== '' && named !== address && !hasHopped) {
+          address = named
+          hasHopped = true
+          continue
+        }
+      }
+      hasHopped = false
+      await pause(RETRY_MS)
+      const { all, leader } = session.routes
+      const next = all.findIndex((server) => server.address === address) + 1
+      address = (all[next % all.length] ?? leader).address
+    }
+    const why = `no answer within the deadline (${trouble})`
+    const remedy = 'to learn how it ended, repeat the request with the same Idempotency-Key'
+    throw new DecreeError('timeout', `${why}; ${remedy}`, { outcome: 'unknown' })
+  }
+}
+
+/** Waits for as long as the node asks for. Throws if another attempt would fail, too, or come too late. */
+async function waitAfter({ code: name, message, unknown, position, retryAfterMs, readable }: Failed, untilMs: number) {
+  const code = errorCode(name)
+  const outcome = unknown ? 'unknown' : 'none'
+  if (!TEMPORARY.has(code)) throw new DecreeError(code, message, { outcome, position, readable: readable?.prefixes })
+  if (retryAfterMs > untilMs - performance.now()) throw new DecreeError(code, message, { outcome, retryAfterMs })
+  await pause(retryAfterMs)
+}

@@ -1,0 +1,15 @@
+import { expect, it } from 'vitest'
+import { DecreeError, type ErrorCode } from '../../errors.ts'
+import { problemOf, problemOfRepeat } from './problem.ts'
+
+const outcomeOf = (code: ErrorCode) => problemOfRepeat(problemOf(new DecreeError(code, 'why'))).outcome
+
+it('leaves open whether an earlier copy of a request had its effect, unless the cluster has looked for its answer', () => {
+  expect(['timeout', 'overloaded', 'unreachable', 'closed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
+    Array.from({ length: 4 }, () => 'unknown'),
+  )
+  // The program has failed, and every copy of it fails in the same way.
+  expect(['type_error', 'limit_exceeded', 'not_allowed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
+    Array.from({ length: 3 }, () => 'none'),
+  )
+})

@@ -1,0 +1,122 @@
+import { STATUS_CODES } from 'node:http'
+import { status } from '@grpc/grpc-js'
+import { Refusal, TOKEN_WANTED } from '../../admin/leader-client.ts'
+import { DecreeError, type ErrorCode, type Note, type Position } from '../../errors.ts'
+
+/** Codes that only HTTP has, beside those of `ErrorCode`, with their status. */
+export const HTTP_ONLY = {
+  not_found: 404,
+  refused: 409,
+  needs_confirmation: 409,
+  precondition_failed: 412,
+  key_reused: 422,
+} as const
+
+type ProblemCode = keyof typeof HTTP_ONLY | ErrorCode
+
+/**
+ * An error with its description for clients, as of RFC 9457. Its members are those of a `DecreeError`. There is no `type`, so
+ * `title` only explains the status.
+ */
+export interface Problem {
+  readonly status: number
+  readonly title: string
+  readonly code: string
+  readonly detail: string
+  readonly outcome: 'none' | 'unknown'
+  readonly retryable: boolean
+  readonly retryAfterMs?: number | undefined
+  readonly position?: Position | undefined
+  readonly notes?: readonly Note[] | undefined
+  readonly readable?: readonly string[] | undefined
+  /** Of a failed precondition: the revision of the key; 0 if it does not exist. */
+  readonly revision?: number
+}
+
+/** Thrown by handlers to respond with a problem. */
+export class HttpError extends Error {
+  readonly problem: Problem
+
+  constructor(code: ProblemCode, httpStatus: number, detail: string, more: Pick<Problem, 'revision'> = {}) {
+    super(detail)
+    const title = titleOf(httpStatus)
+    this.problem = { status: httpStatus, title, code, detail, outcome: 'none', retryable: false, ...more }
+  }
+}
+
+export function invalid(detail: string): HttpError {
+  return new HttpError('invalid_argument', 400, detail)
+}
+
+/** The status of a response for each code. Requests that HTTP itself refuses have others. */
+export const STATUSES: Readonly<Record<ErrorCode, number>> = {
+  syntax_error: 400,
+  unknown_name: 400,
+  type_error: 400,
+  overflow: 400,
+  division_by_zero: 400,
+  limit_exceeded: 413,
+  invalid_key: 400,
+  invalid_argument: 400,
+  missing_parameter: 400,
+  unknown_parameter: 400,
+  not_allowed: 403,
+  timeout: 504,
+  // Only a client that has gone away cancels a call.
+  cancelled: 499,
+  unreachable: 503,
+  overloaded: 503,
+  session_expired: 503,
+  settled: 500,
+  closed: 503,
+  protocol_error: 502,
+  version_mismatch: 502,
+  internal: 500,
+  conflict: 409,
+}
+
+/** Describes any error that a handler can throw. */
+export function problemOf(thrown: unknown): Problem {
+  if (thrown instanceof HttpError) return thrown.problem
+  if (thrown instanceof Refusal) return new HttpError('refused', 409, thrown.message).problem
+  const error = DecreeError.from(thrown)
+  const { code, message: detail, outcome, retryable, retryAfterMs, position, notes, readable } = error
+  const httpStatus = code === 'not_allowed' && isAboutTheToken(error) ? 401 : STATUSES[code]
+  const title = titleOf(httpStatus)
+  return { status: httpStatus, title, code, detail, outcome, retryable, retryAfterMs, position, notes, readable }
+}
+
+/** With these, a request is refused before the cluster has looked for the answer to an earlier copy. */
+const WITHOUT_LOOKING: ReadonlySet<string> = new Set([
+  'timeout',
+  'overloaded',
+  'unreachable',
+  'closed',
+  'protocol_error',
+  'version_mismatch',
+])
+
+/**
+ * The problem of a request with an `Idempotency-Key`. The client may have sent it before, and the earlier copy may have had its
+ * effect, even if this one certainly had none.
+ */
+export function problemOfRepeat(problem: Problem): Problem {
+  const isOpen = WITHOUT_LOOKING.has(problem.code) || problem.status === 401
+  return isOpen ? { ...problem, outcome: 'unknown' } : problem
+}
+
+/**
+ * Whether the cluster refuses the token itself, not only what is done with it. It then ends the stream of the connection, or
+ * refuses each call of a stream that it had accepted before the token was revoked.
+ */
+function isAboutTheToken(error: DecreeError): boolean {
+  if (TOKEN_WANTED.test(error.message)) return true
+  for (let cause = error.cause; cause instanceof Error; cause = cause.cause) {
+    if ('code' in cause && cause.code === status.UNAUTHENTICATED) return true
+  }
+  return false
+}
+
+function titleOf(httpStatus: number): string {
+  return STATUS_CODES[httpStatus] ?? 'Client Closed Request'
+}

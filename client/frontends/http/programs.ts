@@ -1,0 +1,41 @@
+import { answerJson } from '../../json/answer.ts'
+import { withoutReads } from '../../program/result.ts'
+import type { SessionPool } from '../shared/session-pool.ts'
+import { runCall } from './calls.ts'
+import type { Api } from './schema-types.ts'
+import { IDEMPOTENCY, jsonResponse, object, responses, some, TIMEOUT, text } from './schemas.ts'
+
+const PROGRAM = text('See docs/reference/language.md.')
+const PARAMETERS = {
+  type: 'object',
+  additionalProperties: true,
+  description: 'Values by name: `name` for `$name`.',
+} as const
+const READS = {
+  type: 'boolean',
+  description: 'With false, `reads` is empty in the result, and does not count toward its size limit. Default: true.',
+} as const
+const BODY = {
+  ...object({ program: PROGRAM }, { parameters: PARAMETERS, reads: READS }),
+  additionalProperties: false,
+} as const
+
+/** Adds the execution of programs. */
+export function addProgramRoutes(app: Api, sessions: SessionPool): void {
+  const result = jsonResponse('The result. An `abort` is a result, too.', { $ref: 'Result#' })
+  const schema = {
+    operationId: 'run',
+    summary: 'Run a program as one transaction',
+    querystring: some(TIMEOUT),
+    headers: some(IDEMPOTENCY),
+    body: BODY,
+    response: responses({ 200: result }, ['422']),
+  }
+  app.post('/v1/run', { schema, config: { valueDepth: 2 } }, async (request, reply) => {
+    const { program: text, parameters = {}, reads = true } = request.body
+    // A request without reads is not a repeat of one with reads.
+    const name = reads ? text : `without reads: ${text}`
+    const answer = await runCall(sessions, request, reply, { name, text, parameters, reads, isOfClient: true })
+    return reply.type('application/json').send(answerJson(reads ? answer : withoutReads(answer)))
+  })
+}

@@ -1,0 +1,40 @@
+import type { FastifyInstance } from 'fastify'
+import { nearestName } from '../../../lang/diagnostics/suggestion.ts'
+import { listText } from '../../admin/words.ts'
+import { invalid } from './problem.ts'
+
+/**
+ * Refuses queries that would otherwise be misunderstood: if `?ttl=` were ignored instead of `?ttlMs=`, the key would never expire.
+ * Parameters that begin with `_` are ignored, because clients and proxies add those, mostly against caches.
+ */
+export function checkQueries(app: FastifyInstance): void {
+  app.addHook('onRequest', (request, _reply, done) => {
+    const at = request.url.indexOf('?')
+    if (at < 0) return done()
+    // The parser would take an escape that is not valid for the text itself, and so for another key.
+    if (!isDecodable(request.url.slice(at))) {
+      throw invalid('The query is not valid: a % must begin an escape such as %20, and the escapes must be UTF-8.')
+    }
+    const schema = request.routeOptions.schema?.querystring as { readonly properties: object } | undefined
+    const known = Object.keys(schema?.properties ?? {})
+    const unknown = Object.keys(request.query as object).find((name) => !known.includes(name) && !name.startsWith('_'))
+    if (unknown !== undefined) throw invalid(sentenceFor(unknown, known))
+    done()
+  })
+}
+
+function sentenceFor(name: string, known: readonly string[]): string {
+  const fault = `This request has no parameter ${JSON.stringify(name)}`
+  if (known.length === 0) return `${fault}. It has none.`
+  const meant = nearestName(name, known)
+  return meant === undefined ? `${fault}. It has ${listText(known)}.` : `${fault}; did you mean ${meant}?`
+}
+
+function isDecodable(text: string): boolean {
+  try {
+    decodeURIComponent(text)
+    return true
+  } catch {
+    return false
+  }
+}

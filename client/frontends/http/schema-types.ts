@@ -1,0 +1,68 @@
+import type {
+  FastifyBaseLogger,
+  FastifyInstance,
+  FastifyTypeProvider,
+  RawReplyDefaultExpression,
+  RawRequestDefaultExpression,
+  RawServerDefault,
+} from 'fastify'
+import type { Parsed } from '../../json/value.ts'
+import type { ServingLog } from '../shared/options.ts'
+import type { SessionPool } from '../shared/session-pool.ts'
+import type { HttpLimits } from './limits.ts'
+
+/** What a route is added to. The types of its requests are those of their schemas. */
+export type Api = FastifyInstance<
+  RawServerDefault,
+  RawRequestDefaultExpression,
+  RawReplyDefaultExpression,
+  FastifyBaseLogger,
+  SchemaTypes
+>
+
+export interface SchemaTypes extends FastifyTypeProvider {
+  readonly validator: Fitting<this['schema']>
+}
+
+/** The type of what fits a schema, as far as the schemas of requests here need it. */
+export type Fitting<Schema> = Schema extends { readonly properties: infer Properties }
+  ? Members<Properties, Schema> | (Schema extends { readonly type: readonly ['object', 'null'] } ? null : never)
+  : Schema extends { readonly type: 'array'; readonly items: infer Items }
+    ? readonly Fitting<Items>[]
+    : Schema extends { readonly type: readonly (infer Name)[] | infer Name }
+      ? Simple[Name & keyof Simple]
+      : Parsed | undefined
+
+interface Simple {
+  readonly string: string
+  readonly integer: number
+  readonly boolean: boolean
+  readonly null: null
+  readonly object: { readonly [name: string]: Parsed }
+}
+
+type Members<Properties, Schema> = {
+  readonly [Name in keyof Properties as Name extends Given<Properties, Schema> ? Name : never]: Fitting<
+    Properties[Name]
+  >
+} & {
+  readonly [Name in keyof Properties as Name extends Given<Properties, Schema> ? never : Name]?: Fitting<
+    Properties[Name]
+  >
+}
+
+/** The members that are always there: a request without them is refused, or they have a default. */
+type Given<Properties, Schema> =
+  | (Schema extends { readonly required: readonly (infer Name)[] } ? Name : never)
+  | {
+      [Name in keyof Properties]: Properties[Name] extends { readonly default: unknown } ? Name : never
+    }[keyof Properties]
+
+/** What some routes need beside the connections to the cluster. */
+export interface HttpContext {
+  readonly limits: HttpLimits
+  readonly log: ServingLog
+}
+
+/** Adds routes to the API. They call the cluster through `sessions`. */
+export type AddRoutes = (app: Api, sessions: SessionPool, context: HttpContext) => void

@@ -1,0 +1,119 @@
+import { askForLeader } from '../../admin/leader-client.ts'
+import { statusOf } from '../../admin/status.ts'
+import type { SessionPool } from '../shared/session-pool.ts'
+import { tokenOf } from './calls.ts'
+import type { Api } from './schema-types.ts'
+import { BOOLEAN, INTEGER, jsonResponse, object, responses, some, TEXT, text } from './schemas.ts'
+
+const QUERY = some({
+  timeoutMs: {
+    ...INTEGER,
+    minimum: 1,
+    maximum: 60_000,
+    default: 2_000,
+    description: 'How long each node may take to respond.',
+  },
+})
+
+/** Adds the status of the cluster. */
+export function addStatusRoute(app: Api, sessions: SessionPool): void {
+  const schema = {
+    operationId: 'getStatus',
+    summary: 'Describe the cluster and each node',
+    querystring: QUERY,
+    response: responses({ 200: jsonResponse('The state of the cluster.', { $ref: 'Status#' }) }),
+  }
+  app.get('/v1/status', { schema }, async (request) => {
+    const { timeoutMs } = request.query
+    return statusOf(await askForLeader(await sessions.accessOf(tokenOf(request)), { timeoutMs }))
+  })
+}
+
+// Schemas for the description of the responses about the state of the cluster.
+
+const ADDRESS = text('`host:port`')
+const ADDRESS_OR_NONE = { ...ADDRESS, type: ['string', 'null'] } as const
+const NUMBER_OR_UNKNOWN = { type: ['number', 'null'] } as const
+const OBJECT_OR_NONE = { type: ['object', 'null'], additionalProperties: true } as const
+
+/** What is common to both descriptions of the cluster. */
+const CLUSTER = {
+  healthy: BOOLEAN,
+  summary: text('One sentence for people.'),
+  leader: ADDRESS_OR_NONE,
+  up: { ...INTEGER, description: 'Members that have responded.' },
+  members: INTEGER,
+} as const
+
+/** A node that has not responded has only these, and `why`. */
+const NODE = { address: ADDRESS, reached: BOOLEAN } as const
+const WHY = { why: text('Why it was not reached.') } as const
+
+export const STATUS = {
+  $id: 'Status',
+  ...object({
+    ...CLUSTER,
+    states: TEXT,
+    change: { ...OBJECT_OR_NONE, description: 'Of the members, in progress.' },
+    nodes: {
+      type: 'array',
+      items: object(NODE, {
+        ...WHY,
+        version: TEXT,
+        cluster: TEXT,
+        id: TEXT,
+        role: { enum: ['forming', 'follower', 'candidate', 'leader'] },
+        leader: TEXT,
+        ballot: INTEGER,
+        applied: INTEGER,
+        complete: INTEGER,
+        lag: INTEGER,
+        revision: INTEGER,
+        programs: OBJECT_OR_NONE,
+        clockAheadMs: INTEGER,
+        timeAheadMs: INTEGER,
+        held: OBJECT_OR_NONE,
+        faults: { type: 'array', items: { type: 'object', additionalProperties: true } },
+        comparedMs: NUMBER_OR_UNKNOWN,
+        state: OBJECT_OR_NONE,
+      }),
+    },
+  }),
+} as const
+
+/** Counts per second, and latencies; null: not known. */
+const RATES = {
+  committed: NUMBER_OR_UNKNOWN,
+  aborted: NUMBER_OR_UNKNOWN,
+  failed: NUMBER_OR_UNKNOWN,
+  p50Ms: NUMBER_OR_UNKNOWN,
+  p99Ms: NUMBER_OR_UNKNOWN,
+} as const
+
+export const TOP = {
+  $id: 'Top',
+  ...object(
+    {
+      ...CLUSTER,
+      nodes: {
+        type: 'array',
+        items: object(NODE, {
+          ...WHY,
+          role: TEXT,
+          ...RATES,
+          waiting: NUMBER_OR_UNKNOWN,
+          lag: INTEGER,
+          diskMs: NUMBER_OR_UNKNOWN,
+          usedBytes: NUMBER_OR_UNKNOWN,
+          memoryBytes: NUMBER_OR_UNKNOWN,
+          clients: NUMBER_OR_UNKNOWN,
+        }),
+      },
+      programs: {
+        type: ['array', 'null'],
+        items: object({ text: TEXT, runs: { type: 'number' }, cost: { type: 'number' } }),
+      },
+    },
+    RATES,
+  ),
+} as const

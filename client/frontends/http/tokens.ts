@@ -1,0 +1,84 @@
+import { addToken, listTokens, parseValidity, revokeToken } from '../../admin/tokens.ts'
+import type { SessionPool } from '../shared/session-pool.ts'
+import { tokenOf } from './calls.ts'
+import { invalid } from './problem.ts'
+import type { Api } from './schema-types.ts'
+import { BOOLEAN, jsonResponse, object, responses, some, TEXT, TIMEOUT, text } from './schemas.ts'
+
+const NAME = text('1 to 64 letters, digits and characters of `.@:+-_`.')
+const PREFIXES = { type: 'array', items: TEXT } as const
+const RIGHTS = {
+  read: { ...PREFIXES, description: 'Allows to read the keys that start with one of these.' },
+  write: { ...PREFIXES, description: 'Allows to write the keys that start with one of these.' },
+  admin: { ...BOOLEAN, description: 'Allows everything, including the work of operators.' },
+} as const
+
+const TOKEN = object({
+  name: NAME,
+  ...RIGHTS,
+  expires: { type: ['string', 'null'], format: 'date-time', description: 'Null: never.' },
+  created: { type: 'string', format: 'date-time' },
+})
+
+const EXPIRES = {
+  type: ['string', 'null'],
+  description: 'When, such as `2027-06-30T12:00:00Z`, or after which time, such as `12h` or `90d`. Null: never.',
+} as const
+const BODY = { ...object({ name: NAME }, { ...RIGHTS, expires: EXPIRES }), additionalProperties: false } as const
+
+const ONE = object({ name: NAME })
+
+/** Adds the administration of access tokens. */
+export function addTokenRoutes(app: Api, sessions: SessionPool): void {
+  const querystring = some(TIMEOUT)
+
+  const listing = {
+    operationId: 'listTokens',
+    summary: 'List the access tokens, without their secrets',
+    querystring,
+    response: responses({ 200: jsonResponse('The tokens.', object({ tokens: { type: 'array', items: TOKEN } })) }),
+  }
+  app.get('/v1/tokens', { schema: listing }, async (request) => {
+    return { tokens: await listTokens(await sessions.accessOf(tokenOf(request)), request.query.timeoutMs) }
+  })
+
+  const adding = {
+    operationId: 'addToken',
+    summary: 'Add an access token',
+    description: 'From the first token on, every request needs one.',
+    querystring,
+    body: BODY,
+    response: responses({
+      201: jsonResponse('The secret, which cannot be shown again.', object({ name: NAME, secret: TEXT })),
+    }),
+  }
+  app.post('/v1/tokens', { schema: adding }, async (request, reply) => {
+    const wanted = { ...request.body, expires: expiryOf(request.body.expires) }
+    const access = await sessions.accessOf(tokenOf(request))
+    const { name, secret } = await addToken(access, wanted, request.query.timeoutMs)
+    return reply.code(201).header('cache-control', 'no-store').send({ name, secret })
+  })
+
+  const revoking = {
+    operationId: 'revokeToken',
+    summary: 'Revoke an access token, and end the streams of its holders',
+    params: ONE,
+    querystring,
+    response: responses({ 200: jsonResponse('It is not valid any more.', ONE) }),
+  }
+  app.delete('/v1/tokens/:name', { schema: revoking }, async (request) => {
+    const { name } = request.params
+    await revokeToken(await sessions.accessOf(tokenOf(request)), name, request.query.timeoutMs)
+    return { name }
+  })
+}
+
+/** Null: never. */
+function expiryOf(expires: string | null | undefined): Date | null {
+  if (expires === undefined || expires === null) return null
+  const validMs = parseValidity(expires)
+  const ms = validMs === undefined ? Date.parse(expires) : Date.now() + validMs
+  if (ms > 0) return new Date(ms)
+  const examples = 'a time such as 2027-06-30T12:00:00Z, 12h or 90d'
+  throw invalid(`expires is ${examples}, not ${JSON.stringify(expires)}.`)
+}

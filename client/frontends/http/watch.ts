@@ -1,0 +1,74 @@
+import { within } from '../../session/deadline.ts'
+import { checkWatch } from '../../watch/options.ts'
+import type { SessionPool } from '../shared/session-pool.ts'
+import { tokenOf } from './calls.ts'
+import { closed, goneSignal } from './connections.ts'
+import { eventsOf, sendEvents } from './events.ts'
+import { invalid } from './problem.ts'
+import type { Api, HttpContext } from './schema-types.ts'
+import { responses, some, TEXT, text } from './schemas.ts'
+
+const SCHEMA = {
+  operationId: 'watch',
+  summary: 'Follow changes, as server-sent events',
+  querystring: some({
+    prefix: { type: 'string', default: '', description: 'Only keys that start with this.' },
+    after: {
+      type: 'integer',
+      format: 'int64',
+      minimum: 0,
+      description:
+        'Start with the changes after this revision; 0: with all entries. Default: only changes from now on.',
+    },
+    lastEventId: text('The same as the header `Last-Event-ID`, for clients that cannot send it.'),
+  }),
+  headers: some({
+    'last-event-id': text(
+      'The `id` of the last event, with which a browser continues. It takes precedence over `after`.',
+    ),
+  }),
+  response: responses({
+    200: {
+      description:
+        'Events whose `data` is a `Changes` and whose `id` is its revision. An event of the type `problem` has a `Problem`, and is the last one.',
+      content: { 'text/event-stream': { schema: TEXT } },
+    },
+  }),
+} as const
+
+/** Adds the watch of a prefix. */
+export function addWatchRoute(app: Api, sessions: SessionPool, { limits }: HttpContext): void {
+  app.get('/v1/watch', { schema: SCHEMA, exposeHeadRoute: false }, async (request, reply) => {
+    const { prefix, after: given, lastEventId } = request.query
+    const after = lastOf(request.headers['last-event-id']) ?? lastOf(lastEventId) ?? given
+    checkWatch(prefix, { after })
+    const signal = goneSignal(reply)
+    await sessions.with(tokenOf(request), async ({ watches }) => {
+      const start = after === undefined ? watches.now(signal) : Promise.resolve(after)
+      const watching = watches.begin(prefix, { after: start, showsFirst: true, signal })
+      try {
+        const first = watching.next()
+        // A refusal comes at once, and is a response of its own. Without a leader nothing comes, and the client waits for events.
+        await within(limits.watchOpenMs, first)
+        // The client may go away before anybody waits for it.
+        first.catch(() => undefined)
+        sendEvents(
+          reply,
+          eventsOf(first, () => watching.next(), limits.heartbeatMs),
+        )
+        await closed(reply.raw)
+      } finally {
+        watching.end()
+      }
+    })
+    return reply
+  })
+}
+
+/** The revision that a browser sends when it continues; undefined: it begins. */
+function lastOf(id: string | readonly string[] | undefined): number | undefined {
+  if (id === undefined || id === '') return undefined
+  const revision = Number(id)
+  if (/^\d+$/.test(String(id)) && Number.isSafeInteger(revision)) return revision
+  throw invalid('Last-Event-ID must be the id of an event, which is a revision.')
+}

@@ -1,0 +1,71 @@
+import { type ServiceError, status } from '@grpc/grpc-js'
+import {
+  AdminClient,
+  type StatusResponse,
+  StoreClient,
+  type TokensResponse,
+} from '../../../proto/gen/decree/v1/store.ts'
+import { type Access, credentialsFor } from '../../../proto/transport/channel.ts'
+import { CHANNEL_OPTIONS } from '../../limits.ts'
+import { explain } from '../../session/grpc.ts'
+import { unary } from '../../session/unary.ts'
+
+/** How connections to the cluster are protected. */
+export type Protection = Pick<Access, 'tls' | 'isTlsOptional'>
+
+/** How long the node may take to respond, in ms. It waits up to a second for news of an unknown token. */
+const ANSWER_MS = 5_000
+
+/**
+ * Asks the node itself whether access tokens are valid, on one connection for all. So a token that is not costs no connections of
+ * its own, however many are tried.
+ */
+export class Admission {
+  readonly #address: string
+  readonly #store: StoreClient
+  readonly #admin: AdminClient
+
+  constructor(address: string, protection: Protection) {
+    this.#address = address
+    const credentials = credentialsFor({ ...protection, token: null })
+    this.#store = new StoreClient(address, credentials, CHANNEL_OPTIONS)
+    this.#admin = new AdminClient(address, credentials, { channelOverride: this.#store.getChannel() })
+  }
+
+  /**
+   * Throws a `DecreeError` `not_allowed` if the token (empty: none) is not valid. If the node does not run yet, or is cut off from
+   * the cluster, others must decide.
+   */
+  async check(token: string): Promise<void> {
+    await this.#status(token).catch((error: ServiceError) => {
+      if (error.code !== status.UNAVAILABLE) throw explain(this.#address, error).error
+    })
+  }
+
+  /** Whether the node runs, and knows of no leader. */
+  isLeaderless(token: string): Promise<boolean> {
+    return this.#status(token).then(
+      ({ leader }) => leader === '',
+      () => false,
+    )
+  }
+
+  /** Throws a `DecreeError` unless the token certainly allows administration. */
+  async checkAdministrator(token: string): Promise<void> {
+    const waiting = { timeoutMs: ANSWER_MS, token }
+    await unary<TokensResponse>((...rest) => this.#admin.listTokens({}, ...rest), waiting).catch(
+      (error: ServiceError) => {
+        throw explain(this.#address, error).error
+      },
+    )
+  }
+
+  close(): void {
+    this.#store.close()
+  }
+
+  #status(token: string): Promise<StatusResponse> {
+    const request = { hash: false, load: false }
+    return unary((...rest) => this.#store.status(request, ...rest), { timeoutMs: ANSWER_MS, token })
+  }
+}

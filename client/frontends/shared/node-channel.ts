@@ -1,0 +1,57 @@
+import { MessageChannel } from 'node:worker_threads'
+import { type ChannelCredentials, status } from '@grpc/grpc-js'
+import type { Headers } from '../../../proto/transport/http2/hpack.ts'
+import type { Status } from '../../../proto/transport/http2/stream.ts'
+import { unshared } from '../../../proto/wire/encode.ts'
+import type { NodeMessage, ThreadCall } from '../../../proto/wire/thread-call.ts'
+import type { Channel } from '../../session/channel.ts'
+import { channelOf, mayHaveArrived } from '../../session/grpc.ts'
+
+/** Passes a call to the node of this process. */
+export type CallNode = (call: ThreadCall) => void
+
+/** How the channel reaches the node. */
+interface NodeAccess {
+  /** `host:port` of the node. */
+  readonly address: string
+  readonly callNode: CallNode
+  /** The access token; empty: none. */
+  readonly token: string
+  /** For calls over the network. */
+  readonly credentials: ChannelCredentials
+}
+
+/**
+ * Connects to the node of this process, without sockets. The node forwards all requests to the leader, so that this thread needs no
+ * connection to it while the node responds.
+ */
+export function nodeChannel({ address, callNode, token, credentials }: NodeAccess): Channel {
+  const channel = channelOf(address, credentials, (method, events) => {
+    const { port1: port, port2 } = new MessageChannel()
+    let ending = WITHOUT_CAUSE
+    port.on('message', (message: NodeMessage) => {
+      if (message instanceof Uint8Array) events.message(Buffer.from(message.buffer, message.byteOffset, message.length))
+      else if (message === null) port.postMessage(null)
+      else if ('headers' in message) events.accepted(message.headers as Headers)
+      else ending = message.ending ?? WITHOUT_CAUSE
+    })
+    port.on('close', () => events.ended(ending, mayHaveArrived(ending.details)))
+    callNode({ method, token, port: port2 })
+    return { write: (bytes) => port.postMessage(unshared(bytes)), cancel: () => port.close() }
+  })
+  return {
+    ...channel,
+    passesOn: true,
+    // Each socket is read in a callback of its own, and the requests of all of them share a frame.
+    soon: (write) => void setImmediate(write),
+    open(events) {
+      const line = channel.open({
+        ...events,
+        taken: (greeting) => events.taken({ ...greeting, passesOn: greeting.passesOn || greeting.canPassOn }),
+      })
+      return { write: (frame) => line.write({ passOn: true, ...frame }), cancel: line.cancel }
+    },
+  }
+}
+
+const WITHOUT_CAUSE: Status = { code: status.OK, details: '' }

@@ -1,0 +1,196 @@
+import type { ChannelCredentials } from '@grpc/grpc-js'
+import { credentialsFor } from '../../../proto/transport/channel.ts'
+import { contextOf, readIdentity, SERVER_NAMES } from '../../../proto/transport/tls/credentials.ts'
+import type { ClusterAccess } from '../../admin/ask.ts'
+import { connectSession } from '../../connect.ts'
+import { DecreeError } from '../../errors.ts'
+import type { Dial } from '../../session/channel.ts'
+import { dialGrpc } from '../../session/grpc.ts'
+import type { Session } from '../../session/session.ts'
+import { Watches } from '../../watch/watches.ts'
+import { Admission, type Protection } from './admission.ts'
+import { type CallNode, nodeChannel } from './node-channel.ts'
+import type { ServingOptions } from './options.ts'
+import { Outage } from './outage.ts'
+
+/** A connection to the cluster, shared by all requests with the same access token. */
+export interface PooledSession {
+  /** Empty: none. */
+  readonly token: string
+  readonly credentials: ChannelCredentials
+  readonly session: Session
+  readonly watches: Watches
+}
+
+/** A connection without requests is closed after this time, in ms. */
+const IDLE_MS = 60_000
+/** Each token has a connection of its own. Beyond this number, the one that was idle for longest is closed. */
+const SESSIONS_MAX = 100
+/** When to try again if all of them are in use, in ms. */
+const BUSY_MS = 1_000
+
+interface Known {
+  readonly pooled: Promise<PooledSession>
+  /** Requests in progress. */
+  uses: number
+  usedMs: number
+}
+
+/** The connections to the cluster on behalf of clients by HTTP or etcd's protocol, by access token. */
+export class SessionPool {
+  readonly #servers: readonly string[]
+  readonly #callNode: CallNode | null
+  readonly #protection: Protection
+  readonly admission: Admission
+  readonly #outage = new Outage()
+  readonly #known = new Map<string, Known>()
+  readonly #timer: NodeJS.Timeout
+
+  /** `callNode`: reaches the first of the servers; null: it is reached as the others are. */
+  constructor({ servers, tls }: Pick<ServingOptions, 'servers' | 'tls'>, callNode: CallNode | null = null) {
+    this.#servers = servers
+    this.#callNode = callNode
+    this.#protection = {
+      tls: tls === null ? null : () => contextOf(readIdentity(tls.files, SERVER_NAMES)),
+      isTlsOptional: tls?.isOptional ?? false,
+    }
+    this.admission = new Admission(servers[0] ?? '', this.#protection)
+    this.#timer = setInterval(() => this.#closeIdle(performance.now() - IDLE_MS), IDLE_MS / 4)
+    this.#timer.unref()
+  }
+
+  /**
+   * Calls `act` with the connection for the token; empty: without one. Throws a `DecreeError` if no node can be reached, or if
+   * the token is not valid.
+   */
+  async with<T>(token: string, act: (pooled: PooledSession) => Promise<T>): Promise<T> {
+    const known = this.#known.get(token) ?? (await this.#begin(token))
+    known.uses += 1
+    try {
+      return await act(await known.pooled)
+    } catch (error) {
+      if (error instanceof DecreeError && error.code === 'not_allowed') await this.#checkAgain(token)
+      throw error
+    } finally {
+      known.uses -= 1
+      known.usedMs = performance.now()
+      if (known.uses === 0 && this.#known.get(token) !== known) closeConnection(known)
+    }
+  }
+
+  /**
+   * As `with`, for a program that may take `timeoutMs`. Throws `unreachable` at once if no node has led for so long.
+   */
+  async run<T>(token: string, timeoutMs: number, act: (pooled: PooledSession) => Promise<T>): Promise<T> {
+    this.#outage.check(timeoutMs)
+    const startMs = performance.now()
+    try {
+      return await this.with(token, act)
+    } catch (error) {
+      if (error instanceof DecreeError && error.code === 'timeout') {
+        void this.#outage.noticed(startMs, () => this.admission.isLeaderless(token))
+      }
+      throw error
+    }
+  }
+
+  /**
+   * The cluster as the holder of the token administers it; empty: without one. Throws a `DecreeError` if the token is not valid.
+   */
+  async accessOf(token: string): Promise<ClusterAccess> {
+    await this.admission.check(token)
+    return { servers: this.#servers, credentials: this.#credentialsOf(token) }
+  }
+
+  /** Calls `done`, with a `DecreeError` if the token is not valid. Asks nobody if there is a connection for it. */
+  admit(token: string, done: (error?: Error) => void): void {
+    if (this.#known.has(token)) done()
+    else this.admission.check(token).then(() => done(), done)
+  }
+
+  close(): void {
+    clearInterval(this.#timer)
+    for (const known of this.#known.values()) closeConnection(known)
+    this.#known.clear()
+    this.#outage.close()
+    this.admission.close()
+  }
+
+  async #begin(token: string): Promise<Known> {
+    await this.admission.check(token)
+    // Another request with the same token may have been faster.
+    return this.#known.get(token) ?? this.#connect(token)
+  }
+
+  /**
+   * After a refusal: the token may have been revoked, or have expired, since the connection was made. Then the next request needs
+   * a new one. This request keeps its own error, which says whether it may have had an effect.
+   */
+  async #checkAgain(token: string): Promise<void> {
+    try {
+      await this.admission.check(token)
+    } catch (error) {
+      if (error instanceof DecreeError && error.code === 'not_allowed') this.#forget(token)
+    }
+  }
+
+  #connect(token: string): Known {
+    if (this.#known.size >= SESSIONS_MAX) this.#closeOldest()
+    const known: Known = { pooled: this.#open(token), uses: 0, usedMs: performance.now() }
+    this.#known.set(token, known)
+    // The next request tries again.
+    known.pooled.catch(() => {
+      if (this.#known.get(token) === known) this.#known.delete(token)
+    })
+    return known
+  }
+
+  async #open(token: string): Promise<PooledSession> {
+    const credentials = this.#credentialsOf(token)
+    const servers = this.#servers
+    const callNode = this.#callNode
+    const byNetwork = dialGrpc(credentials)
+    const dial: Dial = (address) => {
+      if (callNode === null || address !== servers[0]) return byNetwork(address)
+      return nodeChannel({ address, callNode, token, credentials })
+    }
+    const session = await connectSession({ servers }, undefined, dial)
+    return { token, credentials, session, watches: new Watches(session) }
+  }
+
+  /** Credentials for channels with the token. */
+  #credentialsOf(token: string): ChannelCredentials {
+    return credentialsFor({ ...this.#protection, token: token === '' ? null : token })
+  }
+
+  #closeIdle(beforeMs: number): void {
+    for (const [token, { uses, usedMs }] of this.#known) if (uses === 0 && usedMs < beforeMs) this.#forget(token)
+  }
+
+  #closeOldest(): void {
+    const idle = [...this.#known].filter(([, { uses }]) => uses === 0)
+    const [oldest] = idle.sort(([, a], [, b]) => a.usedMs - b.usedMs)
+    if (oldest !== undefined) return this.#forget(oldest[0])
+    const message = `requests with ${SESSIONS_MAX} other access tokens are in progress at this node`
+    throw new DecreeError('overloaded', message, { retryAfterMs: BUSY_MS })
+  }
+
+  /** The next request with the token needs a new connection. Others that use the present one may still finish. */
+  #forget(token: string): void {
+    const known = this.#known.get(token)
+    if (known === undefined) return
+    this.#known.delete(token)
+    if (known.uses === 0) closeConnection(known)
+    else known.pooled.then(({ watches }) => watches.close(), ignore)
+  }
+}
+
+function closeConnection({ pooled }: Known): void {
+  pooled.then(({ session, watches }) => {
+    watches.close()
+    session.close()
+  }, ignore)
+}
+
+/** Whoever waited for the connection has got the error. */
+function ignore(): void {}

@@ -1,0 +1,309 @@
+import type { Block, Call, Expression, Get, MapNode, ProgramNode, Scan, Statement, Step } from '../ast.ts'
+import { builtins } from '../builtins/index.ts'
+import { type Doubt, Doubts } from '../diagnostics/doubts.ts'
+import { adviceOnConstant, adviceOnFunction } from '../diagnostics/foreign-names.ts'
+import { shown } from '../diagnostics/shown.ts'
+import { suggestion } from '../diagnostics/suggestion.ts'
+import { TokenError } from '../errors.ts'
+import { checkedKey, keyProblem } from '../keys.ts'
+import { isKeep } from '../runtime/ttl.ts'
+import { isChange } from './in-place.ts'
+
+/** A literal, and the token to report if its value is invalid. */
+export interface LiteralPlace {
+  readonly slot: number
+  readonly at: number
+}
+
+/** A key of a map literal that is known before running: a string literal or a word. */
+export type MapKey = LiteralPlace | { readonly word: string; readonly at: number }
+
+/** A key, or the prefix of a scan, that is a literal or a parameter. */
+export interface KeyUse {
+  readonly right: 'read' | 'scan' | 'write'
+  readonly key: Expression & { readonly type: 'literal' | 'parameter' }
+}
+
+/** What is known about a program before running it, whatever the values of its literals. */
+export interface Facts {
+  /** The slot of each variable, from 0. */
+  readonly variables: ReadonlyMap<string, number>
+  /** The variables whose lists and maps can be changed in place. */
+  readonly changed: ReadonlySet<string>
+  /** The parameters that the text uses, each with the token of its first use. */
+  readonly parameters: ReadonlyMap<string, number>
+  readonly parameterNames: ReadonlySet<string>
+  /** The parameters that are used as a key, each with the token. */
+  readonly keyParameters: ReadonlyMap<string, number>
+  /** The parameters that are used as the prefix of a scan, each with the token. */
+  readonly prefixParameters: ReadonlyMap<string, number>
+  /** The slots of literals that are the key of a `get`. */
+  readonly literalReads: readonly number[]
+  /** The parameters that are the key of a `get`. */
+  readonly parameterReads: ReadonlySet<string>
+  /** The literals that are used as a key, and those used as the prefix of a scan. */
+  readonly keyLiterals: readonly LiteralPlace[]
+  readonly prefixLiterals: readonly LiteralPlace[]
+  /** The same literals and parameters, with what the text does to their keys, even in a branch that never runs. */
+  readonly keyUses: readonly KeyUse[]
+  /** What the text does to keys that are computed, likewise. */
+  readonly computedKeys: ReadonlySet<KeyUse['right']>
+  /** The keys of each map literal that may have duplicates: at least two known keys, one of them a string literal. */
+  readonly mapKeys: readonly (readonly MapKey[])[]
+  /** Whether there is a statement that writes, even in a branch that never runs. */
+  readonly canWrite: boolean
+  /** Whether there is a `ttl` or an `expires`, even in a branch that never runs. */
+  readonly usesExpiry: boolean
+  /** Places that may do something else than they seem to. */
+  readonly doubts: readonly Doubt[]
+}
+
+/** Checks all that does not depend on literals: names, numbers of arguments, constants as keys. Throws a TokenError. */
+export function check(program: ProgramNode): Facts {
+  return new Checker().facts(program)
+}
+
+class Checker {
+  readonly #facts = {
+    variables: new Map<string, number>(),
+    changed: new Set<string>(),
+    parameters: new Map<string, number>(),
+    keyParameters: new Map<string, number>(),
+    prefixParameters: new Map<string, number>(),
+    literalReads: [] as number[],
+    parameterReads: new Set<string>(),
+    keyLiterals: [] as LiteralPlace[],
+    prefixLiterals: [] as LiteralPlace[],
+    keyUses: [] as KeyUse[],
+    computedKeys: new Set<KeyUse['right']>(),
+    mapKeys: [] as (readonly MapKey[])[],
+    canWrite: false,
+    usesExpiry: false,
+  }
+  /** The first use of each variable. It may come before the assignment in the text. */
+  readonly #uses = new Map<string, number>()
+  /** The tokens of variables that are used as a key or as the prefix of a scan. */
+  readonly #keyUses = new Set<number>()
+  readonly #doubts = new Doubts()
+  /** The number of loops around a statement. */
+  #loops = 0
+
+  facts({ body }: ProgramNode): Facts {
+    this.#block(body)
+    const { variables, parameters } = this.#facts
+    for (const [name, at] of this.#uses) if (!variables.has(name)) throw this.#unassigned(name, at)
+    return { ...this.#facts, parameterNames: new Set(parameters.keys()), doubts: this.#doubts.all() }
+  }
+
+  #block(block: Block): void {
+    this.#doubts.block(block)
+    for (const statement of block) this.#statement(statement)
+  }
+
+  #statement(statement: Statement): void {
+    this.#doubts.statement(statement)
+    switch (statement.type) {
+      case 'getStatement':
+        return this.#expression(statement.get)
+      case 'put':
+        this.#facts.canWrite = true
+        this.#key(statement.key, 'write')
+        this.#expression(statement.value)
+        if (statement.ttl !== null) this.#ttl(statement.ttl)
+        return
+      case 'delete':
+        this.#facts.canWrite = true
+        if (statement.key.type !== 'scan') return this.#key(statement.key, 'write')
+        this.#facts.computedKeys.add('write')
+        return this.#expression(statement.key)
+      case 'assignment':
+        this.#assigned(statement.name)
+        if (isChange(statement)) this.#facts.changed.add(statement.name)
+        this.#steps(statement.steps)
+        return this.#expression(statement.value)
+      case 'if':
+        for (const { condition, body } of statement.branches) {
+          this.#expression(condition)
+          this.#block(body)
+        }
+        return this.#block(statement.otherwise)
+      case 'for':
+        for (const name of statement.names) this.#assigned(name)
+        this.#expression(statement.each)
+        this.#loops += 1
+        this.#block(statement.body)
+        this.#loops -= 1
+        return
+      case 'break':
+        if (this.#loops > 0) return
+        throw new TokenError('syntax_error', 'break stands in the block of a for only', statement.at)
+      case 'return':
+      case 'abort':
+        return this.#expression(statement.value)
+      default:
+        return statement satisfies never
+    }
+  }
+
+  #expression(expression: Expression): void {
+    this.#doubts.expression(expression)
+    switch (expression.type) {
+      case 'constant':
+      case 'literal':
+        return
+      case 'variable':
+        return remember(this.#uses, expression)
+      case 'parameter':
+        return remember(this.#facts.parameters, expression)
+      case 'list':
+        return this.#all(expression.items)
+      case 'map':
+        return this.#map(expression)
+      case 'get':
+      case 'exists':
+      case 'version':
+      case 'revision':
+        return this.#get(expression)
+      case 'expires':
+        this.#facts.usesExpiry = true
+        return this.#get(expression)
+      case 'scan':
+        return this.#scan(expression)
+      case 'call':
+        return this.#call(expression)
+      case 'unary':
+        return this.#expression(expression.operand)
+      case 'logic':
+        return this.#all(expression.operands)
+      case 'comparison':
+        this.#expression(expression.left)
+        return this.#expression(expression.right)
+      case 'sum':
+      case 'product':
+        this.#expression(expression.first)
+        for (const { operand } of expression.terms) this.#expression(operand)
+        return
+      case 'path':
+        this.#expression(expression.target)
+        return this.#steps(expression.steps)
+      default:
+        return expression satisfies never
+    }
+  }
+
+  #all(expressions: readonly Expression[]): void {
+    for (const expression of expressions) this.#expression(expression)
+  }
+
+  #steps(steps: readonly Step[]): void {
+    for (const step of steps) if (step.type === 'index') this.#expression(step.index)
+  }
+
+  #assigned(name: string): void {
+    if (!this.#facts.variables.has(name)) this.#facts.variables.set(name, this.#facts.variables.size)
+  }
+
+  #ttl(ttl: Expression): void {
+    this.#facts.usesExpiry = true
+    // Without an assignment, it is the word.
+    if (!isKeep(ttl)) this.#expression(ttl)
+  }
+
+  #get({ type, key }: Get): void {
+    this.#key(key, 'read')
+    if (type !== 'get') return
+    if (key.type === 'literal') this.#facts.literalReads.push(key.slot)
+    if (key.type === 'parameter') this.#facts.parameterReads.add(key.name)
+  }
+
+  #key(key: Expression, right: KeyUse['right']): void {
+    this.#expression(key)
+    this.#use(key, right)
+    if (key.type === 'variable') this.#keyUses.add(key.at)
+    if (key.type === 'parameter') remember(this.#facts.keyParameters, key)
+    if (key.type === 'literal') this.#facts.keyLiterals.push(key)
+    if (key.type === 'constant') checkedKey(key.value, keyProblem, 'a key', key.at)
+  }
+
+  #use(key: Expression, right: KeyUse['right']): void {
+    if (key.type === 'literal' || key.type === 'parameter') this.#facts.keyUses.push({ right, key })
+    else this.#facts.computedKeys.add(right)
+  }
+
+  #scan({ prefix, from, to, after, limit }: Scan): void {
+    this.#expression(prefix)
+    this.#use(prefix, 'scan')
+    if (prefix.type === 'variable') this.#keyUses.add(prefix.at)
+    if (prefix.type === 'parameter') remember(this.#facts.prefixParameters, prefix)
+    if (prefix.type === 'literal') this.#facts.prefixLiterals.push(prefix)
+    for (const clause of [from, to, after, limit]) if (clause !== null) this.#expression(clause)
+  }
+
+  #map({ entries }: MapNode): void {
+    const keys: MapKey[] = []
+    const words = new Set<string>()
+    for (const { key, value, at } of entries) {
+      if (key.type === 'literal') keys.push({ slot: key.slot, at })
+      else if (key.type === 'constant' && typeof key.value === 'string') {
+        if (words.has(key.value)) throw duplicateKey(key.value, at)
+        words.add(key.value)
+        keys.push({ word: key.value, at })
+      } else this.#expression(key)
+      this.#expression(value)
+    }
+    if (keys.length > Math.max(words.size, 1)) this.#facts.mapKeys.push(keys)
+  }
+
+  #call({ name, args, at }: Call): void {
+    this.#all(args)
+    const builtin = builtins.get(name)
+    if (builtin === undefined) {
+      throw new TokenError('unknown_name', `there is no function ${shown(name)}${adviceOnFunction(name)}`, at)
+    }
+    const [least, most] = builtin.arity
+    if ((name === 'entry' || name === 'owned') && args[0] !== undefined) this.#use(args[0], 'read')
+    if (args.length >= least && args.length <= most) return
+    throw new TokenError(
+      'syntax_error',
+      `${name} takes ${range(least, most)}, not ${args.length}: ${builtin.signature}`,
+      at,
+    )
+  }
+
+  #unassigned(name: string, at: number): TokenError {
+    const advice = this.#adviceOnVariable(name, at)
+    return new TokenError(
+      'unknown_name',
+      `the variable "${shown(name)}" is assigned nowhere in the program${advice}`,
+      at,
+    )
+  }
+
+  #adviceOnVariable(name: string, at: number): string {
+    const near = suggestion(name, this.#facts.variables.keys())
+    if (near !== '') return near
+    if (this.#keyUses.has(at)) return `; a literal key is written in quotes: "${shown(name)}"`
+    const builtin = builtins.get(name)
+    if (builtin !== undefined) return `; to call the function, write ${builtin.signature}`
+    return adviceOnConstant(name) || '; a text stands in quotes, and a parameter begins with $'
+  }
+}
+
+/** The error for a duplicate key in a map literal; `at` is the second occurrence. */
+export function duplicateKey(key: string, at: number): TokenError {
+  return new TokenError('syntax_error', `this map has the key "${shown(key)}" twice`, at)
+}
+
+/** Describes how many arguments a function takes. If it takes any number, a single argument must be a list. */
+function range(least: number, most: number): string {
+  if (most === Number.POSITIVE_INFINITY) return 'one list, or two arguments or more'
+  return least === most ? count(least) : `${least} to ${count(most)}`
+}
+
+function count(args: number): string {
+  return args === 1 ? '1 argument' : args === 0 ? 'no arguments' : `${args} arguments`
+}
+
+function remember(places: Map<string, number>, { name, at }: { readonly name: string; readonly at: number }): void {
+  if (!places.has(name)) places.set(name, at)
+}

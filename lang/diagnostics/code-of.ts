@@ -1,0 +1,51 @@
+import type { Expression } from '../ast.ts'
+import { formatFloat } from '../builtins/number-text.ts'
+import type { Value } from '../value.ts'
+import { shown } from './shown.ts'
+
+/** Writes a short expression as in the program, for a message; `...` in place of a longer one. */
+export function codeOf(expression: Expression, literals: readonly Value[]): string {
+  const code = written(expression, literals)
+  return code.length > CODE_MAX ? '...' : code
+}
+
+const CODE_MAX = 40
+
+function written(expression: Expression, literals: readonly Value[]): string {
+  switch (expression.type) {
+    case 'literal': {
+      const value = literals[expression.slot] ?? null
+      if (typeof value === 'number') return formatFloat(value)
+      return typeof value === 'string' ? JSON.stringify(shown(value)) : String(value)
+    }
+    case 'constant':
+      return String(expression.value)
+    case 'variable':
+      return shown(expression.name)
+    case 'parameter':
+      return `$${shown(expression.name)}`
+    case 'list':
+      return expression.items.length === 0 ? '[]' : '[...]'
+    case 'map':
+      return expression.entries.length === 0 ? '{}' : '{...}'
+    case 'get':
+    case 'exists':
+    case 'version':
+    case 'revision':
+    case 'expires': {
+      const key = codeOf(expression.key, literals)
+      return `${expression.type} ${key === '...' ? '(...)' : key}`
+    }
+    case 'call':
+      return `${expression.name}(${expression.args.map((argument) => codeOf(argument, literals)).join(', ')})`
+    case 'path': {
+      const target = codeOf(expression.target, literals)
+      const steps = expression.steps.map((step) =>
+        step.type === 'member' ? `.${shown(step.name)}` : `[${codeOf(step.index, literals)}]`,
+      )
+      return target + steps.join('')
+    }
+    default:
+      return '...'
+  }
+}

@@ -1,0 +1,64 @@
+import type { Expression } from '../ast.ts'
+import { all } from '../parse/words.ts'
+import type { Value } from '../value.ts'
+import { type TypeName, typeName } from '../values.ts'
+
+/** A type whose values equal no value of another one. Ints and floats can be equal, so they are one. */
+export type Kind = Exclude<TypeName, 'int' | 'float'> | 'number'
+
+/**
+ * What an expression gives whenever it succeeds, as far as the text alone tells: undefined if that depends on the data.
+ * `literals` are those of the text.
+ */
+export function kindOf(expression: Expression, literals: readonly Value[]): Kind | undefined {
+  switch (expression.type) {
+    case 'constant':
+      return kindOfValue(expression.value)
+    case 'literal':
+      return kindOfValue(literals[expression.slot] ?? null)
+    case 'list':
+    case 'map':
+      return expression.type
+    case 'scan':
+      return 'list'
+    case 'exists':
+    case 'comparison':
+      return 'bool'
+    case 'revision':
+    case 'product':
+      return 'number'
+    case 'unary':
+      return expression.operator === '!' ? 'bool' : 'number'
+    case 'logic':
+      return expression.operator === '??' ? undefined : 'bool'
+    case 'sum':
+      return kindOfSum([expression.first, ...expression.terms.map(({ operand }) => operand)], literals)
+    case 'call':
+      return KINDS.get(expression.name)
+    default:
+      return undefined
+  }
+}
+
+/** A sum has the type of each of its operands that is not null. */
+function kindOfSum(operands: readonly Expression[], literals: readonly Value[]): Kind | undefined {
+  for (const operand of operands) {
+    const kind = kindOf(operand, literals)
+    if (kind !== undefined && kind !== 'null') return kind
+  }
+  return undefined
+}
+
+function kindOfValue(value: Value): Kind {
+  const type = typeName(value)
+  return type === 'int' || type === 'float' ? 'number' : type
+}
+
+/** What functions give, whatever their arguments are. */
+const KINDS: ReadonlyMap<string, Kind> = new Map([
+  ...all('number', ['len', 'int', 'float', 'floor', 'ceil', 'round', 'abs', 'sum', 'avg', 'now', 'time']),
+  ...all('string', ['str', 'text', 'upper', 'lower', 'trim', 'join', 'replace', 'uuid', 'date']),
+  ...all('list', ['append', 'keys', 'values', 'sort', 'split', 'range', 'remove', 'reverse']),
+  ...all('map', ['merge', 'unset']),
+  ...all('bool', ['contains', 'starts', 'ends']),
+])

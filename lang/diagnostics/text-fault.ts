@@ -1,0 +1,88 @@
+import { TextFault } from '../errors.ts'
+import { positionAt } from '../source.ts'
+import { isWellFormed } from '../text.ts'
+import { joined } from './placeholders.ts'
+import { shown } from './shown.ts'
+
+/** The errors in single characters and literals. Offsets are in UTF-16 units. */
+
+/** The error for a character that cannot begin a token. */
+export function strangeCharacter(text: string, at: number): TextFault {
+  const character = String.fromCodePoint(text.codePointAt(at) ?? 0)
+  if (!isWellFormed(character)) return halfCharacter('the program', at)
+  if (QUOTES.includes(character)) {
+    const [, content = ''] = /^`([^`]*)`/.exec(text.slice(at)) ?? []
+    const written = joined(content)
+    if (written !== undefined) return syntax(`texts have no placeholders; write ${shown(written, LONG)}`, at)
+    return syntax('strings are written with " at both ends', at)
+  }
+  const code = `U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}`
+  const [what, advice] = nameOf(character, code)
+  return syntax(`${what} can stand in strings and comments only${advice}`, at)
+}
+
+function nameOf(character: string, code: string): readonly [what: string, advice: string] {
+  if (SPACE.test(character)) return [`a space of another kind (${code})`, '; write an ordinary one']
+  if (INVISIBLE.test(character)) return [`the invisible character ${code}`, '; delete it']
+  if (character === '#') return [`the character # (${code})`, '; a comment begins with //']
+  if (LETTER.test(character)) {
+    // A combining mark would be displayed on the character before it.
+    const what = MARK.test(character) ? code : `${character} (${code})`
+    return [`the character ${what}`, '; names are made of A-Z, a-z, 0-9 and _']
+  }
+  return [`the character ${VISIBLE.test(character) ? `${character} (${code})` : code}`, '']
+}
+
+/**
+ * `start` is the offset of the string. `suspect` is that of an earlier string with a line break, which may be the one
+ * that lacks its closing quote.
+ */
+export function unclosedString(text: string, start: number, suspect: number | undefined): TextFault {
+  const sentence = 'this string has no closing quote'
+  if (suspect === undefined) return syntax(sentence, start)
+  const { line } = positionAt(text, suspect)
+  return syntax(`${sentence}; or the string that begins in line ${line} was meant to end there`, start)
+}
+
+/** `at` is the offset of the backslash. */
+export function noEscape(text: string, at: number): TextFault {
+  const character = String.fromCodePoint(text.codePointAt(at + 1) ?? 0)
+  if (character === 'u') return syntax('\\u needs four hexadecimal digits', at)
+  const written = VISIBLE.test(character) ? `\\${character}` : 'this'
+  return syntax(`${written} is no escape; for a backslash write \\\\ (there are ${ESCAPES})`, at)
+}
+
+/** `written` is the invalid text in place of a number. */
+export function noNumber(written: string, at: number): TextFault {
+  const reason = PADDED.test(written)
+    ? 'it begins with 0'
+    : TIME.test(written)
+      ? 'a time is a whole number with ms, s, m, h or d, such as 90m'
+      : 'a number is digits, and for a float a point or an exponent'
+  return syntax(`${shown(written)} is no number: ${reason}`, at)
+}
+
+export function unclosedComment(at: number): TextFault {
+  return syntax('this comment has no closing */', at)
+}
+
+/** `what` describes the text that contains a lone surrogate. */
+export function halfCharacter(what: string, at: number): TextFault {
+  return syntax(`${what} contains half of a surrogate pair, which is no character`, at)
+}
+
+function syntax(message: string, at: number): TextFault {
+  return new TextFault({ code: 'syntax_error', message }, at)
+}
+
+/** The maximum length of an expression to write instead. */
+const LONG = 100
+const QUOTES = "'`‘’“”«»"
+const SPACE = /\p{Z}/u
+const INVISIBLE = /\p{Cf}/u
+const LETTER = /[\p{L}\p{M}\p{N}]/u
+const MARK = /\p{M}/u
+const VISIBLE = /[\p{L}\p{N}\p{P}\p{S}]/u
+const PADDED = /^0\d/
+const TIME = /^[\d.]+(ms|[smhdwy])/i
+const ESCAPES = '\\" \\\\ \\/ \\b \\f \\n \\r \\t and \\u with four digits'

@@ -1,0 +1,53 @@
+import { exceeded, TextFault } from '../errors.ts'
+import { limits } from '../limits.ts'
+
+/**
+ * Counts how deep the parser recurses at a position: the open brackets, and the prefix operators since the last place
+ * where an expression or statement can begin. The count is never less than the depth of the tree, even for invalid
+ * texts, with one exception: it misses a minus sign right after the word `ttl`, which may be a variable.
+ *
+ * Throws a TextFault if it exceeds `nestingMax`.
+ */
+export class Nesting {
+  /** For each open bracket, the number of prefix operators before it. */
+  readonly #open: number[] = []
+  #depth = 0
+  #prefixes = 0
+  /** The greatest depth so far. */
+  deepest = 0
+
+  prefix(at: number): void {
+    this.#prefixes += 1
+    this.#check(at)
+  }
+
+  open(at: number, isBlock: boolean): void {
+    // Prefix operators of a condition do not apply to the block after it.
+    if (isBlock) this.#prefixes = 0
+    this.#open.push(this.#prefixes)
+    this.#depth += 1 + this.#prefixes
+    this.#prefixes = 0
+    this.#check(at)
+  }
+
+  /** After the bracket closes, the operators before it still apply: `!(a)[b]`. */
+  close(): void {
+    const prefixes = this.#open.pop()
+    if (prefixes === undefined) return
+    this.#depth -= 1 + prefixes
+    this.#prefixes = prefixes
+  }
+
+  /** Ends the scope of the prefix operators so far. */
+  separate(): void {
+    this.#prefixes = 0
+  }
+
+  #check(at: number): void {
+    const asked = this.#depth + this.#prefixes
+    if (asked <= this.deepest) return
+    this.deepest = asked
+    if (asked <= limits.nestingMax) return
+    throw new TextFault(exceeded('nestingMax', `nesting ${asked} levels deep`, asked, undefined), at)
+  }
+}

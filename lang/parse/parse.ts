@@ -1,0 +1,80 @@
+import type { Block, ProgramNode, Statement } from '../ast.ts'
+import { syntaxFault } from '../diagnostics/syntax-fault.ts'
+import { type LanguageErrorCode, TokenError } from '../errors.ts'
+import { shapeGrammar } from './grammar.ts'
+import { instantiate, type Segment, splitStatements } from './split.ts'
+import { Tokens, tokensOf } from './tokens.ts'
+import { TreeBuilder } from './tree-builder.ts'
+
+/** A shape to parse. Plain data, so that it can be posted to another thread. */
+export interface ParseJob {
+  readonly type: 'parse'
+  readonly shape: string
+}
+
+/** The outcome of parsing: a tree, or the contents of a TokenError. Plain data. */
+export type ParseOutcome =
+  | { readonly type: 'tree'; readonly tree: ProgramNode }
+  | {
+      readonly type: 'fault'
+      readonly code: LanguageErrorCode
+      readonly sentence: string
+      readonly at: number | undefined
+    }
+
+/**
+ * Parses a shape on the calling thread, which takes about 30 µs per token. The shape must come from `scan`, which has checked its
+ * nesting.
+ */
+export function parseShape({ shape }: ParseJob): ParseOutcome {
+  const segments = splitStatements(tokensOf(shape))
+  const outcome = segments.length > 1 ? parseSegments(segments) : null
+  if (outcome !== null) return outcome
+  // The message and position of a syntax error depend on the whole shape.
+  const tokens = Tokens.ofShape(shape)
+  const match = shapeGrammar.match(shape)
+  if (match.succeeded()) return { type: 'tree', tree: shapeBuilder.build(match, tokens) }
+  const { code, message, at } = syntaxFault(shape, match, tokens)
+  return { type: 'fault', code, sentence: message, at }
+}
+
+/** The tree of an outcome. Throws a TokenError if there is none. */
+export function treeOf(outcome: ParseOutcome): ProgramNode {
+  if (outcome.type === 'tree') return outcome.tree
+  throw new TokenError(outcome.code, outcome.sentence, outcome.at)
+}
+
+/**
+ * Parses a shape statement by statement. Statements that differ only in names and literals are parsed once. Returns null if the shape
+ * is invalid, or if its distinct statements have more than `tokensMax` tokens together.
+ */
+export function parseStatements(shape: string, tokensMax = Number.POSITIVE_INFINITY): ParseOutcome | null {
+  const segments = splitStatements(tokensOf(shape))
+  const distinct = new Map(segments.map(({ template, tokenCount }) => [template, tokenCount]))
+  const tokens = [...distinct.values()].reduce((sum, count) => sum + count, 0)
+  return tokens > tokensMax ? null : parseSegments(segments)
+}
+
+function parseSegments(segments: readonly Segment[]): ParseOutcome | null {
+  const trees = new Map<string, Block>()
+  const body: Statement[] = []
+  for (const segment of segments) {
+    const tree = trees.get(segment.template) ?? parseTemplate(segment.template)
+    if (tree === null || (segment.needsBlock && !endsWithBlock(tree))) return null
+    trees.set(segment.template, tree)
+    body.push(...instantiate(tree, segment))
+  }
+  return { type: 'tree', tree: Object.freeze({ type: 'program', body: Object.freeze(body), at: 0 }) }
+}
+
+function parseTemplate(template: string): Block | null {
+  const match = shapeGrammar.match(template)
+  return match.succeeded() ? shapeBuilder.build(match, Tokens.ofShape(template)).body : null
+}
+
+function endsWithBlock(statements: Block): boolean {
+  const type = statements.at(-1)?.type
+  return type === 'if' || type === 'for'
+}
+
+const shapeBuilder = new TreeBuilder(shapeGrammar)

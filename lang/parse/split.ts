@@ -1,0 +1,73 @@
+import type { Block } from '../ast.ts'
+import { isWordStart } from './literal-text.ts'
+import { LITERAL_MARKS, SEPARATOR } from './shape-writer.ts'
+import { languageWords, statementWords } from './words.ts'
+
+/** A range of a shape's tokens that can be parsed alone. It is usually one top-level statement. */
+export interface Segment {
+  /**
+   * The tokens as a shape in which each name is replaced by `_` and the name's index in `names`. Segments that differ only in names
+   * and literals have the same template, so the parser needs to see only one of them.
+   */
+  readonly template: string
+  readonly names: readonly string[]
+  readonly tokenCount: number
+  /** The number of tokens before the segment. */
+  readonly firstToken: number
+  /** The number of literals before the segment. */
+  readonly firstSlot: number
+  /** True if the segment has no semicolon although another one follows, which is valid only after the block of an `if` or `for`. */
+  readonly needsBlock: boolean
+}
+
+const OPENING: ReadonlySet<string> = new Set('([{')
+const CLOSING: ReadonlySet<string> = new Set(')]}')
+
+/**
+ * Splits the tokens of a shape outside of all brackets, where no statement can continue: after a semicolon, and between a closing brace
+ * and a word that begins a statement.
+ */
+export function splitStatements(tokens: readonly string[]): readonly Segment[] {
+  const segments: Segment[] = []
+  let firstToken = 0
+  let firstSlot = 0
+  let slots = 0
+  let depth = 0
+  tokens.forEach((token, at) => {
+    if (OPENING.has(token)) depth += 1
+    else if (CLOSING.has(token)) depth -= 1
+    else if (LITERAL_MARKS.has(token)) slots += 1
+    const next = tokens[at + 1]
+    const needsBlock = depth === 0 && token === '}' && statementWords.has(next ?? '')
+    if (!(needsBlock || (depth === 0 && token === ';') || next === undefined)) return
+    const { template, names } = extractNames(tokens.slice(firstToken, at + 1))
+    segments.push({ template, names, tokenCount: at + 1 - firstToken, firstToken, firstSlot, needsBlock })
+    firstToken = at + 1
+    firstSlot = slots
+  })
+  return segments
+}
+
+function extractNames(tokens: readonly string[]): Pick<Segment, 'template' | 'names'> {
+  const names: string[] = []
+  const replace = (name: string) => `_${names.push(name) - 1}`
+  const replaced = tokens.map((token) => {
+    if (token.length > 1 && token[0] === '$') return `$${replace(token.slice(1))}`
+    return isWordStart(token.charCodeAt(0)) && !languageWords.has(token) ? replace(token) : token
+  })
+  return { template: replaced.join(SEPARATOR), names }
+}
+
+/** Copies the tree of a segment's template, and fills in the segment's names, token numbers and literal slots. */
+export function instantiate(tree: Block, { names, firstToken, firstSlot }: Segment): Block {
+  const copy = (value: unknown, field?: string): unknown => {
+    if (typeof value === 'number') return value + (field === 'slot' ? firstSlot : firstToken)
+    if (typeof value === 'string') return value[0] === '_' ? names[Number(value.slice(1))] : value
+    if (typeof value !== 'object' || value === null) return value
+    if (Array.isArray(value)) return Object.freeze(value.map((item) => copy(item)))
+    const node: Record<string, unknown> = { ...value }
+    for (const name in node) node[name] = copy(node[name], name)
+    return Object.freeze(node)
+  }
+  return copy(tree) as Block
+}

@@ -1,0 +1,198 @@
+import type * as ohm from 'ohm-js'
+import type {
+  Assignment,
+  Block,
+  Branch,
+  Comparison,
+  Expression,
+  Get,
+  Literal,
+  Logic,
+  MapEntry,
+  ProgramNode,
+  Statement,
+  Step,
+  Term,
+  Unary,
+} from '../ast.ts'
+import { grammar as grammarOfRecord } from './grammar.ts'
+import type { Tokens } from './tokens.ts'
+
+/** Builds trees from Ohm's match results, for the grammar in grammar.ohm or one that extends it. */
+export class TreeBuilder {
+  readonly #semantics: ohm.Semantics
+
+  /** `grammar` is the one that produced the matches. */
+  constructor(grammar: ohm.Grammar) {
+    this.#semantics = grammar === grammarOfRecord ? semantics : grammar.extendSemantics(semantics)
+  }
+
+  /** `tokens` are those of the matched text. */
+  build(match: ohm.MatchResult, tokens: Tokens): ProgramNode {
+    underWay = tokens
+    try {
+      const body: Block = this.#semantics(match).tree()
+      return Object.freeze({ type: 'program', body, at: 0 })
+    } finally {
+      underWay = null
+    }
+  }
+}
+
+/** The tokens of the text whose tree is being built. Ohm passes only nodes to its actions, so this is global. */
+let underWay: Tokens | null = null
+
+const semantics = grammarOfRecord.createSemantics()
+
+/** What a rule of the grammar becomes: a part of the tree, or a list of such parts. */
+type Built = Statement | Branch | Expression | MapEntry | Step | readonly Built[] | readonly string[]
+
+semantics.addOperation<Built>('tree', {
+  _iter: (...nodes) => Object.freeze(nodes.map((node): Built => node.tree())),
+  Program: (statements, _end) => statements.tree(),
+  Block: (_open, statements, _close) => statements.tree(),
+
+  Statement_get: (word, key, _end) => {
+    const get = readOf(word, key)
+    return Object.freeze({ type: 'getStatement', get, at: get.at })
+  },
+  Statement_put: (word, key, value, ttl, _end) =>
+    Object.freeze({ type: 'put', key: key.tree(), value: value.tree(), ttl: optional(ttl), at: tokenOf(word) }),
+  Statement_delete: (word, key, _end) => Object.freeze({ type: 'delete', key: key.tree(), at: tokenOf(word) }),
+  Statement_for: (word, names, _in, each, body) =>
+    Object.freeze({ type: 'for', names: names.tree(), each: each.tree(), body: body.tree(), at: tokenOf(word) }),
+  Statement_break: (word, _end) => Object.freeze({ type: 'break', at: tokenOf(word) }),
+  Statement_return: (word, value, _end) => Object.freeze({ type: 'return', value: value.tree(), at: tokenOf(word) }),
+  Statement_abort: (word, value, _end) => Object.freeze({ type: 'abort', value: value.tree(), at: tokenOf(word) }),
+  Statement_assign: (name, steps, sign, value, _end) =>
+    Object.freeze({
+      type: 'assignment',
+      name: name.sourceString,
+      steps: steps.tree(),
+      operator: sign.sourceString as Assignment['operator'],
+      value: value.tree(),
+      at: tokenOf(name),
+    }),
+  If: (word, condition, body, elseIfs, otherwise) => {
+    const branches = Object.freeze([branchOf(word, condition, body), ...elseIfs.tree()])
+    const last: Block = otherwise.children[0]?.tree() ?? Object.freeze([])
+    return Object.freeze({ type: 'if', branches, otherwise: last, at: tokenOf(word) })
+  },
+  ElseIf: (_else, word, condition, body) => branchOf(word, condition, body),
+  Else: (_else, body) => body.tree(),
+  Ttl: (_word, ttl) => ttl.tree(),
+  Names: (first, _comma, second) => Object.freeze([first, ...second.children].map((name) => name.sourceString)),
+
+  Expression: (first, signs, rest) => logicOf('??', first, signs, rest),
+  Or: (first, signs, rest) => logicOf('||', first, signs, rest),
+  And: (first, signs, rest) => logicOf('&&', first, signs, rest),
+  Comparison: (first, signs, rest) => {
+    const left: Expression = first.tree()
+    const [sign, second] = [signs.children[0], rest.children[0]]
+    if (sign === undefined || second === undefined) return left
+    const operator = sign.sourceString as Comparison['operator']
+    return Object.freeze({ type: 'comparison', operator, left, right: second.tree(), at: tokenOf(sign) })
+  },
+  Sum: (first, signs, rest) => {
+    if (rest.numChildren === 0) return first.tree()
+    const terms = termsOf<'+' | '-'>(signs, rest)
+    return Object.freeze({ type: 'sum', first: first.tree(), terms, at: tokenOf(signs.child(0)) })
+  },
+  Product: (first, signs, rest) => {
+    if (rest.numChildren === 0) return first.tree()
+    const terms = termsOf<'*' | '/' | '%'>(signs, rest)
+    return Object.freeze({ type: 'product', first: first.tree(), terms, at: tokenOf(signs.child(0)) })
+  },
+  Unary_not: (sign, operand) => unaryOf('!', sign, operand.tree()),
+  Unary_lowest: (sign, number) => unaryOf('-', sign, literalOf(number)),
+  Unary_minus: (sign, operand) => unaryOf('-', sign, operand.tree()),
+  Postfix: (primary, steps) => {
+    const target: Expression = primary.tree()
+    if (steps.numChildren === 0) return target
+    return Object.freeze({ type: 'path', target, steps: steps.tree(), at: target.at })
+  },
+  Step_index: (open, index, _close) => Object.freeze({ type: 'index', index: index.tree(), at: tokenOf(open) }),
+  Step_member: (point, name) => Object.freeze({ type: 'member', name: name.sourceString, at: tokenOf(point) }),
+
+  List: (open, items, _close) => Object.freeze({ type: 'list', items: items.tree(), at: tokenOf(open) }),
+  Items_some: (items, _comma) => items.asIteration().tree(),
+  Items_none: (_nothing) => Object.freeze([]),
+  Map: (open, pairs, _close) => Object.freeze({ type: 'map', entries: pairs.tree(), at: tokenOf(open) }),
+  Pairs_some: (pairs, _comma) => pairs.asIteration().tree(),
+  Pairs_none: (_nothing) => Object.freeze([]),
+  Pair: (key, _colon, value) => Object.freeze({ key: key.tree(), value: value.tree(), at: tokenOf(key) }),
+  Call: (name, _open, args, _close) =>
+    Object.freeze({ type: 'call', name: name.sourceString, args: args.tree(), at: tokenOf(name) }),
+  Read: readOf,
+  Expires: readOf,
+  Scan: (word, prefix, from, to, after, reverse, limit) =>
+    Object.freeze({
+      type: 'scan',
+      prefix: prefix.tree(),
+      from: optional(from),
+      to: optional(to),
+      after: optional(after),
+      isReverse: reverse.numChildren > 0,
+      limit: optional(limit),
+      at: tokenOf(word),
+    }),
+  From: (_word, text) => text.tree(),
+  To: (_word, text) => text.tree(),
+  After: (_word, key) => key.tree(),
+  Limit: (_word, count) => count.tree(),
+  Parentheses: (_open, expression, _close) => expression.tree(),
+
+  name: (name) => Object.freeze({ type: 'variable', name: name.sourceString, at: tokenOf(name) }),
+  parameter: (sign, name) => Object.freeze({ type: 'parameter', name: name.sourceString, at: tokenOf(sign) }),
+  constant: (word) => {
+    const value = word.sourceString === 'null' ? null : word.sourceString === 'true'
+    return Object.freeze({ type: 'constant', value, at: tokenOf(word) })
+  },
+  label: (word) => Object.freeze({ type: 'constant', value: word.sourceString, at: tokenOf(word) }),
+  text: literalOf,
+  number: literalOf,
+})
+
+/** The expression in an optional part of a rule; null without it. */
+function optional(node: ohm.Node): Expression | null {
+  return node.children[0]?.tree() ?? null
+}
+
+function readOf(word: ohm.Node, key: ohm.Node): Get {
+  return Object.freeze({ type: word.sourceString as Get['type'], key: key.tree(), at: tokenOf(word) })
+}
+
+function branchOf(word: ohm.Node, condition: ohm.Node, body: ohm.Node): Branch {
+  return Object.freeze({ condition: condition.tree(), body: body.tree(), at: tokenOf(word) })
+}
+
+function unaryOf(operator: Unary['operator'], sign: ohm.Node, operand: Expression): Unary {
+  return Object.freeze({ type: 'unary', operator, operand, at: tokenOf(sign) })
+}
+
+function logicOf(operator: Logic['operator'], first: ohm.Node, signs: ohm.Node, rest: ohm.Node): Expression {
+  if (rest.numChildren === 0) return first.tree()
+  const operands = [first, ...rest.children].map((operand): Expression => operand.tree())
+  return Object.freeze({ type: 'logic', operator, operands: Object.freeze(operands), at: tokenOf(signs.child(0)) })
+}
+
+function termsOf<Operator extends string>(signs: ohm.Node, rest: ohm.Node): readonly Term<Operator>[] {
+  const terms = rest.children.map((operand, index): Term<Operator> => {
+    const sign = signs.child(index)
+    return Object.freeze({ operator: sign.sourceString as Operator, operand: operand.tree(), at: tokenOf(sign) })
+  })
+  return Object.freeze(terms)
+}
+
+function literalOf(node: ohm.Node): Literal {
+  return Object.freeze({ type: 'literal', slot: tokens().slotAt(node.source.startIdx), at: tokenOf(node) })
+}
+
+function tokenOf(node: ohm.Node): number {
+  return tokens().numberAt(node.source.startIdx)
+}
+
+function tokens(): Tokens {
+  if (underWay === null) throw new Error('a tree was built outside of build')
+  return underWay
+}

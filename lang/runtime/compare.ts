@@ -1,0 +1,46 @@
+import { weights } from '../builtins/weights.ts'
+import { TokenError } from '../errors.ts'
+import type { Value } from '../value.ts'
+import { compareKeys, type Spend, spendBytes, typeName } from '../values.ts'
+import { isNumber } from './arithmetic.ts'
+
+/**
+ * Compares two values. Returns a negative number, zero or a positive number if `left` is less than, equal to or greater
+ * than `right`. Numbers are compared exactly, also an int with a float; strings by code point; bytes by value. Throws a
+ * TokenError at `at` for other types, and for two different types.
+ */
+export function compareValues(left: Value, right: Value, at: number, spend: Spend): number {
+  if (isNumber(left) && isNumber(right)) return left < right ? -1 : left > right ? 1 : 0
+  if (typeof left === 'string' && typeof right === 'string')
+    return compareStrings(left, right, (weight) => spendBytes(weight, spend))
+  if (left instanceof Uint8Array && right instanceof Uint8Array) {
+    spendBytes(Math.min(left.byteLength, right.byteLength), spend)
+    return Buffer.compare(left, right)
+  }
+  throw new TokenError('type_error', `cannot order ${typeName(left)} and ${typeName(right)}${advice(left, right)}`, at)
+}
+
+/**
+ * Like `compareKeys`, for strings that may be large. The time depends on the length only if both strings begin alike.
+ * `weigh` receives the cost in advance, in bytes.
+ */
+export function compareStrings(left: string, right: string, weigh: (weight: number) => void): number {
+  const shorter = Math.min(left.length, right.length)
+  const beginning = Math.min(shorter, BEGINNING_UNITS)
+  let unit = 0
+  while (unit < beginning && left.charCodeAt(unit) === right.charCodeAt(unit)) unit += 1
+  weigh(weights.comparison + unit * 2)
+  if (unit < beginning) return compareKeys(left.charAt(unit), right.charAt(unit))
+  if (unit < BEGINNING_UNITS) return left.length - right.length
+  weigh(shorter)
+  return compareKeys(left, right)
+}
+
+function advice(left: Value, right: Value): string {
+  if (left === null || right === null) return '; write a ?? 0 where a may be absent'
+  const hasString = typeof left === 'string' || typeof right === 'string'
+  if (hasString && (isNumber(left) || isNumber(right))) return '; write int(s) or float(s) for the number in a text'
+  return '; order is defined among numbers, among strings, among bytes'
+}
+
+const BEGINNING_UNITS = 32

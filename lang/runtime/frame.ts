@@ -1,0 +1,376 @@
+import type { CallContext } from '../builtins/builtin.ts'
+import type { Facts } from '../compile/check.ts'
+import { exceeded, TokenError } from '../errors.ts'
+import { endOfScan, later } from '../keys.ts'
+import { costs, limits } from '../limits.ts'
+import { DECODED_RATIO_MAX, decodedBytes, spendRead, valueBytes } from '../size.ts'
+import type { Value } from '../value.ts'
+import { compareKeys, type Spend, spendBytes, tooDeep } from '../values.ts'
+import { checkRead, checkScan, checkWrite } from './guard.ts'
+import { firstIndex, OwnKeys } from './own-keys.ts'
+import { Ownership } from './ownership.ts'
+import type { Guard, ProgramView, RunOptions, ScanRange, ViewEntry, Written } from './run.ts'
+import type { Lifetime } from './ttl.ts'
+
+/** One execution of a program: its variables, reads, writes and cost. */
+export class Frame implements CallContext {
+  /** By slot. A variable that was not assigned in this execution is undefined here, and null for the program. */
+  readonly variables: (Value | undefined)[]
+  /** By slot. The lists and maps to which only their variable refers; see `compile/in-place.ts`. */
+  readonly owned: (Value | undefined)[]
+  /** By slot. */
+  readonly literals: readonly Value[]
+  /** Contains every parameter that the text uses. */
+  readonly parameters: ReadonlyMap<string, Value>
+  readonly nowMs: number
+  readonly writes = new Map<string, Written>()
+  /** The cost so far. */
+  cost = 0
+  /** The value of `return` or `abort`; null without one. */
+  value: Value = null
+  /** Whether the program has ended by `abort`, so that nothing is written. */
+  hasAborted = false
+  readonly #view: ProgramView
+  readonly #uuid: (() => string) | undefined
+  readonly #guard: Guard | undefined
+  /** The entries that the view has returned, so that each key is looked up once. */
+  readonly #keys = new Map<string, KnownKey>()
+  /** Undefined until it is needed. */
+  #ownership: Ownership | undefined = undefined
+  /** The sorted keys of `writes`; undefined until a scan needs them. May contain keys that `writes` has lost. */
+  #ownKeys: OwnKeys | undefined = undefined
+  readonly #costMax: number
+  readonly #onProgress: (() => void) | undefined
+  /** Beyond this cost, the program reports its progress or has reached `#costMax`. */
+  #checkAt: number
+  #patchBytes = 0
+  /** The current token, for errors. */
+  #at: number | undefined = undefined
+
+  /** `facts` belong to the program, `literals` to its text. */
+  constructor(
+    facts: Facts,
+    literals: readonly Value[],
+    parameters: ReadonlyMap<string, Value>,
+    view: ProgramView,
+    options: RunOptions,
+  ) {
+    this.variables = new Array<Value | undefined>(facts.variables.size)
+    this.owned = facts.changed.size === 0 ? NONE_OWNED : []
+    this.literals = literals
+    this.parameters = parameters
+    this.#view = view
+    this.nowMs = options.nowMs ?? 0
+    this.#uuid = options.uuid
+    this.#guard = options.guard
+    this.#costMax = options.costMax ?? limits.costMax
+    this.#onProgress = options.onProgress
+    this.#checkAt = Math.min(this.#costMax, PROGRESS_UNITS)
+  }
+
+  /** Ends the program with this value. */
+  end(value: Value, hasAborted: boolean, at: number): void {
+    if (valueBytes(value) === Number.POSITIVE_INFINITY) throw tooDeep('the value given back', at)
+    this.value = value
+    this.hasAborted = hasAborted
+  }
+
+  /** Counts a step, or the units of another piece of work, at this token. */
+  step(at: number, units: number = costs.step): void {
+    this.#at = at
+    this.#count(units)
+  }
+
+  readonly spend: Spend = (units) => this.#count(units)
+
+  readonly #spendOnScan: Spend = (units) => this.#count(units, READS_TOO_MUCH)
+
+  #count(units: number, advice = DOES_TOO_MUCH): void {
+    this.cost += units
+    if (this.cost <= this.#checkAt) return
+    const bound = this.#costMax
+    if (this.cost > bound) throw exceeded('costMax', `a cost of ${this.cost}`, this.cost, this.#at, { bound, advice })
+    this.#checkAt = Math.min(bound, this.cost + PROGRESS_UNITS)
+    this.#onProgress?.()
+  }
+
+  uuid(): string {
+    if (this.#uuid === undefined) throw new TokenError('invalid_argument', 'uuid() gives nothing here', this.#at)
+    return this.#uuid()
+  }
+
+  /** The value of the key as this transaction sees it. The result will show the value from before the transaction. */
+  get(key: string, at: number): Value {
+    const entry = this.#entry(key, at)
+    this.#known(key).isRead = true
+    return entry?.value ?? null
+  }
+
+  exists(key: string, at: number): boolean {
+    return (this.#entry(key, at)?.value ?? null) !== null
+  }
+
+  /** The number of puts since the one that created the key; null if the key does not exist. */
+  version(key: string, at: number): Value {
+    const entry = this.#entry(key, at)
+    return entry === undefined || entry.value === null ? null : BigInt(entry.version)
+  }
+
+  /** The revision of the transaction that last wrote the key, which may be this one; 0 if the key does not exist. */
+  revision(key: string, at: number): bigint {
+    const entry = this.#entry(key, at)
+    return entry === undefined || entry.value === null ? 0n : BigInt(this.#revisionOf(entry))
+  }
+
+  #revisionOf(entry: Written | ViewEntry): number {
+    return 'revision' in entry ? entry.revision : this.#view.revision + 1
+  }
+
+  /** The revision of the transaction that created the key; undefined if that is not known. */
+  #createdOf(entry: Written | ViewEntry): number | undefined {
+    return entry.created ?? (entry.version === 0 ? this.#revisionOf(entry) : undefined)
+  }
+
+  /** What is known of a key. Properties that it lacks are left out, and so is `created` if it is not known. */
+  entry(key: string, at: number): Value {
+    const entry = this.#entry(key, at)
+    if (entry === undefined || entry.value === null) return null
+    const { value, version, expiresMs, owner } = entry
+    const created = this.#createdOf(entry)
+    const properties = new Map<string, Value>()
+    // In the order of their names, as in all maps.
+    if (created !== undefined) properties.set('created', BigInt(created))
+    if (expiresMs !== undefined) properties.set('expires', BigInt(expiresMs))
+    if (owner !== undefined) properties.set('owner', owner)
+    properties.set('revision', BigInt(this.#revisionOf(entry)))
+    properties.set('value', value)
+    properties.set('version', BigInt(version))
+    return properties
+  }
+
+  /** When the key expires, in ms since 1970; null if it does not exist or does not expire. */
+  expires(key: string, at: number): Value {
+    const entry = this.#entry(key, at)
+    return entry === undefined || entry.value === null || entry.expiresMs === undefined ? null : BigInt(entry.expiresMs)
+  }
+
+  /** The entry of the key as this transaction sees it. */
+  #entry(key: string, at: number): Written | ViewEntry | undefined {
+    this.#at = at
+    this.#count(costs.get)
+    if (this.#guard !== undefined) checkRead(this.#guard, key, at)
+    return this.writes.get(key) ?? this.#known(key).before
+  }
+
+  /** Adds a key to the result whose `get` is in the text but may not have run. The cost is the same. */
+  promise(key: string): void {
+    if (this.#keys.get(key)?.isRead === true) return
+    this.#count(costs.get)
+    this.#known(key).isRead = true
+  }
+
+  /** The entries from before the transaction that belong to the result, in key order. */
+  readEntries(): readonly (readonly [key: string, before: ViewEntry])[] {
+    const entries: [string, ViewEntry][] = []
+    for (const [key, { before, isRead }] of this.#keys) if (isRead && before !== undefined) entries.push([key, before])
+    return entries.length > 1 ? entries.sort(([a], [b]) => compareKeys(a, b)) : entries
+  }
+
+  /** The keys that it owns, in order, without those that the program may not read. */
+  keysOwnedBy(key: string, at: number): readonly string[] {
+    this.#entry(key, at)
+    const owned = new Set<string>()
+    for (const each of this.#ownedBy(key)) if (this.#guard?.mayRead(each) !== false) owned.add(each)
+    return [...owned].sort(compareKeys)
+  }
+
+  #ownedBy(owner: string): Iterable<string> {
+    if (this.#view.owned === undefined && this.#ownership === undefined) return NONE
+    this.#ownership ??= new Ownership(this.#view, this.#ownerOf)
+    return this.#ownership.of(owner)
+  }
+
+  /** Counts what it costs to look at a key that may be owned. */
+  readonly #ownerOf = (key: string): string | undefined => {
+    this.#count(costs.entry + (this.#keys.has(key) ? 0 : costs.untouched))
+    return (this.writes.get(key) ?? this.#known(key).before)?.owner
+  }
+
+  /** Writes a value; null deletes the key, and with it those that it owns. */
+  put(key: string, value: Value, at: number, lifetime: Lifetime = null): void {
+    this.#at = at
+    if (this.#guard !== undefined) checkWrite(this.#guard, key, at)
+    if (typeof lifetime === 'object' && lifetime !== null && value !== null) {
+      // What an owner owns makes it dearer to delete.
+      if (this.#guard !== undefined) checkWrite(this.#guard, lifetime.owner, lifetime.at)
+      this.#ownership ??= new Ownership(this.#view, this.#ownerOf)
+      this.#ownership.add(lifetime.owner, this.#entry(lifetime.owner, lifetime.at), key, lifetime.at)
+    }
+    this.#write(key, value, at, lifetime)
+    if (value === null) for (const owned of this.#ownedBy(key)) this.#write(owned, null, at, null)
+  }
+
+  #write(key: string, value: Value, at: number, lifetime: Lifetime): void {
+    const own = this.writes.get(key)
+    if (own === undefined && !this.#keys.has(key)) this.#count(costs.untouched)
+    const { before } = this.#known(key)
+    if (own !== undefined) {
+      const bytes = valueBytes(own.value)
+      spendBytes(bytes, this.spend)
+      this.#patchBytes -= keyBytes(key) + bytes
+    }
+    // Deleting a key that did not exist before the transaction leaves no trace.
+    if (value === null && before === undefined) {
+      this.writes.delete(key)
+      return
+    }
+    const bytes = valueBytes(value, limits.valueBytesMax)
+    this.#checkWritten(value, bytes, at)
+    this.#patchBytes += keyBytes(key) + bytes
+    if (this.#patchBytes > limits.patchBytesMax) {
+      throw exceeded('patchBytesMax', `writing ${this.#patchBytes} bytes`, this.#patchBytes, at)
+    }
+    this.writes.set(key, value === null ? DELETED : this.#written(value, own ?? before, lifetime))
+    if (own === undefined) this.#ownKeys?.add(key)
+  }
+
+  #written(value: Value, latest: Written | ViewEntry | undefined, lifetime: Lifetime): Written {
+    const isNew = latest === undefined || latest.value === null
+    const created = isNew ? undefined : this.#createdOf(latest)
+    const version = isNew ? 0 : latest.version + 1
+    // Most entries live for ever, so they have no property for it.
+    const written = created === undefined ? { value, version } : { value, version, created }
+    if (lifetime === null) return written
+    if (typeof lifetime === 'number') return { ...written, expiresMs: Math.trunc(this.nowMs) + lifetime }
+    const { expiresMs, owner } = lifetime === 'keep' ? (latest ?? DELETED) : { ...DELETED, ...lifetime }
+    return { ...written, ...(expiresMs !== undefined && { expiresMs }), ...(owner !== undefined && { owner }) }
+  }
+
+  #known(key: string): KnownKey {
+    const known = this.#keys.get(key)
+    if (known !== undefined) return known
+    const entry = this.#view.get(key)
+    let before = entry === undefined || entry.value === null ? undefined : entry
+    // What a program costs must not reveal the size of a value that it may not read, but replaces.
+    if (before !== undefined && this.#guard?.mayRead(key) !== false) {
+      const value = spendRead(before.value, this.spend)
+      if (value !== before.value) before = { ...before, value }
+    }
+    const found: KnownKey = { before, isRead: false }
+    this.#keys.set(key, found)
+    return found
+  }
+
+  /** Returns the first pairs of key and value in the range, up to `most`, as this transaction sees them. */
+  scan(range: ScanRange, most: number, at: number): readonly Value[] {
+    const found: Value[] = []
+    this.#each(range, most, at, (key, value) => found.push([key, value]))
+    return found
+  }
+
+  /** Deletes the entries in the range, the first ones up to `most`; null: all. */
+  deleteAll(range: ScanRange, most: number | null, at: number): void {
+    const found: string[] = []
+    this.#each(range, most ?? Number.POSITIVE_INFINITY, at, (key, _, before) => {
+      found.push(key)
+      // So it need not be read again. An own write has looked the key up before.
+      if (!this.#keys.has(key)) this.#keys.set(key, { before, isRead: false })
+    })
+    for (const key of found) {
+      this.#count(costs.entry)
+      this.put(key, null, at)
+    }
+  }
+
+  /** Finds the first entries in the range, up to `most`. `before`: the entry from before the transaction, if there is one. */
+  #each(range: ScanRange, most: number, at: number, take: Take): void {
+    const [prefix, from, to = '', isReverse = false] = range
+    this.#at = at
+    this.#count(costs.scan)
+    if (this.#guard !== undefined) checkScan(this.#guard, prefix, at)
+    if (most === 0) return
+    let left = most
+    const own = this.#sortedOwnKeys()
+    const step = isReverse ? -1 : 1
+    const first = firstIndex(own, later(prefix, from))
+    const end = own.length === 0 ? 0 : firstIndex(own, endOfScan(prefix, to))
+    let next = isReverse ? end - 1 : first
+    const ownKey = () => (next >= first && next < end ? own[next] : undefined)
+    for (const [key, entry] of this.#view.scan(...range)) {
+      let mine = ownKey()
+      for (; mine !== undefined && step * compareKeys(mine, key) < 0; mine = ownKey()) {
+        next += step
+        if (this.#show(mine, undefined, take)) left -= 1
+        if (left === 0) return
+      }
+      const isOwn = mine === key
+      if (isOwn) next += step
+      if (this.#show(key, entry, take, isOwn)) left -= 1
+      if (left === 0) return
+    }
+    for (let mine = ownKey(); mine !== undefined && left > 0; mine = ownKey()) {
+      next += step
+      if (this.#show(mine, undefined, take)) left -= 1
+    }
+  }
+
+  /**
+   * Takes the current value of the key, if it has one, and returns whether it has. Keys that this transaction has deleted cost
+   * the same, because there may be many.
+   */
+  #show(key: string, entry: ViewEntry | undefined, take: Take, isOwn = true): boolean {
+    this.#spendOnScan(costs.entry)
+    const value = (isOwn ? this.writes.get(key) : undefined)?.value
+    const shown = value === undefined ? (entry?.value ?? null) : value
+    if (shown === null) return false
+    take(key, spendRead(shown, this.#spendOnScan), entry)
+    return true
+  }
+
+  #sortedOwnKeys(): readonly string[] {
+    if (this.writes.size === 0) return NONE
+    this.#ownKeys ??= new OwnKeys(this.writes.keys())
+    return this.#ownKeys.sorted()
+  }
+
+  #checkWritten(value: Value, bytes: number, at: number): void {
+    if (bytes === Number.POSITIVE_INFINITY) throw tooDeep('a value', at)
+    // Measuring encoded parts takes time, so it is skipped for values that are certainly small enough.
+    const size = bytes * DECODED_RATIO_MAX > limits.valueBytesMax ? decodedBytes(value, limits.valueBytesMax) : bytes
+    if (size > limits.valueBytesMax) {
+      // For values with parts, `size` is only a lower bound, because counting stops at the limit.
+      const what = `a value of ${size} bytes${typeof value === 'string' ? '' : ' or more'}`
+      throw exceeded('valueBytesMax', what, size, at)
+    }
+    spendBytes(bytes, this.spend)
+  }
+}
+
+/** The cost between two calls of `onProgress`. */
+const PROGRESS_UNITS = 4_000
+
+const DOES_TOO_MUCH = ': the program does too much; split it into several transactions'
+const READS_TOO_MUCH = ': the program reads too much; read fewer entries at a time, by scan prefix after key limit n'
+
+type Take = (key: string, value: Value, before: ViewEntry | undefined) => void
+
+const DELETED: Written = { value: null, version: 0 }
+
+interface KnownKey {
+  /** The entry from before the transaction; undefined if the key did not exist. */
+  readonly before: ViewEntry | undefined
+  /** Whether the value from before the transaction belongs to the result. */
+  isRead: boolean
+}
+
+/** The size of a key in a patch, without its value. */
+function keyBytes(key: string): number {
+  return Buffer.byteLength(key) + ENTRY_BYTES
+}
+
+/** The size of the revision, the version, the time of expiry and the tags of an entry in a patch. */
+const ENTRY_BYTES = 40
+
+const NONE: readonly string[] = []
+/** Nothing is added to it. */
+const NONE_OWNED: (Value | undefined)[] = []

@@ -1,0 +1,45 @@
+import { compareKeys } from '../values.ts'
+
+/** A sorted list of keys. New keys are sorted in when the list is next read. */
+export class OwnKeys {
+  #sorted: string[]
+  #added: string[] = []
+
+  constructor(keys: Iterable<string>) {
+    this.#sorted = [...keys].sort(compareKeys)
+  }
+
+  /** Adds a key, which may already exist. */
+  add(key: string): void {
+    this.#added.push(key)
+  }
+
+  /** All keys, sorted and without duplicates. The array is valid until the next call. */
+  sorted(): readonly string[] {
+    if (this.#added.length > INSERTED_MAX) {
+      const all = this.#sorted.concat(this.#added.sort(compareKeys)).sort(compareKeys)
+      this.#sorted = all.filter((key, index) => key !== all[index - 1])
+    } else for (const key of this.#added) this.#insert(key)
+    this.#added = []
+    return this.#sorted
+  }
+
+  #insert(key: string): void {
+    const index = firstIndex(this.#sorted, key)
+    if (this.#sorted[index] !== key) this.#sorted.splice(index, 0, key)
+  }
+}
+
+/** The index of the first key that is not less than `key`. */
+export function firstIndex(sorted: readonly string[], key: string): number {
+  let [low, high] = [0, sorted.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (compareKeys(sorted[middle] ?? '', key) < 0) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+/** More new keys than this are sorted and merged, because each single insertion moves all keys after it. */
+const INSERTED_MAX = 64

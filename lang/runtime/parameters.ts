@@ -1,0 +1,153 @@
+import type { Facts } from '../compile/check.ts'
+import { shown, shownNames } from '../diagnostics/shown.ts'
+import { nearestName } from '../diagnostics/suggestion.ts'
+import { exceeded, TokenError } from '../errors.ts'
+import { keyProblem, prefixProblem } from '../keys.ts'
+import { limits } from '../limits.ts'
+import { valueBytes } from '../size.ts'
+import { isWellFormed } from '../text.ts'
+import { Encoded, type Value } from '../value.ts'
+import { compareKeys, isList, isMap, tooDeep } from '../values.ts'
+
+/**
+ * Checks the parameters of a program: their names are those that the text uses, their values are valid, and those used
+ * as keys are valid keys. Returns them in canonical form. Throws a TokenError before anything has run.
+ */
+export function checkParameters(given: ReadonlyMap<string, Value>, facts: Facts): ReadonlyMap<string, Value> {
+  checkNames(given, facts)
+  let bytes = 0
+  let checked = given
+  for (const [name, value] of given) {
+    bytes += valueBytes(value, limits.parametersBytesMax - bytes)
+    // A value beyond the limit is not examined: its parts may be shared, so a copy might not fit into memory.
+    if (bytes > limits.parametersBytesMax) throw tooLarge(bytes, name)
+    const canonical = canonicalValue(value, name, 0)
+    if (!Object.is(canonical, value)) checked = new Map(checked).set(name, canonical)
+  }
+  for (const [name, at] of facts.keyParameters) {
+    const problem = keyProblem(checked.get(name) ?? null)
+    if (problem !== undefined) throw invalidKey(`${shown(name)} is a key, which ${problem}`, at)
+  }
+  for (const [name, at] of facts.prefixParameters) {
+    const problem = prefixProblem(checked.get(name) ?? null)
+    if (problem !== undefined) throw invalidKey(`${shown(name)} is the prefix of a scan, which ${problem}`, at)
+  }
+  return checked
+}
+
+/** Checks that the parameters have exactly the names that the text uses. Throws a TokenError. */
+export function checkNames(given: ReadonlyMap<string, Value>, { parameters }: Facts): void {
+  for (const [name, at] of parameters) if (!given.has(name)) throw missing(name, at, given, parameters)
+  if (given.size === parameters.size) return
+  for (const name of given.keys()) if (!parameters.has(name)) throw unknown(name, parameters)
+}
+
+function missing(
+  name: string,
+  at: number,
+  given: ReadonlyMap<string, Value>,
+  named: ReadonlyMap<string, number>,
+): TokenError {
+  const others = [...given.keys()].filter((other) => !named.has(other))
+  const near = nearestName(name, others)
+  const told = near === undefined ? others : [near]
+  const verb = told.length === 1 ? 'was' : 'were'
+  const advice = told.length === 0 ? '' : `; ${dollars(told)} ${verb} given, which the program does not name`
+  return new TokenError('missing_parameter', `the parameter $${shown(name)} is not given${advice}`, at)
+}
+
+function unknown(name: string, parameters: ReadonlyMap<string, number>): TokenError {
+  const near = nearestName(name, parameters.keys())
+  const known = near === undefined ? [...parameters.keys()] : [near]
+  const advice = known.length === 0 ? '; it names none' : `; it names ${dollars(known)}`
+  return new TokenError('unknown_parameter', `the program names no parameter $${shown(name)}${advice}`, undefined)
+}
+
+function dollars(names: readonly string[]): string {
+  return shownNames(names.map((name) => `$${name}`))
+}
+
+/**
+ * Returns the value in canonical form: without negative zero, and with sorted maps. It is the same object if nothing
+ * changes. Throws a TokenError if it is not a value of the language, since callers may ignore the types.
+ */
+function canonicalValue(value: Value, name: string, depth: number): Value {
+  if (depth > limits.valueNestingMax) throw tooDeep(named(name), undefined)
+  if (value === null) return value
+  switch (typeof value) {
+    case 'boolean':
+      return value
+    case 'string':
+      if (isWellFormed(value)) return value
+      throw invalid(`${named(name)} contains half of a surrogate pair, which is no character`)
+    case 'bigint':
+      if (BigInt.asIntN(64, value) === value) return value
+      throw invalid(`${named(name)} contains an int beyond 64 bits`)
+    case 'number':
+      // The language has no negative zero.
+      if (Number.isFinite(value)) return Object.is(value, -0) ? 0 : value
+      throw invalid(`${named(name)} contains a float that is not finite`)
+    case 'object':
+      if (value instanceof Uint8Array || value instanceof Encoded) return value
+      if (isList(value)) return canonicalList(value, name, depth)
+      if (isMap(value)) return canonicalMap(value, name, depth)
+      break
+  }
+  throw invalid(`${named(name)} is, or contains, what is no value of the language`)
+}
+
+function canonicalList(list: readonly Value[], name: string, depth: number): readonly Value[] {
+  checkElements(list.length, name)
+  let changed: Value[] | undefined
+  // An index loop also visits the holes of a sparse array, which are rejected.
+  for (let index = 0; index < list.length; index++) {
+    const element = list[index] as Value
+    const canonical = canonicalValue(element, name, depth + 1)
+    if (Object.is(canonical, element)) continue
+    changed ??= list.slice()
+    changed[index] = canonical
+  }
+  return changed ?? list
+}
+
+function canonicalMap(map: ReadonlyMap<string, Value>, name: string, depth: number): ReadonlyMap<string, Value> {
+  checkElements(map.size, name)
+  let changed: Map<string, Value> | undefined
+  let isOrdered = true
+  let last: string | undefined
+  for (const [key, item] of map) {
+    if (typeof key !== 'string') throw invalid(`${named(name)} contains a map with a key that is no string`)
+    canonicalValue(key, name, depth)
+    if (last !== undefined && compareKeys(last, key) > 0) isOrdered = false
+    last = key
+    const canonical = canonicalValue(item, name, depth + 1)
+    if (Object.is(canonical, item)) continue
+    changed ??= new Map(map)
+    changed.set(key, canonical)
+  }
+  if (isOrdered) return changed ?? map
+  return new Map([...(changed ?? map)].sort(([a], [b]) => compareKeys(a, b)))
+}
+
+function checkElements(count: number, name: string): void {
+  if (count > limits.elementsMax)
+    throw exceeded('elementsMax', `${named(name)} with ${count} elements`, count, undefined)
+}
+
+function tooLarge(bytes: number, name: string): TokenError {
+  if (bytes === Number.POSITIVE_INFINITY) return tooDeep(named(name), undefined)
+  // A lower bound, because counting stops at the limit.
+  return exceeded('parametersBytesMax', `the size of the parameters, ${bytes} bytes or more,`, bytes, undefined)
+}
+
+function named(name: string): string {
+  return `the parameter $${shown(name)}`
+}
+
+function invalidKey(sentence: string, at: number): TokenError {
+  return new TokenError('invalid_key', `the parameter $${sentence}`, at)
+}
+
+function invalid(sentence: string): TokenError {
+  return new TokenError('invalid_argument', sentence, undefined)
+}

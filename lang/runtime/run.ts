@@ -1,0 +1,91 @@
+import type { Value } from '../value.ts'
+
+/** The state of a key. */
+export interface ViewEntry {
+  /** Null for a tombstone. */
+  readonly value: Value
+  /** The number of puts since the one that created the key, which has version 0. */
+  readonly version: number
+  /** The revision of the transaction that wrote the entry. */
+  readonly revision: number
+  /** When the key expires, in ms since 1970. Absent: never. */
+  readonly expiresMs?: number
+  /** The key that owns this one: both are deleted together. Absent: none. */
+  readonly owner?: string
+  /** The revision of the transaction that created the key. Absent: `revision` if the version is 0; otherwise not known. */
+  readonly created?: number
+}
+
+/**
+ * The keys that start with `prefix`, from `from` on (empty: all) up to before `to` (absent or empty: all), in key order (by
+ * code point) or in reverse. `from` and `to` are whole keys.
+ */
+export type ScanRange = readonly [prefix: string, from: string, to?: string, isReverse?: boolean]
+
+/** The state that a program runs on. It must not change while the program runs. */
+export interface ProgramView {
+  /** The revision of the last transaction that wrote anything. The next one to write gets the next revision. */
+  readonly revision: number
+  /** Undefined if the key was never written. May return a tombstone, whose value is null. */
+  get(key: string): ViewEntry | undefined
+  /**
+   * Iterates over the entries in the range. They are read on demand. Tombstones are left out, and skipping them must be
+   * cheap.
+   */
+  scan(...range: ScanRange): Iterable<readonly [key: string, entry: ViewEntry]>
+  /**
+   * The keys that `owner` owns, read on demand. There may be others among them, and some may come twice. Absent: no key has an
+   * owner.
+   */
+  readonly owned?: ((owner: string) => Iterable<string>) | undefined
+}
+
+/**
+ * The state of a key after the transaction; with the value null and the version 0 if it is deleted. A key that this
+ * transaction has created has no `created`, unless it was put twice.
+ */
+export type Written = Omit<ViewEntry, 'revision'>
+
+/** The result of a program. Nothing is applied yet: the caller must apply all writes or none. */
+export interface RunResult {
+  /** `aborted`: the program ended by `abort`, and `writes` is empty. */
+  readonly status: 'committed' | 'aborted'
+  /** The value of `return` or `abort`; null without one. */
+  readonly value: Value
+  /**
+   * The values from before the transaction, in key order (by code point): of every key that is a literal or parameter
+   * of a `get` in the text, and of every other `get` that ran. Keys without a value are left out.
+   */
+  readonly reads: ReadonlyMap<string, Value>
+  /** Leaves out keys that existed neither before nor after the transaction. */
+  readonly writes: ReadonlyMap<string, Written>
+}
+
+/** What a program may do. A key is checked before it is looked up, so an error tells nothing about the data. */
+export interface Guard {
+  /** Whether the program may learn the state of this key. */
+  mayRead(key: string): boolean
+  /** Whether it may learn the state of all keys that start with `prefix`. */
+  mayScan(prefix: string): boolean
+  /** Whether it may put and delete this key. */
+  mayWrite(key: string): boolean
+  /** Prefixes of the keys that it may learn the state of, for the message when it scans others. */
+  readonly readable?: readonly string[]
+}
+
+export interface RunOptions {
+  /** Default: the program may do everything. */
+  readonly guard?: Guard
+  /** The cost at which the program is stopped. Default: `limits.costMax`. */
+  readonly costMax?: number
+  /** The result of `now()`, in milliseconds since 1970. Default: 0. */
+  readonly nowMs?: number
+  /** Returns a new id for each `uuid()`. Without it `uuid()` is an error. */
+  readonly uuid?: () => string
+  /** Whether the result leaves `reads` empty, so that the values do not count towards its size. Default: false. */
+  readonly omitsReads?: boolean
+  /** Called whenever the cost has grown by a few thousand units. */
+  readonly onProgress?: () => void
+  /** Called once with the cost of the execution, however it ended. */
+  readonly onCost?: (cost: number) => void
+}

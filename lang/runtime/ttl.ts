@@ -1,0 +1,42 @@
+import type { Expression } from '../ast.ts'
+import { TokenError } from '../errors.ts'
+import { checkedKey, keyProblem } from '../keys.ts'
+import type { Value } from '../value.ts'
+import { typeName } from '../values.ts'
+
+/**
+ * Until when a key lives: for a time in ms, as long as its owner, as it did before (`keep`), or for ever (null). `at`: of
+ * the owner in the text.
+ */
+export type Lifetime = number | { readonly owner: string; readonly at: number } | 'keep' | null
+
+/**
+ * Whether a time to live is `keep`: the expiry that the key has. In a program that assigns a variable of this name, it is
+ * that variable, as in programs that are older than the word.
+ */
+export function isKeep(ttl: Expression): boolean {
+  return ttl.type === 'variable' && ttl.name === 'keep'
+}
+
+/** What follows `ttl`: a time in ms, or the key that owns this one. Throws a TokenError if it is not valid. */
+export function ttlOf(value: Value, at: number): Exclude<Lifetime, 'keep'> {
+  if (value === null) return null
+  if (typeof value === 'string') return { owner: checkedKey(value, keyProblem, 'the key behind ttl', at), at }
+  if (typeof value !== 'bigint') {
+    const advice = typeof value === 'number' ? '; write int(x)' : ''
+    const what = 'a ttl is an int, the time to live in ms, or the key with which this one ends'
+    throw new TokenError('type_error', `${what}, not ${typeName(value)}${advice}`, at)
+  }
+  if (value < 1n) {
+    const advice = '; ttl null keeps the key without expiry, and delete removes it'
+    throw new TokenError('invalid_argument', `a ttl is at least 1 ms, not ${value}${advice}`, at)
+  }
+  if (value > TTL_MS_MAX) {
+    const advice = '; it counts from now(), and without ttl the key never expires'
+    throw new TokenError('invalid_argument', `a ttl is at most 10 years, ${TTL_MS_MAX} ms, not ${value}${advice}`, at)
+  }
+  return Number(value)
+}
+
+/** 10 years. A larger number is most likely a point in time, or a time in another unit. */
+export const TTL_MS_MAX = 315_576_000_000n

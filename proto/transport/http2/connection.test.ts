@@ -1,0 +1,215 @@
+import type { Socket } from 'node:net'
+import { Duplex } from 'node:stream'
+import { status } from '@grpc/grpc-js'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { nextTurn } from '../../util/timers.ts'
+import { Http2Connection } from './connection.ts'
+import {
+  CONTINUATION,
+  DATA,
+  END_STREAM,
+  frame,
+  GOAWAY,
+  HEADERS,
+  headersFrames,
+  numbersFrame,
+  OPENINGS,
+  PADDED,
+  PAYLOAD_BYTES_MAX,
+  PING,
+  REFUSED_STREAM,
+  RST_STREAM,
+  STREAM_WINDOW_BYTES,
+  WINDOW_UPDATE,
+} from './frames.ts'
+import { encodeHeaders } from './hpack.ts'
+import type { Stream } from './stream.ts'
+
+const opening = (id: number) => headersFrames(id, encodeHeaders({ ':path': '/test' }), 0)
+const message = (text: string) => Buffer.concat([Buffer.of(0, 0, 0, 0, text.length), Buffer.from(text)])
+const times = (count: number, make: (index: number) => Buffer) =>
+  Buffer.concat(Array.from({ length: count }, (_, index) => make(index)))
+/** A frame that is exactly one message. */
+const FULL = frame(DATA, 0, 1, Buffer.concat([Buffer.of(0, 0, 0, 0x3f, 0xfb), Buffer.alloc(PAYLOAD_BYTES_MAX - 5)]))
+const WINDOW_FRAMES = STREAM_WINDOW_BYTES / PAYLOAD_BYTES_MAX
+
+/** A server's end whose client is the test. `isRead`: whether the client reads what it is sent. */
+function serve(isRead = true) {
+  const sent: Buffer[] = []
+  const socket = new Duplex({
+    read: () => {},
+    write: (bytes: Buffer, _, done) => {
+      sent.push(bytes)
+      if (isRead) done()
+    },
+  })
+  const streams: Stream[] = []
+  const events: unknown[] = []
+  const server = { sent, streams, events, socket, why: '' }
+  const connection = new Http2Connection({
+    called: (_, accept) => {
+      const stream = accept({
+        message: (bytes) => events.push(bytes.length > 100 ? bytes.length : String(bytes)),
+        finished: () => events.push('finished'),
+        misread: ({ code }) => events.push({ code }),
+        closed: () => events.push('closed'),
+      })
+      streams.push(stream)
+    },
+    closed: (why) => Object.assign(server, { why }),
+  })
+  socket.push(OPENINGS.client)
+  connection.attach(Object.assign(socket, { setNoDelay: () => {} }) as unknown as Socket)
+  const receive = async (...pieces: readonly Buffer[]) => {
+    for (const piece of pieces) socket.push(piece)
+    do await nextTurn()
+    while (socket.readableLength > 0 && !socket.destroyed)
+  }
+  return Object.assign(server, { receive })
+}
+
+describe("a server's end of a connection", () => {
+  it('reads the same messages wherever frames and packets are cut', async () => {
+    const texts = ['', 'a', 'second', '', 'the last one']
+    const data = Buffer.concat(texts.map(message))
+    const cut = (bytes: Buffer, size: number) =>
+      Array.from({ length: Math.ceil(bytes.length / size) }, (_, n) => bytes.subarray(n * size, (n + 1) * size))
+    const size = fc.integer({ min: 1, max: 50 })
+    await fc.assert(
+      fc.asyncProperty(size, size, async (frameBytes, packetBytes) => {
+        const frames = cut(data, frameBytes).map((piece) => frame(DATA, 0, 1, piece))
+        const { receive, events } = serve()
+        await receive(...cut(Buffer.concat([opening(1), ...frames, frame(DATA, END_STREAM, 1)]), packetBytes))
+        expect(events).toEqual([...texts, 'finished'])
+      }),
+    )
+  })
+
+  it('holds the messages of a paused stream, and gives the window back only when they are read', async () => {
+    const { receive, events, streams, sent } = serve()
+    await receive(opening(1))
+    streams[0]?.pause()
+    sent.length = 0
+    await receive(times(WINDOW_FRAMES, () => FULL))
+    expect([events, sent]).toEqual([[], []])
+    streams[0]?.resume()
+    await receive()
+    expect(events).toHaveLength(WINDOW_FRAMES)
+    expect(sent).toEqual([numbersFrame(WINDOW_UPDATE, 1, STREAM_WINDOW_BYTES)])
+  })
+
+  it('tells the end of a paused stream after its messages', async () => {
+    const { receive, events, streams } = serve()
+    await receive(opening(1))
+    streams[0]?.pause()
+    await receive(frame(DATA, END_STREAM, 1, message('a')))
+    expect(events).toEqual([])
+    streams[0]?.resume()
+    await receive()
+    expect(events).toEqual(['a', 'finished'])
+  })
+
+  it('sends no more than the window of the connection allows, and its status after all of it', async () => {
+    const { receive, streams, sent } = serve()
+    await receive(opening(1))
+    sent.length = 0
+    streams[0]?.write(Buffer.alloc(100_000))
+    streams[0]?.end({ 'grpc-status': '0' })
+    const dataBytes = () => sent.reduce((sum, bytes) => sum + (bytes[3] === DATA ? bytes.length - 9 : 0), 0)
+    expect([dataBytes(), sent.at(-1)?.[3]]).toEqual([65_535, DATA])
+    await receive(numbersFrame(WINDOW_UPDATE, 0, 50_000))
+    expect([dataBytes(), ...sent.slice(-2).map((bytes) => bytes[3])]).toEqual([100_005, HEADERS, RST_STREAM])
+  })
+
+  it.each([
+    ['compressed', Buffer.of(1, 0, 0, 0, 0), status.INTERNAL],
+    ['too large', Buffer.of(0, 0, 0x80, 0, 1), status.RESOURCE_EXHAUSTED],
+  ])('reads nothing more of a stream after a message that is %s', async (_, prefix, code) => {
+    const { receive, events } = serve()
+    await receive(opening(1), frame(DATA, 0, 1, prefix), frame(DATA, 0, 1, message('a')))
+    expect(events).toEqual([{ code }])
+  })
+
+  it('refuses calls beyond sixteen at a time', async () => {
+    const { receive, streams, sent } = serve()
+    await receive(times(17, (index) => opening(2 * index + 1)))
+    expect([streams.length, sent.at(-1)]).toEqual([16, numbersFrame(RST_STREAM, 33, REFUSED_STREAM)])
+    await receive(numbersFrame(RST_STREAM, 1, 0), opening(35))
+    expect(streams).toHaveLength(17)
+  })
+
+  it('is retired after a thousand calls, also if each is reset at once', async () => {
+    const { receive, streams, sent } = serve()
+    await receive(
+      times(1_100, (index) => Buffer.concat([opening(2 * index + 1), numbersFrame(RST_STREAM, 2 * index + 1, 0)])),
+    )
+    expect(streams).toHaveLength(1_000)
+    expect(sent).toContainEqual(numbersFrame(GOAWAY, 0, 1_999, 0))
+  })
+
+  it('leaves data in its stream while the client does not read, whatever the windows allow', async () => {
+    const { receive, streams, socket } = serve(false)
+    await receive(opening(1), numbersFrame(WINDOW_UPDATE, 0, 2 ** 30))
+    streams[0]?.write(Buffer.alloc(STREAM_WINDOW_BYTES))
+    expect(Math.round(socket.writableLength / 2 ** 20)).toBe(1)
+  })
+
+  it('answers any number of pings whose replies are read', async () => {
+    const server = serve()
+    for (let round = 0; round < 5; round += 1)
+      await server.receive(times(500, () => frame(PING, 0, 0, Buffer.alloc(8))))
+    expect([server.why, server.sent.filter((bytes) => bytes[3] === PING).length]).toEqual(['', 2_500])
+  })
+
+  it('lets other work be done between reads with many frames', async () => {
+    const { receive, events, socket } = serve()
+    await receive(opening(1))
+    const many = times(500, () => frame(DATA, 0, 1, message('')))
+    socket.push(many)
+    socket.push(many)
+    expect(events).toHaveLength(500)
+    await receive()
+    expect(events).toHaveLength(1_000)
+  })
+
+  it.each([
+    ['more data than the window allows', times(WINDOW_FRAMES + 1, () => FULL)],
+    ['a frame that is too large', frame(DATA, 0, 1, Buffer.alloc(PAYLOAD_BYTES_MAX + 1))],
+    ['more padding than payload', frame(DATA, PADDED, 1, Buffer.of(1))],
+    ['a frame that is cut off', frame(WINDOW_UPDATE, 0, 0, Buffer.of(1))],
+    ['headers that are interrupted', Buffer.concat([frame(HEADERS, 0, 3), frame(DATA, 0, 1)])],
+    ['headers of a stream that nobody opened', opening(4)],
+    [
+      'headers that are too large',
+      times(5, (index) => frame(index === 0 ? HEADERS : CONTINUATION, 0, 3, Buffer.alloc(PAYLOAD_BYTES_MAX))),
+    ],
+    ['frames whose replies are not read', times(10_000, () => frame(PING, 0, 0, Buffer.alloc(8)))],
+  ])('is closed with its streams after %s', async (why, bytes) => {
+    const server = serve(false)
+    await server.receive(opening(1))
+    server.streams[0]?.pause()
+    await server.receive(bytes)
+    expect(server.why).toContain(why)
+    expect([server.socket.destroyed, server.events]).toEqual([true, ['closed']])
+  })
+
+  it('survives arbitrary frames, and closes every stream once', async () => {
+    const any = fc.oneof(
+      fc.nat(4).map((index) => opening(2 * index + 1)),
+      fc
+        .tuple(fc.nat(10), fc.constantFrom(0, 1, 4, 5, 8, 0x24, 0xff), fc.nat(5), fc.uint8Array({ maxLength: 12 }))
+        .map((parts) => frame(...parts)),
+    )
+    await fc.assert(
+      fc.asyncProperty(fc.array(any, { maxLength: 12 }), async (frames) => {
+        const { receive, socket, events, streams } = serve()
+        await receive(...frames)
+        socket.destroy()
+        await receive()
+        expect(events.filter((event) => event === 'closed')).toHaveLength(streams.length)
+      }),
+      { numRuns: 1_000 },
+    )
+  })
+})

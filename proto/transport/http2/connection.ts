@@ -1,0 +1,326 @@
+import type { Socket } from 'node:net'
+import { setImmediate } from '../../util/timers.ts'
+import {
+  ACK,
+  CONTINUATION,
+  DATA,
+  END_HEADERS,
+  END_STREAM,
+  FIRST_WINDOW_BYTES,
+  frame,
+  GOAWAY,
+  HEAD_BYTES,
+  HEADERS,
+  INITIAL_WINDOW_SIZE,
+  NO_ERROR,
+  numbersFrame,
+  OPENINGS,
+  PADDED,
+  PAYLOAD_BYTES_MAX,
+  PING,
+  PREFACE,
+  PRIORITY,
+  PUSH_PROMISE,
+  REFUSED_STREAM,
+  RST_STREAM,
+  SETTINGS,
+  UINT31_MAX,
+  Violation,
+  WINDOW_UPDATE,
+} from './frames.ts'
+import { decodeHeaders, type Headers } from './hpack.ts'
+import { type Carrier, Stream, type StreamEvents, type Written } from './stream.ts'
+import { Unread } from './unread.ts'
+
+export interface ConnectionEvents {
+  /** The other end speaks HTTP/2. */
+  ready?(): void
+  /** Only on a server: the client has begun a call. `accept` must be called at once. */
+  called?(headers: Headers, accept: (events: StreamEvents) => Stream): void
+  /** No further stream can be opened. */
+  retired?(): void
+  /** The last event. */
+  closed?(why: string): void
+}
+
+/** The window of the whole connection. It is large, because those of the streams limit the memory. */
+const WINDOW_BYTES = 2 ** 30
+/** The most calls at a time that a server accepts on a connection. Clients make two: one for requests, one for watches. */
+const CALLS_MAX = 16
+/**
+ * A server retires a connection after so many calls. Otherwise a client that resets each call at once could begin them faster than they
+ * are served.
+ */
+const CALLS_IN_ALL_MAX = 1_000
+/** Data waits in its stream while the socket holds more than this, whatever the windows allow. */
+const UNWRITTEN_BYTES_MAX = 2 ** 20
+/** The largest block of headers that is read. */
+const HEADERS_BYTES_MAX = 64 * 1024
+/** The most replies to pings, settings and calls that may wait because the other end does not read. */
+const REPLIES_MAX = 1_000
+/** After so many frames and messages in one read, the next read waits for a turn of the event loop. */
+const AT_ONCE_MAX = 256
+
+const DROPPED = 'Connection dropped'
+
+/**
+ * One end of an HTTP/2 connection that carries gRPC streams, directly on a socket. A small message takes one system call, and
+ * a fraction of the code that `node:http2` and grpc-js run for it; see docs/internals/performance.md.
+ */
+export class Http2Connection implements Carrier {
+  isReady = false
+  readonly #events: ConnectionEvents
+  readonly #isServer: boolean
+  #socket: Socket | null = null
+  readonly #streams = new Map<number, Stream>()
+  /** The id of the latest stream. Those of clients are odd. */
+  #lastId = -1
+  /** The window that the other end gives to new streams. */
+  #streamWindow = FIRST_WINDOW_BYTES
+  /** The number of bytes of data that the other end accepts on all streams together. */
+  #window = FIRST_WINDOW_BYTES
+  readonly #unread = new Unread()
+  /** Bytes received that the other end's window has not got back yet. */
+  #owed = 0
+  /** Headers whose end has not arrived. */
+  #begun: { readonly id: number; readonly isLast: boolean; readonly block: Unread } | null = null
+  #replies = 0
+  #isRetired = false
+  #isClosed = false
+
+  /** It is the server's end if `events` has `called`. */
+  constructor(events: ConnectionEvents) {
+    this.#events = events
+    this.#isServer = events.called !== undefined
+  }
+
+  /** Whether further streams can be opened. */
+  get isUsable(): boolean {
+    return !this.#isRetired
+  }
+
+  get room(): number {
+    return (this.#socket?.writableLength ?? 0) > UNWRITTEN_BYTES_MAX ? 0 : this.#window
+  }
+
+  /** Begins to speak on the socket. The client's opening has been sent by then, and a server has checked it but not read it. */
+  attach(socket: Socket): void {
+    this.#socket = socket
+    if (this.#isServer) {
+      socket.read(PREFACE.length)
+      socket.write(OPENINGS.server)
+    }
+    socket.setNoDelay(true)
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk, socket))
+    socket.on('error', (error) => this.close(this.isReady ? DROPPED : error.message))
+    for (const event of ['end', 'close']) {
+      socket.on(event, () => this.close(this.isReady ? DROPPED : 'Failed to connect'))
+    }
+    socket.on('drain', () => this.#widenAll(0))
+    socket.resume()
+    socket.write(numbersFrame(WINDOW_UPDATE, 0, WINDOW_BYTES))
+  }
+
+  /** Begins a call. Nothing of it is sent before the connection is ready. */
+  open(headers: Headers, events: StreamEvents): Stream {
+    const stream = this.#add(this.#lastId + 2, false, events)
+    if (this.#isRetired) stream.lose('The connection is closed')
+    stream.sendHeaders(headers)
+    return stream
+  }
+
+  /** Makes the other end send something. */
+  ping(): void {
+    this.write(frame(PING, 0, 0, Buffer.alloc(8)))
+  }
+
+  /** Sends something that needs no reply. */
+  showLife(): void {
+    this.#owed -= 1
+    this.write(numbersFrame(WINDOW_UPDATE, 0, 1))
+  }
+
+  /** Further calls need another connection. This one is closed after the last call. */
+  goAway(): void {
+    if (this.#isRetired) return
+    this.write(numbersFrame(GOAWAY, 0, this.#isServer ? Math.max(0, this.#lastId) : 0, NO_ERROR))
+    this.#retire()
+  }
+
+  /** Closes the connection and its streams at once. Idempotent. */
+  close(why = 'The connection is closed'): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#socket?.destroy()
+    for (const stream of this.#streams.values()) stream.lose(why)
+    this.#retire()
+    this.#events.closed?.(why)
+  }
+
+  write(frames: Buffer, written?: Written): void {
+    if (this.#socket?.writable === true) this.#socket.write(frames, written)
+  }
+
+  writeData(bytes: Buffer, written?: Written): void {
+    this.#window -= bytes.length - HEAD_BYTES
+    this.write(bytes, written)
+  }
+
+  forget({ id }: Stream): void {
+    this.#streams.delete(id)
+    this.#endIfDone()
+  }
+
+  #retire(): void {
+    const wasRetired = this.#isRetired
+    this.#isRetired = true
+    if (!wasRetired) this.#events.retired?.()
+    this.#endIfDone()
+  }
+
+  #endIfDone(): void {
+    // Destroying the socket could lose the last responses. The other end closes it when it has read them.
+    if (this.#isRetired && !this.#isClosed && this.#streams.size === 0) this.#socket?.end()
+  }
+
+  #add(id: number, isKnown: boolean, events: StreamEvents): Stream {
+    const stream = new Stream(this, id, this.#streamWindow, isKnown, events)
+    this.#lastId = id
+    this.#streams.set(id, stream)
+    return stream
+  }
+
+  #receive(chunk: Buffer, socket: Socket): void {
+    const unread = this.#unread
+    unread.add(chunk, 0, chunk.length)
+    let count = 0
+    try {
+      while (unread.length >= HEAD_BYTES && !this.#isClosed) {
+        const { bytes, start } = unread
+        const size = bytes.readUInt32BE(start) >>> 8
+        if (size > PAYLOAD_BYTES_MAX) throw new Violation('a frame that is too large')
+        if (unread.length < HEAD_BYTES + size) break
+        unread.skip(HEAD_BYTES + size)
+        count += 1 + this.#take(bytes, start, size)
+      }
+    } catch (error) {
+      if (!(error instanceof Violation)) throw error
+      return this.close(error.message)
+    }
+    if (count <= AT_ONCE_MAX) return
+    socket.pause()
+    setImmediate(() => socket.resume())
+  }
+
+  /** Handles the frame that begins `at`. Returns the number of messages that it completes. */
+  #take(bytes: Buffer, at: number, size: number): number {
+    const type = bytes[at + 3] ?? 0
+    const flags = bytes[at + 4] ?? 0
+    const id = bytes.readUInt32BE(at + 5) & UINT31_MAX
+    let start = at + HEAD_BYTES
+    let end = start + size
+    if (!this.isReady && type !== SETTINGS) throw new Violation('a frame before the settings')
+    if ((type === CONTINUATION) !== (this.#begun !== null)) throw new Violation('headers that are interrupted')
+    if (type <= HEADERS) {
+      if (flags & PADDED) end -= bytes[start++] ?? 0
+      if (type === HEADERS && flags & PRIORITY) start += 5
+      if (start > end) throw new Violation('a frame with more padding than payload')
+    }
+    if (type !== DATA) {
+      this.#control(type, flags, id, bytes.subarray(start, end))
+      return 0
+    }
+    this.#owed += size
+    if (this.#owed >= WINDOW_BYTES / 2) {
+      this.write(numbersFrame(WINDOW_UPDATE, 0, this.#owed))
+      this.#owed = 0
+    }
+    const stream = this.#streams.get(id)
+    if (stream?.isKnown !== true) return 0
+    const count = stream.receiveData(bytes, start, end, size)
+    if (flags & END_STREAM) stream.receiveEnd()
+    return count
+  }
+
+  #control(type: number, flags: number, id: number, payload: Buffer): void {
+    switch (type) {
+      case HEADERS:
+      case CONTINUATION:
+        return this.#headers(flags, id, payload)
+      case RST_STREAM:
+        return this.#streams.get(id)?.lose(`Received RST_STREAM with code ${numberIn(payload)}`)
+      case SETTINGS:
+        return flags & ACK ? undefined : this.#settings(payload)
+      case PING:
+        if (payload.length !== 8) throw new Violation('a ping of the wrong size')
+        return flags & ACK ? undefined : this.#reply(frame(PING, ACK, 0, payload))
+      case GOAWAY: {
+        const lastId = numberIn(payload)
+        for (const stream of this.#streams.values()) if (!this.#isServer && stream.id > lastId) stream.lose(DROPPED)
+        // A server of Node.js keeps the connection until it is told so, too.
+        return this.goAway()
+      }
+      case WINDOW_UPDATE:
+        if (id !== 0) return this.#streams.get(id)?.widen(numberIn(payload))
+        this.#window += numberIn(payload)
+        return this.#widenAll(0)
+      case PUSH_PROMISE:
+        throw new Violation('a push, which is disabled')
+      // HTTP/2 demands that all other frames are ignored.
+    }
+  }
+
+  #settings(payload: Buffer): void {
+    if (payload.length % 6 !== 0) throw new Violation('settings that are cut off')
+    const before = this.#streamWindow
+    for (let at = 0; at < payload.length; at += 6) {
+      if (payload.readUInt16BE(at) === INITIAL_WINDOW_SIZE) this.#streamWindow = payload.readUInt32BE(at + 2)
+    }
+    this.#reply(frame(SETTINGS, ACK, 0))
+    const wasReady = this.isReady
+    this.isReady = true
+    this.#widenAll(this.#streamWindow - before)
+    if (!wasReady) this.#events.ready?.()
+  }
+
+  #widenAll(bytes: number): void {
+    for (const stream of this.#streams.values()) stream.widen(bytes)
+  }
+
+  #headers(flags: number, id: number, payload: Buffer): void {
+    const begun = this.#begun ?? { id, isLast: (flags & END_STREAM) !== 0, block: new Unread() }
+    const { block, isLast } = begun
+    block.add(payload, 0, payload.length)
+    if (id !== begun.id) throw new Violation('headers that are interrupted')
+    if (block.length > HEADERS_BYTES_MAX) throw new Violation('headers that are too large')
+    this.#begun = flags & END_HEADERS ? null : begun
+    if (this.#begun !== null) return
+    const headers = decodeHeaders(block.bytes.subarray(block.start, block.end))
+    if (id > this.#lastId) this.#called(id, headers)
+    else this.#streams.get(id)?.receiveHeaders(headers, isLast)
+    if (isLast) this.#streams.get(id)?.receiveEnd()
+  }
+
+  #called(id: number, headers: Headers): void {
+    if (this.#events.called === undefined || id % 2 === 0) throw new Violation('headers of a stream that nobody opened')
+    this.#lastId = id
+    if (this.#isRetired || this.#streams.size >= CALLS_MAX) this.#reply(numbersFrame(RST_STREAM, id, REFUSED_STREAM))
+    else this.#events.called(headers, (events) => this.#add(id, true, events))
+    if (id >= 2 * CALLS_IN_ALL_MAX - 1) this.goAway()
+  }
+
+  /** Replies are not under flow control, so they would fill the memory if the other end did not read them. */
+  #reply(bytes: Buffer): void {
+    this.#replies += 1
+    if (this.#replies > REPLIES_MAX) throw new Violation('frames whose replies are not read')
+    this.write(bytes, () => {
+      this.#replies -= 1
+    })
+  }
+}
+
+/** The stream id, window or error code with which a payload begins. */
+function numberIn(payload: Buffer): number {
+  if (payload.length < 4) throw new Violation('a frame that is cut off')
+  return payload.readUInt32BE(0) & UINT31_MAX
+}

@@ -1,0 +1,75 @@
+import { promises as dns } from 'node:dns'
+import { connect, isIP, type Socket } from 'node:net'
+import { later } from '../../util/timers.ts'
+import { hostOf, portOf } from '../address.ts'
+import { OPENINGS } from './frames.ts'
+
+/** If a name has several addresses, the next one is tried as well after this time, in ms. */
+const NEXT_MS = 250
+
+/** Begins TLS on a new connection, if that is wanted, and returns the socket to speak on. */
+export type Secure = (socket: Socket, isAbandoned: () => boolean) => Promise<Socket>
+
+/** A connection on which the client's opening has been sent, and a response can be read. */
+export interface Dialed {
+  readonly socket: Socket
+  /** The socket below TLS, or else `socket` itself. */
+  readonly carrier: Socket
+}
+
+/**
+ * Connects to the first of a host's addresses that responds: accepting the connection is not enough, because a process that hangs
+ * does that, too. Calls `done` once, never before this returns, unless the returned function is called before.
+ */
+export function dial(address: string, secure: Secure, done: (outcome: Dialed | Error) => void): () => void {
+  const host = hostOf(address)
+  const attempts = new Set<Socket>()
+  let untried: string[] = []
+  let isOver = false
+  let stopWaiting = () => {}
+
+  const abandon = (): void => {
+    isOver = true
+    stopWaiting()
+    for (const socket of attempts) socket.destroy()
+  }
+  const finish = (outcome: Dialed | Error): void => {
+    if (isOver) return
+    abandon()
+    done(outcome)
+  }
+  const tryNext = (): void => {
+    const ip = untried.shift()
+    if (ip === undefined || isOver) return
+    const carrier = connect({ host: ip, port: portOf(address), noDelay: true })
+    attempts.add(carrier)
+    stopWaiting()
+    if (untried.length > 0) stopWaiting = later(tryNext, NEXT_MS)
+    const fail = (error: Error): void => {
+      if (!attempts.delete(carrier)) return
+      carrier.destroy()
+      if (untried.length > 0) tryNext()
+      else if (attempts.size === 0) finish(error)
+    }
+    const greet = (socket: Socket): void => {
+      const unanswered = () => fail(new Error('Failed to connect'))
+      socket.on('error', fail).on('close', unanswered).write(OPENINGS.client)
+      socket.once('readable', () => {
+        if (socket.readableLength === 0) return unanswered()
+        attempts.delete(carrier)
+        finish({ socket, carrier })
+      })
+    }
+    carrier.on('error', fail).once('connect', () => secure(carrier, () => isOver).then(greet, fail))
+  }
+
+  const found = isIP(host) === 0 ? dns.lookup(host, { all: true }) : Promise.resolve([{ address: host }])
+  // A port that does not exist makes `connect` throw.
+  found
+    .then((all) => {
+      untried = all.map((each) => each.address)
+      tryNext()
+    })
+    .catch(finish)
+  return abandon
+}

@@ -1,0 +1,264 @@
+import { status } from '@grpc/grpc-js'
+import { nextTick } from '../../util/timers.ts'
+import {
+  CANCEL,
+  DATA,
+  END_STREAM,
+  frame,
+  HEAD_BYTES,
+  headersFrames,
+  MESSAGE_BYTES_MAX,
+  NO_ERROR,
+  numbersFrame,
+  PAYLOAD_BYTES_MAX,
+  RST_STREAM,
+  STREAM_WINDOW_BYTES,
+  Violation,
+  WINDOW_UPDATE,
+  withHead,
+} from './frames.ts'
+import { encodeHeaders, type Headers } from './hpack.ts'
+import { Unread } from './unread.ts'
+
+/** How a call has ended. */
+export interface Status {
+  readonly code: status
+  readonly details: string
+}
+
+/** What the other end of a stream does. None is called during a call of the stream's owner. */
+export interface StreamEvents {
+  /** The headers of a response, or its trailers if `isLast`. */
+  headers?(headers: Headers, isLast: boolean): void
+  message(bytes: Buffer): void
+  /** The other end has sent everything, and all of it has been passed on. */
+  finished(): void
+  /** The other end has sent something that is no valid message. Nothing more is read. */
+  misread(why: Status): void
+  /** The last event: both ends have finished, one has reset the stream, or the connection is lost. */
+  closed(why: string): void
+}
+
+/** Is called when the system has taken the bytes; with an error, or never, if the connection is lost before. */
+export type Written = (error?: Error | null) => void
+
+/** What a stream needs of its connection. */
+export interface Carrier {
+  /** Whether frames can be written. */
+  readonly isReady: boolean
+  /** The number of bytes of data that can be written now. */
+  readonly room: number
+  write(frames: Buffer): void
+  /** Writes one frame with data, for which there must be room. */
+  writeData(frame: Buffer, written?: Written): void
+  forget(stream: Stream): void
+}
+
+/** What waits to be sent: data, which needs room in the windows, or whole frames. */
+interface Unsent {
+  bytes: Buffer
+  readonly kind: 'data' | 'frames' | 'last frames'
+  readonly written?: Written | undefined
+}
+
+/** Before each message stand a byte that says whether it is compressed, and its length. */
+const PREFIX_BYTES = 5
+/** The window is restored when so much of it has been read. */
+const CREDIT_BYTES = STREAM_WINDOW_BYTES / 8
+
+/** One end of a gRPC call: messages in both directions, under flow control. */
+export class Stream {
+  readonly id: number
+  /** Whether anything has been written, so that the other end may know of the stream. If not, its call certainly had no effect. */
+  isKnown: boolean
+  readonly #carrier: Carrier
+  readonly #events: StreamEvents
+  /** The number of bytes of data that the other end accepts. */
+  #window: number
+  readonly #unsent: Unsent[] = []
+  #own: 'open' | 'ending' | 'ended' = 'open'
+  readonly #unread = new Unread()
+  /** Bytes received that the other end's window has not got back yet. */
+  #owed = 0
+  #other: 'open' | 'ending' | 'ended' | 'ignored' = 'open'
+  #isPaused = false
+  #isClosed = false
+
+  /** `isKnown`: the other end has opened it. */
+  constructor(carrier: Carrier, id: number, window: number, isKnown: boolean, events: StreamEvents) {
+    this.#carrier = carrier
+    this.id = id
+    this.#window = window
+    this.isKnown = isKnown
+    this.#events = events
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused
+  }
+
+  sendHeaders(headers: Headers): void {
+    this.#add({ bytes: headersFrames(this.id, encodeHeaders(headers), 0), kind: 'frames' })
+  }
+
+  /** Sends a message. It waits for room in the windows without any bound, so the owner must heed `written`. */
+  write(message: Uint8Array, written?: Written): void {
+    const size = PREFIX_BYTES + message.length
+    const bytes = Buffer.allocUnsafe(HEAD_BYTES + size)
+    bytes[HEAD_BYTES] = 0
+    bytes.writeUInt32BE(message.length, HEAD_BYTES + 1)
+    bytes.set(message, HEAD_BYTES + PREFIX_BYTES)
+    if (size > this.#room() || this.#unsent.length > 0 || this.#own !== 'open') {
+      return this.#add({ bytes: bytes.subarray(HEAD_BYTES), kind: 'data', written })
+    }
+    this.#sendData(withHead(bytes, DATA, 0, this.id), written)
+  }
+
+  /** Finishes this end after all messages. A server gives `trailers`, which end the whole call. */
+  end(trailers?: Headers): void {
+    const bytes =
+      trailers === undefined
+        ? frame(DATA, END_STREAM, this.id)
+        : headersFrames(this.id, encodeHeaders(trailers), END_STREAM)
+    this.#add({ bytes, kind: 'last frames' })
+    if (this.#own === 'open') this.#own = 'ending'
+    if (trailers !== undefined) this.#ignore()
+  }
+
+  /** Closes the stream at once, and drops what has not been sent. */
+  cancel(why = 'Cancelled'): void {
+    this.#close(why, CANCEL)
+  }
+
+  /** Messages wait, and the other end stops sending when they fill the window. */
+  pause(): void {
+    this.#isPaused = true
+  }
+
+  resume(): void {
+    this.#isPaused = false
+    nextTick(() => this.#deliver())
+  }
+
+  // --- For the connection ---
+
+  receiveHeaders(headers: Headers, isLast: boolean): void {
+    if (this.#other === 'open') this.#events.headers?.(headers, isLast)
+  }
+
+  /** `counted`: the size of the payload with its padding. Returns the number of messages that it completes. */
+  receiveData(source: Buffer, start: number, end: number, counted: number): number {
+    if (this.#other !== 'open') return 0
+    this.#owed += counted
+    if (this.#owed > STREAM_WINDOW_BYTES) throw new Violation('more data than the window allows')
+    this.#unread.add(source, start, end)
+    return this.#deliver()
+  }
+
+  receiveEnd(): void {
+    if (this.#other === 'open') this.#other = 'ending'
+    this.#deliver()
+  }
+
+  /** The other end has reset the stream, or the connection is lost. */
+  lose(why: string): void {
+    this.#close(why, null)
+  }
+
+  /** Changes the window by `bytes`, and sends what has room now. */
+  widen(bytes: number): void {
+    this.#window += bytes
+    for (let next = this.#unsent[0]; next !== undefined && this.#carrier.isReady; next = this.#unsent[0]) {
+      if (next.kind === 'data') {
+        const size = Math.min(next.bytes.length, this.#room())
+        if (size <= 0) return
+        const isWhole = size === next.bytes.length
+        this.#sendData(frame(DATA, 0, this.id, next.bytes.subarray(0, size)), isWhole ? next.written : undefined)
+        next.bytes = next.bytes.subarray(size)
+        if (!isWhole) continue
+      } else {
+        this.isKnown = true
+        this.#carrier.write(next.bytes)
+      }
+      this.#unsent.shift()
+      if (next.kind !== 'last frames') continue
+      this.#own = 'ended'
+      this.#closeIfDone()
+    }
+  }
+
+  /** The largest payload that can be sent now. */
+  #room(): number {
+    return Math.min(PAYLOAD_BYTES_MAX, this.#window, this.#carrier.room)
+  }
+
+  #sendData(bytes: Buffer, written: Written | undefined): void {
+    this.#window -= bytes.length - HEAD_BYTES
+    this.#carrier.writeData(bytes, written)
+  }
+
+  #add(unsent: Unsent): void {
+    if (this.#own !== 'open') return
+    this.#unsent.push(unsent)
+    this.widen(0)
+  }
+
+  #deliver(): number {
+    const unread = this.#unread
+    let count = 0
+    while (!this.#isPaused && unread.length >= PREFIX_BYTES) {
+      const { bytes, start } = unread
+      const size = bytes.readUInt32BE(start + 1)
+      if (bytes[start] !== 0 || size > MESSAGE_BYTES_MAX) {
+        this.#ignore()
+        this.#events.misread(size > MESSAGE_BYTES_MAX ? tooLarge(size) : COMPRESSED)
+        break
+      }
+      if (unread.length < PREFIX_BYTES + size) break
+      unread.skip(PREFIX_BYTES + size)
+      count += 1
+      this.#events.message(bytes.subarray(start + PREFIX_BYTES, start + PREFIX_BYTES + size))
+    }
+    if (this.#isPaused) return count
+    if (this.#other === 'ending') {
+      this.#other = 'ended'
+      this.#events.finished()
+      this.#closeIfDone()
+    } else if (this.#other === 'open' && this.#owed >= CREDIT_BYTES) {
+      // Also for a part of a message, which may be larger than the window.
+      this.#carrier.write(numbersFrame(WINDOW_UPDATE, this.id, this.#owed))
+      this.#owed = 0
+    }
+    return count
+  }
+
+  #ignore(): void {
+    if (this.#other !== 'ended') this.#other = 'ignored'
+    this.#unread.skip(this.#unread.length)
+    this.#closeIfDone()
+  }
+
+  #closeIfDone(): void {
+    if (this.#own === 'ended' && this.#other === 'ended') this.#close('', null)
+    else if (this.#own === 'ended' && this.#other === 'ignored') this.#close('', NO_ERROR)
+  }
+
+  /** `reset`: the code that the other end is sent; null: it needs none. */
+  #close(why: string, reset: number | null): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#own = 'ended'
+    this.#ignore()
+    this.#unsent.length = 0
+    if (reset !== null && this.isKnown) this.#carrier.write(numbersFrame(RST_STREAM, this.id, reset))
+    this.#carrier.forget(this)
+    nextTick(() => this.#events.closed(why))
+  }
+}
+
+const COMPRESSED: Status = { code: status.INTERNAL, details: 'Received a compressed message' }
+
+function tooLarge(size: number): Status {
+  const details = `Received message larger than max (${size} vs ${MESSAGE_BYTES_MAX})`
+  return { code: status.RESOURCE_EXHAUSTED, details }
+}
