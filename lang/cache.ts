@@ -146,7 +146,7 @@ type ShapeFault = Pick<TokenError, 'code' | 'message' | 'at'>
 // suspect their leader after 150 ms.
 
 /** A program of up to this many tokens is parsed immediately even if it is invalid, which takes two or three passes. */
-const SMALL_TOKENS_MAX = 100
+const SMALL_TOKENS_MAX = 50
 /** A valid program is parsed immediately if its distinct statements have up to this many tokens. */
 const PARSED_TOKENS_HERE_MAX = 150
 /** Repeated statements count too: copying and compiling this many tokens takes as long as parsing one. */

@@ -65,7 +65,10 @@ const DROPPED = 'Connection dropped'
 
 /**
  * One end of an HTTP/2 connection that carries gRPC streams, directly on a socket. A small message takes one system call, and
- * a fraction of the code that `node:http2` and grpc-js run for it; see docs/internals/performance.md.
+ * a fraction of the code that `node:http2` and grpc-js run for it.
+ *
+ * With `node:http2` on both ends instead, 64 callers in 8 processes complete a sixth fewer transactions, and a leader cannot send
+ * heartbeats during a long program. "What a frame costs" in docs/internals/performance.md has the measurement.
  */
 export class Http2Connection implements Carrier {
   isReady = false
