@@ -163,12 +163,12 @@ describe('a large new shape', () => {
     expect(jobOf(new ProgramCache(2 ** 20).prepare(wrong))).toMatchObject({ type: 'parse' })
   })
 
-  test('is parsed here up to about 150 tokens if it is valid, and up to 100 otherwise', () => {
+  test('is parsed here up to about 150 tokens if it is valid, and up to 50 otherwise', () => {
     const prepare = (items: number, end: string) => new ProgramCache(0).prepare(`x = [${'1,'.repeat(items)}${end}`)
     expect(prepare(70, '];')).toHaveProperty('run')
     expect(prepare(71, '];')).toHaveProperty('shape')
-    expect(() => prepare(48, ';')).toThrow(LanguageError)
-    expect(prepare(49, ';')).toHaveProperty('shape')
+    expect(() => prepare(23, ';')).toThrow(LanguageError)
+    expect(prepare(24, ';')).toHaveProperty('shape')
   })
 
   test('is parsed here by compile', () => {
