@@ -29,7 +29,7 @@ const MAY_IMPORT = {
   'node/shared': ['proto', ...VALUES, ...RECORDS],
   'node/codec': NODE_BASICS,
   'node/access': ['proto', ...VALUES],
-  'node/store': [...NODE_BASICS, 'node/access'],
+  'node/store': [...NODE_BASICS, 'node/access', 'node/core/{assert,invariants}.ts'],
   'node/watch': ['proto', 'node/shared'],
   'node/distance': [...NODE_BASICS, 'node/{exec,peer}/index.ts'],
   // Only the executor, the parser and the engine on PostgreSQL run programs. Only the engine runs the core.

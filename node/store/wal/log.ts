@@ -5,7 +5,7 @@
 export interface WriteAheadLog {
   /**
    * Adds a record. Calls `durable`, never before this call returns, when this record and all earlier ones are on the
-   * disk. Records that wait at the same time become durable together.
+   * disk. Records that wait at the same time become durable together. Call the callbacks in the order of their records.
    */
   append(record: Uint8Array, durable: () => void): void
   /** Calls `run` when no record is waiting, perhaps before this call returns. `position` is then behind all records. */
