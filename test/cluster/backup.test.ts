@@ -291,9 +291,11 @@ describe('client restore', () => {
   it('refuses programs until it is complete, and can be undone', () =>
     withCluster([], async (cluster, db) => {
       await beginRestore(cluster, file)
-      for (const call of [db.get('key 000000001', { timeoutMs: 500 }), db.put('k', 1, { timeoutMs: 500 })]) {
+      // One at a time, and the write first: after a rejection, the client itself drops calls that have waited long for a session.
+      const options = { timeoutMs: 500 }
+      for (const call of [() => db.put('k', 1, options), () => db.get('key 000000001', options)]) {
         const why = /^no program can run until the restore of a backup is completed, 1000 of 10000 entries are there/
-        await expect(call).rejects.toMatchObject({
+        await expect(call()).rejects.toMatchObject({
           code: 'overloaded',
           outcome: 'none',
           message: expect.stringMatching(why),
