@@ -2,7 +2,7 @@ import { bind } from './compile/bind.ts'
 import { type Shape, shapeOfTree } from './compile/shape.ts'
 import { blaming } from './diagnostics/blame.ts'
 import { type Note, notesOf } from './diagnostics/notes.ts'
-import { exceeded } from './errors.ts'
+import { exceeded, TokenError } from './errors.ts'
 import { limits } from './limits.ts'
 import { parseShape, treeOf } from './parse/parse.ts'
 import { scan } from './parse/scan.ts'
@@ -91,17 +91,27 @@ export class BoundProgram implements Program {
 
   run(view: ProgramView, parameters: ReadonlyMap<string, Value>, options: RunOptions = {}): RunResult {
     return blaming(this.text, false, () => {
-      const { facts, perform } = this.#compiled
+      const { facts } = this.#compiled
       const checked = checkParameters(parameters, facts)
       if (options.guard !== undefined) checkKnownKeys(options.guard, facts, this.#literals, checked)
-      const frame = new Frame(facts, this.#literals, checked, view, options)
+      const frame = new Frame(facts, this.#literals, checked, view, options, false)
       try {
-        perform(frame)
-        return this.#result(frame, options.omitsReads === true ? NO_READS : this.#reads(frame))
-      } finally {
-        options.onCost?.(frame.cost)
+        return this.#execute(frame, options)
+      } catch (error) {
+        const isBeyondLimit = error instanceof TokenError && error.code === 'limit_exceeded'
+        if (!isBeyondLimit || frame.ownedDeleted === 0 || options.ownedMax === undefined) throw error
+        return this.#execute(new Frame(facts, this.#literals, checked, view, options, true), options)
       }
     })
+  }
+
+  #execute(frame: Frame, options: RunOptions): RunResult {
+    try {
+      this.#compiled.perform(frame)
+      return this.#result(frame, options.omitsReads === true ? NO_READS : this.#reads(frame))
+    } finally {
+      options.onCost?.(frame.cost)
+    }
   }
 
   #reads(frame: Frame): RunResult['reads'] {
@@ -115,12 +125,13 @@ export class BoundProgram implements Program {
   }
 
   #result(frame: Frame, reads: RunResult['reads']): RunResult {
-    const { hasAborted, value } = frame
+    const { hasAborted, value, writes, deferred } = frame
     const status = hasAborted ? 'aborted' : 'committed'
     let bytes = valueBytes(value)
     for (const [key, read] of reads) bytes += Buffer.byteLength(key) + valueBytes(read) + READ_BYTES
     if (bytes > limits.resultBytesMax) throw exceeded('resultBytesMax', `a result of ${bytes} bytes`, bytes, undefined)
-    return { reads, status, value, writes: hasAborted ? NO_WRITES : frame.writes }
+    if (hasAborted) return { reads, status, value, writes: NO_WRITES }
+    return deferred === undefined ? { reads, status, value, writes } : { reads, status, value, writes, deferred }
   }
 }
 

@@ -95,6 +95,16 @@ return [found, revisions${hasEnds ? ', ends' : ''}];
 `
 }
 
+/**
+ * A page wraps each value in three lists, which the most deeply nested values do not fit into. This variant of a page's
+ * program returns the values in the result's `reads` instead. Undefined if the program returns no stored values.
+ */
+function withValuesInReads(text: string): string | undefined {
+  if (!text.includes('found = scan ')) return undefined
+  const move = 'keys = []; for key, value in found { get key; keys = append(keys, [key, null]); }'
+  return text.replace('return [found,', `${move} return [keys,`)
+}
+
 /** Decodes an entry for the caller. */
 export function decodeEntry({ key, value, revision }: FoundEntry): ScanEntry {
   return withJson({ key, value: decodeValue(value), revision })
@@ -135,6 +145,7 @@ export async function* scanPages(
 ): AsyncGenerator<Page, void, undefined> {
   const { from, to, limit = Number.POSITIVE_INFINITY } = range
   const bounds = isBounded(range) ? { from: encodeValue(from ?? null, 'from'), to: encodeValue(to ?? null, 'to') } : {}
+  let [program, fallback] = [text, withValuesInReads(text)]
   let after = range.after ?? null
   let left = limit
   let size: number = LIMITS.pageEntriesMax
@@ -144,10 +155,14 @@ export async function* scanPages(
     const parameters = { prefix: encodeValue(prefix, 'prefix'), ...bounds, after: encodeValue(after, 'after') }
     let answer: ProgramResult
     try {
-      const page = request(programOf(text, { ...parameters, limit: encodeValue(asked, 'limit') }))
+      const page = request(programOf(program, { ...parameters, limit: encodeValue(asked, 'limit') }))
       answer = await (isBounded(range) ? needing('scans with from, to or reverse', page) : page)
     } catch (error) {
-      if (!(error instanceof DecreeError) || error.code !== 'limit_exceeded' || asked === 1) throw error
+      if (!(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
+      if (asked === 1) {
+        if (fallback === undefined) throw error
+        ;[program, fallback] = [fallback, undefined]
+      }
       // Retries with fewer entries. `most` then doubles per page, because later entries may be small.
       most = Math.max(1, Math.floor(asked / 4))
       size = most
@@ -173,6 +188,7 @@ function fittingOf(entries: readonly FoundEntry[]): number {
 
 function entriesOf(answer: ProgramResult): readonly FoundEntry[] {
   const [found, revisions, ends] = listOf(answer.value.value)
+  const reads = new Map(answer.value.reads.map(({ key, value }) => [key, value]))
   const numbers = listOf(revisions)
   const times = ends === undefined ? [] : listOf(ends)
   return listOf(found).map((pair, index) => {
@@ -181,6 +197,6 @@ function entriesOf(answer: ProgramResult): readonly FoundEntry[] {
     const revision = asInt(numbers[index])
     if (key === undefined || value === undefined || revision === undefined) throw unexpected('a scan')
     const end = asInt(times[index])
-    return { key, value, revision, expiresMs: end === undefined ? undefined : Number(end) }
+    return { key, value: reads.get(key) ?? value, revision, expiresMs: end === undefined ? undefined : Number(end) }
   })
 }

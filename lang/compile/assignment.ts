@@ -29,7 +29,9 @@ export function compileAssignment(assignment: Assignment, facts: Facts): (frame:
   const changed = (old: Value, right: Value, frame: Frame): Value => {
     if (apply === null) return right
     frame.step(at)
-    return apply(old, right, at, frame.spend)
+    const result = apply(old, right, at, frame.spend)
+    frame.nullJoins?.record(old, right, result)
+    return result
   }
   if (steps.length === 0) {
     return (frame) => {

@@ -52,6 +52,8 @@ export interface Facts {
   readonly mapKeys: readonly (readonly MapKey[])[]
   /** Whether there is a statement that writes, even in a branch that never runs. */
   readonly canWrite: boolean
+  /** Whether there is a `delete scan`. */
+  readonly deletesRanges: boolean
   /** Whether there is a `ttl` or an `expires`, even in a branch that never runs. */
   readonly usesExpiry: boolean
   /** Places that may do something else than they seem to. */
@@ -78,6 +80,7 @@ class Checker {
     computedKeys: new Set<KeyUse['right']>(),
     mapKeys: [] as (readonly MapKey[])[],
     canWrite: false,
+    deletesRanges: false,
     usesExpiry: false,
   }
   /** The first use of each variable. It may come before the assignment in the text. */
@@ -115,6 +118,7 @@ class Checker {
         this.#facts.canWrite = true
         if (statement.key.type !== 'scan') return this.#key(statement.key, 'write')
         this.#facts.computedKeys.add('write')
+        this.#facts.deletesRanges = true
         return this.#expression(statement.key)
       case 'assignment':
         this.#assigned(statement.name)

@@ -103,7 +103,16 @@ function compileLifetime(ttl: Expression | null, facts: Facts): (frame: Frame) =
 
 function compileDeleteAll(scan: Scan, facts: Facts): Perform {
   const { at } = scan
-  const range = compileRange(scan, (part) => compileExpression(part, facts))
+  const range = compileRange(scan, (part) => {
+    const evaluate = compileExpression(part, facts)
+    if (part.type === 'literal' || part.type === 'parameter') return evaluate
+    const role = part === scan.prefix ? 'the prefix of delete scan' : 'a bound of delete scan'
+    return (frame) => {
+      const operand = evaluate(frame)
+      frame.nullJoins?.check(operand, role, part.at)
+      return operand
+    }
+  })
   return (frame) => {
     frame.step(at)
     const [keys, most] = range(frame)

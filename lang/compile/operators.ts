@@ -29,7 +29,9 @@ export function compileChain({ first, terms }: Sum | Product, compile: Compile):
     for (const { apply, operand, at } of compiled) {
       const right = operand(frame)
       frame.step(at)
-      result = apply(result, right, at, frame.spend)
+      const left = result
+      result = apply(left, right, at, frame.spend)
+      frame.nullJoins?.record(left, right, result)
     }
     return result
   }

@@ -34,20 +34,24 @@ export function compileRange(
   const most = limit === null ? null : compile(limit)
   return (frame) => {
     const common = checkedKey(start(frame), prefixProblem, 'the prefix of a scan', prefix.at)
-    const range = rangeOf(common, from(frame, common), to(frame, common), after(frame, ''), isReverse)
-    return [range, most === null ? null : countOf(most(frame), limit?.at ?? at)]
+    const [first, end, last] = [from(frame, common), to(frame, common), after(frame, '')]
+    const count = most === null ? null : countOf(most(frame), limit?.at ?? at)
+    // No text is before the empty one.
+    return [rangeOf(common, first ?? '', end ?? '', last ?? '', isReverse), end === '' ? 0 : count]
   }
 }
 
-/** Evaluates a bound of a scan to a key that begins with `prefix`, or to an empty string if there is no bound. */
-type Bound = (frame: Frame, prefix: string) => string
+/** Evaluates a bound of a scan to a key that begins with `prefix`. An empty text stays empty, and null means no bound. */
+type Bound = (frame: Frame, prefix: string) => string | null
 
 function compileBound(part: Expression | null, role: string, compile: Compile): Bound {
-  if (part === null) return () => ''
+  if (part === null) return () => null
   const { at } = part
   const evaluate = compile(part)
   return (frame, prefix) => {
-    const text = checkedKey(evaluate(frame) ?? '', prefixProblem, role, at)
+    const value = evaluate(frame)
+    if (value === null) return null
+    const text = checkedKey(value, prefixProblem, role, at)
     return text === '' ? '' : checkedKey(prefix + text, prefixProblem, `${role}, with the prefix,`, at)
   }
 }

@@ -7,6 +7,7 @@ import { DECODED_RATIO_MAX, decodedBytes, spendRead, valueBytes } from '../size.
 import type { Value } from '../value.ts'
 import { compareKeys, type Spend, spendBytes, tooDeep } from '../values.ts'
 import { checkRead, checkScan, checkWrite } from './guard.ts'
+import { NullJoins } from './null-joins.ts'
 import { firstIndex, OwnKeys } from './own-keys.ts'
 import { Ownership } from './ownership.ts'
 import type { Guard, ProgramView, RunOptions, ScanRange, ViewEntry, Written } from './run.ts'
@@ -24,6 +25,12 @@ export class Frame implements CallContext {
   readonly parameters: ReadonlyMap<string, Value>
   readonly nowMs: number
   readonly writes = new Map<string, Written>()
+  /** Undefined if the program has no `delete scan`. */
+  readonly nullJoins: NullJoins | undefined
+  /** The deleted owners whose keys are left for later transactions. Undefined: keys are deleted with their owners. */
+  readonly deferred: Set<string> | undefined
+  /** The number of keys that were deleted, or were about to be, because their owners were. */
+  ownedDeleted = 0
   /** The cost so far. */
   cost = 0
   /** The value of `return` or `abort`; null without one. */
@@ -40,6 +47,7 @@ export class Frame implements CallContext {
   /** The sorted keys of `writes`; undefined until a scan needs them. May contain keys that `writes` has lost. */
   #ownKeys: OwnKeys | undefined = undefined
   readonly #costMax: number
+  readonly #ownedMax: number
   readonly #onProgress: (() => void) | undefined
   /** Beyond this cost, the program reports its progress or has reached `#costMax`. */
   #checkAt: number
@@ -47,18 +55,22 @@ export class Frame implements CallContext {
   /** The current token, for errors. */
   #at: number | undefined = undefined
 
-  /** `facts` belong to the program, `literals` to its text. */
+  /** `facts` belong to the program, `literals` to its text. `defers`: see `deferred`. */
   constructor(
     facts: Facts,
     literals: readonly Value[],
     parameters: ReadonlyMap<string, Value>,
     view: ProgramView,
     options: RunOptions,
+    defers: boolean,
   ) {
     this.variables = new Array<Value | undefined>(facts.variables.size)
     this.owned = facts.changed.size === 0 ? NONE_OWNED : []
     this.literals = literals
     this.parameters = parameters
+    this.nullJoins = facts.deletesRanges ? new NullJoins() : undefined
+    this.deferred = defers ? new Set() : undefined
+    this.#ownedMax = options.ownedMax ?? Number.POSITIVE_INFINITY
     this.#view = view
     this.nowMs = options.nowMs ?? 0
     this.#uuid = options.uuid
@@ -131,7 +143,10 @@ export class Frame implements CallContext {
     return entry.created ?? (entry.version === 0 ? this.#revisionOf(entry) : undefined)
   }
 
-  /** What is known of a key. Properties that it lacks are left out, and so is `created` if it is not known. */
+  /**
+   * What is known of a key. Properties that it lacks are left out, and so is `created` if it is not known. An owner that the
+   * program may not read is an empty string, so that the key does not look permanent.
+   */
   entry(key: string, at: number): Value {
     const entry = this.#entry(key, at)
     if (entry === undefined || entry.value === null) return null
@@ -141,7 +156,7 @@ export class Frame implements CallContext {
     // In the order of their names, as in all maps.
     if (created !== undefined) properties.set('created', BigInt(created))
     if (expiresMs !== undefined) properties.set('expires', BigInt(expiresMs))
-    if (owner !== undefined) properties.set('owner', owner)
+    if (owner !== undefined) properties.set('owner', this.#guard?.mayRead(owner) === false ? '' : owner)
     properties.set('revision', BigInt(this.#revisionOf(entry)))
     properties.set('value', value)
     properties.set('version', BigInt(version))
@@ -159,7 +174,12 @@ export class Frame implements CallContext {
     this.#at = at
     this.#count(costs.get)
     if (this.#guard !== undefined) checkRead(this.#guard, key, at)
-    return this.writes.get(key) ?? this.#known(key).before
+    return this.#visible(this.writes.get(key) ?? this.#known(key).before)
+  }
+
+  /** Hides the keys of deferred owners. */
+  #visible<T extends Written>(entry: T | undefined): T | undefined {
+    return entry?.owner !== undefined && this.deferred?.has(entry.owner) === true ? undefined : entry
   }
 
   /** Adds a key to the result whose `get` is in the text but may not have run. The cost is the same. */
@@ -186,6 +206,7 @@ export class Frame implements CallContext {
 
   #ownedBy(owner: string): Iterable<string> {
     if (this.#view.owned === undefined && this.#ownership === undefined) return NONE
+    if (this.deferred?.has(owner) === true) return NONE
     this.#ownership ??= new Ownership(this.#view, this.#ownerOf)
     return this.#ownership.of(owner)
   }
@@ -200,6 +221,7 @@ export class Frame implements CallContext {
   put(key: string, value: Value, at: number, lifetime: Lifetime = null): void {
     this.#at = at
     if (this.#guard !== undefined) checkWrite(this.#guard, key, at)
+    if (value !== null && this.deferred?.has(key) === true) throw recreatedTooSoon(key, at)
     if (typeof lifetime === 'object' && lifetime !== null && value !== null) {
       // What an owner owns makes it dearer to delete.
       if (this.#guard !== undefined) checkWrite(this.#guard, lifetime.owner, lifetime.at)
@@ -207,7 +229,19 @@ export class Frame implements CallContext {
       this.#ownership.add(lifetime.owner, this.#entry(lifetime.owner, lifetime.at), key, lifetime.at)
     }
     this.#write(key, value, at, lifetime)
-    if (value === null) for (const owned of this.#ownedBy(key)) this.#write(owned, null, at, null)
+    if (value === null) this.#deleteOwned(key, at)
+  }
+
+  #deleteOwned(owner: string, at: number): void {
+    for (const key of this.#ownedBy(owner)) {
+      // An owner that this transaction has created has only the keys that it has written.
+      if (this.deferred !== undefined && this.#known(owner).before !== undefined) return void this.deferred.add(owner)
+      this.ownedDeleted += 1
+      if (this.deferred === undefined && this.ownedDeleted > this.#ownedMax) {
+        throw new TokenError('limit_exceeded', `the deleted keys own more than ${this.#ownedMax} keys`, at)
+      }
+      this.#write(key, null, at, null)
+    }
   }
 
   #write(key: string, value: Value, at: number, lifetime: Lifetime): void {
@@ -230,7 +264,7 @@ export class Frame implements CallContext {
     if (this.#patchBytes > limits.patchBytesMax) {
       throw exceeded('patchBytesMax', `writing ${this.#patchBytes} bytes`, this.#patchBytes, at)
     }
-    this.writes.set(key, value === null ? DELETED : this.#written(value, own ?? before, lifetime))
+    this.writes.set(key, value === null ? DELETED : this.#written(value, this.#visible(own ?? before), lifetime))
     if (own === undefined) this.#ownKeys?.add(key)
   }
 
@@ -320,8 +354,7 @@ export class Frame implements CallContext {
    */
   #show(key: string, entry: ViewEntry | undefined, take: Take, isOwn = true): boolean {
     this.#spendOnScan(costs.entry)
-    const value = (isOwn ? this.writes.get(key) : undefined)?.value
-    const shown = value === undefined ? (entry?.value ?? null) : value
+    const shown = this.#visible((isOwn ? this.writes.get(key) : undefined) ?? entry)?.value ?? null
     if (shown === null) return false
     take(key, spendRead(shown, this.#spendOnScan), entry)
     return true
@@ -351,6 +384,11 @@ const PROGRESS_UNITS = 4_000
 
 const DOES_TOO_MUCH = ': the program does too much; split it into several transactions'
 const READS_TOO_MUCH = ': the program reads too much; read fewer entries at a time, by scan prefix after key limit n'
+
+function recreatedTooSoon(owner: string, at: number): TokenError {
+  const problem = `${JSON.stringify(owner)} owns too many keys to be deleted and written again in one transaction`
+  return new TokenError('limit_exceeded', `${problem}; use two transactions`, at)
+}
 
 type Take = (key: string, value: Value, before: ViewEntry | undefined) => void
 

@@ -30,6 +30,15 @@ describe('a key with an owner', () => {
     expect(memory.run(text).value).toEqual([])
   })
 
+  test('names its owner only to a program that may read the owner', () => {
+    const ownerFor = (readable: readonly string[]) => {
+      const guard = { mayRead: (key: string) => readable.includes(key), mayScan: () => false, mayWrite: () => false }
+      return store().run('return entry("a").owner;', {}, { guard }).value
+    }
+    expect(ownerFor(['a', 'session'])).toBe('session')
+    expect(ownerFor(['a'])).toBe('')
+  })
+
   test('is looked at only until the program costs too much', () => {
     let seen = 0
     const memory = store()

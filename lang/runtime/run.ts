@@ -59,6 +59,8 @@ export interface RunResult {
   readonly reads: ReadonlyMap<string, Value>
   /** Leaves out keys that existed neither before nor after the transaction. */
   readonly writes: ReadonlyMap<string, Written>
+  /** Deleted owners whose keys are not in `writes`; the caller must delete those. See `RunOptions.ownedMax`. */
+  readonly deferred?: ReadonlySet<string>
 }
 
 /** What a program may do. A key is checked before it is looked up, so an error tells nothing about the data. */
@@ -78,6 +80,11 @@ export interface RunOptions {
   readonly guard?: Guard
   /** The cost at which the program is stopped. Default: `limits.costMax`. */
   readonly costMax?: number
+  /**
+   * The number of owned keys that the program deletes with their owners. With more, or if deleting them exceeds a limit, the
+   * program runs again and leaves them to the caller (`RunResult.deferred`). Default: it deletes all of them, or fails.
+   */
+  readonly ownedMax?: number
   /** The result of `now()`, in milliseconds since 1970. Default: 0. */
   readonly nowMs?: number
   /** Returns a new id for each `uuid()`. Without it `uuid()` is an error. */
@@ -86,6 +93,6 @@ export interface RunOptions {
   readonly omitsReads?: boolean
   /** Called whenever the cost has grown by a few thousand units. */
   readonly onProgress?: () => void
-  /** Called once with the cost of the execution, however it ended. */
+  /** Called with the cost of each execution, however it ended. */
   readonly onCost?: (cost: number) => void
 }

@@ -5,13 +5,14 @@ import type { WatchBegin } from '../../proto/gen/decree/v1/store.ts'
 import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
-import { callerOf, type Gatekeeper } from '../access/index.ts'
+import { ANYBODY, callerOf, type Gatekeeper, type Holder } from '../access/index.ts'
 import { asBuffer } from '../codec/records.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import type { ServedCall, WatchService } from '../watch/index.ts'
 import type { StreamCall } from './answer-stream.ts'
 import { readerOf } from './frame-reader.ts'
+import { withoutHiddenOwners } from './hidden-owners.ts'
 
 /** A `WatchRequest` that is carried out in steps. The result is a sentence if the request is malformed. */
 type Request = Generator<void, string | null, void>
@@ -41,8 +42,12 @@ export class WatchCalls {
     if (this.#isClosed) return refuse(status.UNAVAILABLE, STOPPING)
     const watches = this.#watches
     let isGreeted = false
+    let guard = this.#holderOf(call)?.guard
     const stream = watches.accept({
-      write: (response, written) => {
+      write: (shared, written) => {
+        // A token that has become invalid keeps its limits until its call is closed.
+        guard = this.#holderOf(call)?.guard ?? guard
+        const response = guard === undefined ? shared : withoutHiddenOwners(shared, guard)
         const { cluster } = watches
         if (isGreeted || cluster === undefined) return call.write(asBuffer(response), written)
         isGreeted = true
@@ -100,9 +105,13 @@ export class WatchCalls {
     })
   }
 
-  #mayWatch({ metadata }: StreamCall, prefix: string): boolean {
-    if (metadata === undefined || this.#gatekeeper === null) return true
-    const holder = this.#gatekeeper.holderOf(callerOf(metadata))
+  /** Null if the call's token is not valid. */
+  #holderOf({ metadata }: StreamCall): Holder | null {
+    return metadata === undefined || this.#gatekeeper === null ? ANYBODY : this.#gatekeeper.holderOf(callerOf(metadata))
+  }
+
+  #mayWatch(call: StreamCall, prefix: string): boolean {
+    const holder = this.#holderOf(call)
     return holder !== null && holder.guard?.mayScan(prefix) !== false
   }
 

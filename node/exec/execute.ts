@@ -3,11 +3,12 @@ import type { TokenGuard } from '../access/index.ts'
 import { isOfKind, sessionName } from '../codec/session-name.ts'
 import { withTraits } from '../store/index.ts'
 import { admission } from './access.ts'
-import { mayTrack, refusalOfEntries } from './features.ts'
+import { FEATURES, mayTrack, refusalOfEntries, refusalOfFeature } from './features.ts'
 import type { ExecutionContext } from './host.ts'
 import { type Layers, resultBytes, sessionBytes } from './layers.ts'
 import type { ExecutorOptions } from './options.ts'
 import { ownSession } from './own-session.ts'
+import { marked, stoppingAt } from './owner-deletion.ts'
 import type { Work } from './queue.ts'
 import { isAnsweredByRecord } from './recorded.ts'
 import { overloaded } from './refusals.ts'
@@ -23,7 +24,7 @@ import { hasEnded, NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded } from './u
 /**
  * Executes a request on top of the term's layers. Its response waits for the events that make it certain. Returns false
  * if the request does not fit into the batch being built; then nothing has happened, and it must be executed again for
- * the next batch. Throws `Interrupted`, also without any effect, if it must be executed again in the next turn.
+ * the next batch. Throws `Interrupted`, also without any effect, if it must be executed again later.
  */
 export function execute(term: Term, work: Work, nowMs: number, context: ExecutionContext): boolean {
   const { request, program } = work
@@ -120,7 +121,23 @@ function write(
   if (context.shortage !== null && grows(ran.writes, keptBytes(ran, context), term.layers, guard)) {
     return refuse(term, request, context.shortage, respond, context)
   }
-  return record(term, request, number, ran, respond, context)
+  return record(term, request, number, withMarks(ran, term.layers, context.options), respond, context)
+}
+
+/** Replaces the deletes of deferred owners with their marks. `KeyExpiry` deletes them after their keys. */
+function withMarks(ran: Ran, layers: Layers, { batchBytesMax }: ExecutorOptions): Ran {
+  if (ran.deferred === undefined) return ran
+  const writes = new Map(ran.writes)
+  let { bytes } = ran
+  for (const owner of ran.deferred) {
+    const entry = layers.get(owner)
+    if (entry === undefined) throw new Error(`the deferred owner ${JSON.stringify(owner)} does not exist`)
+    writes.set(owner, marked(entry))
+    bytes += entryBytes(owner, entry.value)
+    // `record` rejects the transaction, so the other owners need not be read.
+    if (bytes > batchBytesMax) break
+  }
+  return { result: ran.result, writes, bytes }
 }
 
 function read(
@@ -188,10 +205,17 @@ function runCall(
   }
   if (context.keepAlive !== undefined) given.onProgress = context.keepAlive
   if (costMax !== undefined) given.costMax = costMax
-  if (guard === undefined) return run(program, layers, call.parameters, given)
-  given.guard = guard
-  layers.heads.allow(options.headsBytesMax)
-  return run(program, layers.guardedBy(guard), call.parameters, given)
+  if (program.canWrite && mayDefer(layers, context)) given.ownedMax = options.ownedMax
+  if (guard !== undefined) {
+    given.guard = guard
+    layers.heads.allow(options.headsBytesMax)
+  }
+  const view = guard === undefined ? layers : layers.guardedBy(guard)
+  return run(program, stoppingAt(layers.markedOwners, view), call.parameters, given)
+}
+
+function mayDefer(layers: Layers, { memberBelow }: ExecutionContext): boolean {
+  return layers.owned !== undefined && refusalOfFeature(FEATURES.deferredDeletes, layers.view, memberBelow) === null
 }
 
 /** Adds an execution and its result to the batch being built, if they fit. */

@@ -12,10 +12,12 @@ import type { Batch, ChangeContext, ExecutionContext, ExecutorHost } from './hos
 import type { HeldResponse } from './layers.ts'
 import { DEFAULT_EXECUTOR_OPTIONS, type ExecutorOptions } from './options.ts'
 import { inOwnSession } from './own-session.ts'
+import { MARKED_MS, OwnerBeingDeleted } from './owner-deletion.ts'
 import { Preparation } from './preparation.ts'
 import { type ProgramLoad, ProgramLoads } from './program-loads.ts'
 import { type WaitingWork, type Work, WorkQueue } from './queue.ts'
 import { type Leader, overloaded, refusalByPace } from './refusals.ts'
+import { withOpenEnds } from './released-etcd.ts'
 import { failed, type Request, type Respond, type TokenRequest } from './requests.ts'
 import { type RestorePiece, restorePiece, undoRestore } from './restore.ts'
 import { isUnderWay } from './restore-record.ts'
@@ -53,6 +55,8 @@ export class Executor {
   readonly #expiryBudget: TimeBudget
   readonly #room: WaitingRoom
   readonly #queue: WorkQueue
+  /** Requests that have met an owner which is being deleted. */
+  readonly #blocked: WorkQueue
   readonly #preparation: Preparation
   readonly #context: ExecutionContext & { shortage: string | null }
   #mode: Mode = { type: 'follower', leader: null }
@@ -73,6 +77,7 @@ export class Executor {
     this.#expiryBudget = new TimeBudget(this.#options.turnMsMax, host.workClock)
     this.#room = new WaitingRoom(this.#options.queueMax, this.#options.queueBytesMax)
     this.#queue = new WorkQueue(this.#room)
+    this.#blocked = new WorkQueue(this.#room)
     const compiler = new Compiler(programs ?? new ProgramCache(this.#options.programCacheBytes))
     this.#preparation = new Preparation(compiler, this.#room, {
       answer: (respond, response) => this.#answer({ respond, response }),
@@ -133,7 +138,7 @@ export class Executor {
   /** Accepts a client's request. `nowMs`: the monotonic time, ms, on the same clock as the request's deadline. */
   submit(submitted: Request, respond: Respond, nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
-    const request = inOwnSession(submitted)
+    const request = withOpenEnds(inOwnSession(submitted))
     const mode = this.#mode
     // Redirect before compiling, so that a program sent from node to node is compiled only once.
     if (mode.type === 'follower') return this.#redirect(respond, mode.leader)
@@ -148,13 +153,14 @@ export class Executor {
         request.kind.type === 'program'
           ? { request, respond, program: null }
           : this.#preparation.prepare(request, respond)
-      return work === null ? undefined : this.#enqueue(work)
+      return work === null ? undefined : this.#enqueue(work, this.#queue)
     }
     budget.resume()
     const work = this.#preparation.prepare(request, respond)
     if (work !== null) {
       const isNext = mode.type === 'leading' && this.#queue.length === 0 && this.#canExecute(mode.term)
-      if (!isNext || !this.#execute(mode.term, work)) this.#enqueue(work)
+      const waitsIn = isNext ? this.#execute(mode.term, work) : this.#queue
+      if (waitsIn !== null) this.#enqueue(work, waitsIn)
     }
     budget.charge()
   }
@@ -238,6 +244,7 @@ export class Executor {
     const term = new Term(this.#view, slot, reproposed, this.#nowMs)
     term.layers.isWatched = this.#isWatched
     this.#mode = { type: 'leading', term }
+    this.#unblock()
     this.#drain(term)
   }
 
@@ -269,7 +276,7 @@ export class Executor {
     const { building } = term.layers
     building.timeMs = this.#timeMs(building.timeMs)
     this.#expiry.drop(term.layers, this.#options, term.restore)
-    term.keyExpiry.delete(term.layers, this.#options, this.#expiryBudget)
+    if (term.keyExpiry.delete(term.layers, this.#options, this.#expiryBudget)) this.#unblock()
     if (!isNeeded && building.count === 0 && building.sessions.size === 0) return null
     return term.seal(isLearnedByAll)
   }
@@ -310,7 +317,7 @@ export class Executor {
     const mode = this.#mode
     this.#mode = { type: 'follower', leader }
     if (mode.type === 'leading') this.#endTerm(mode.term, leader)
-    const waiting = [...this.#queue.takeAll(), ...this.#preparation.takeAll()]
+    const waiting = [...this.#blocked.takeAll(), ...this.#queue.takeAll(), ...this.#preparation.takeAll()]
     for (const { respond } of waiting) this.#redirect(respond, leader)
   }
 
@@ -348,8 +355,10 @@ export class Executor {
     const timeMs = this.#timeMs(term.layers.building.timeMs)
     this.#expiry.look(this.#view, timeMs, this.#options)
     const isRestoring = term.restore !== null && isUnderWay(term.restore)
-    const mayExpire = !isRestoring && this.#host.servedMs() >= this.#options.renewalMs
-    term.keyExpiry.look(this.#view, mayExpire ? timeMs : null)
+    // After an outage, clients get time to renew their keys. A marked owner cannot be renewed, so it does not wait.
+    const isRenewing = this.#host.servedMs() < this.#options.renewalMs
+    const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? MARKED_MS : null) : timeMs
+    term.keyExpiry.look(this.#view, isRestoring ? null : dueMs)
   }
 
   /** Whether nobody waits for the next calls of `expire`, so that they may come 100 ms late. */
@@ -360,9 +369,9 @@ export class Executor {
   }
 
   #expireWaiting(): void {
-    const expired = [...this.#queue.takeExpired(this.#nowMs), ...this.#preparation.takeExpired(this.#nowMs)]
-    for (const { respond } of expired) {
-      this.#answer({ respond, response: failed('timeout', 'the deadline passed before the request was executed') })
+    const response = failed('timeout', 'the deadline passed before the request was executed')
+    for (const place of [this.#blocked, this.#queue, this.#preparation]) {
+      for (const { respond } of place.takeExpired(this.#nowMs)) this.#answer({ respond, response })
     }
   }
 
@@ -380,11 +389,15 @@ export class Executor {
     return this.#mode.type === 'leading' ? this.#mode.term : null
   }
 
-  #enqueue(work: Work): void {
+  #enqueue(work: Work, queue: WorkQueue): void {
     const bytes = requestBytes(work.request)
     if (!this.#room.enter(work.request.session, bytes)) return this.#refuse(work.respond)
     const { request, respond, program } = work
-    this.#queue.push({ request, respond, program, bytes, parsed: null })
+    queue.push({ request, respond, program, bytes, parsed: null })
+  }
+
+  #unblock(): void {
+    for (const work of this.#blocked.takeAll()) this.#pushAgain(work, this.#queue)
   }
 
   /** Refuses a request because too many are waiting. */
@@ -409,14 +422,14 @@ export class Executor {
     return this.#view.mergePending?.(this.#budget) ?? true
   }
 
-  /** Returns false if the request had no effect and must be executed again later. */
-  #execute(term: Term, work: Work): boolean {
+  /** If the request had no effect and must be executed again later, returns the queue in which it should wait. */
+  #execute(term: Term, work: Work): WorkQueue | null {
     try {
       term.full = !execute(term, work, this.#nowMs, this.#context)
-      return !term.full
+      return term.full ? this.#queue : null
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error
-      return false
+      return error instanceof OwnerBeingDeleted ? this.#blocked : this.#queue
     }
   }
 
@@ -432,8 +445,13 @@ export class Executor {
         const waiting = this.#queue.removeFirst()
         if (waiting === undefined) break
         const work = this.#preparation.resume(waiting, this.#nowMs)
-        if (work !== null && !this.#execute(term, work))
-          this.#requeue(term, { ...work, bytes: waiting.bytes, parsed: null })
+        const waitsIn = work === null ? null : this.#execute(term, work)
+        if (work !== null && waitsIn !== null) {
+          const again = { ...work, bytes: waiting.bytes, parsed: null }
+          // A request that did not fit into the batch stays first. One that was interrupted lets the others go first.
+          if (term.full) waitsIn.putBack(again)
+          else this.#pushAgain(again, waitsIn)
+        }
         this.#budget.charge()
       }
     } finally {
@@ -441,11 +459,9 @@ export class Executor {
     }
   }
 
-  /** A request that did not fit into the batch stays first. One that was interrupted lets the others go first. */
-  #requeue(term: Term, work: WaitingWork): void {
-    if (term.full) return this.#queue.putBack(work)
+  #pushAgain(work: WaitingWork, queue: WorkQueue): void {
     this.#room.enterAgain(work.request.session, work.bytes)
-    this.#queue.push(work)
+    queue.push(work)
   }
 
   #sendAnswers(term: Term): void {

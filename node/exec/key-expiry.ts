@@ -3,6 +3,7 @@ import type { ReadView } from '../store/index.ts'
 import { Interrupted } from './heads.ts'
 import type { Layers } from './layers.ts'
 import type { ExecutorOptions } from './options.ts'
+import { marked } from './owner-deletion.ts'
 import { entryBytes } from './size.ts'
 
 /** Longer than a quiet leader waits for its next look, ms. */
@@ -42,15 +43,16 @@ export class KeyExpiry {
 
   /**
    * Deletes expired keys, and those that they own, in the layer being built, as one transaction after all others. Stops when
-   * `budget` is spent. The next `look` finds the remaining keys.
+   * `budget` is spent. The next `look` finds the remaining keys. Returns whether it has deleted a marked owner.
    */
-  delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): void {
+  delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): boolean {
     const dueMs = this.#dueMs
     // Reading the index would finish a merge without a pause.
-    if (dueMs === null || layers.view.mergePending?.(budget.renew()) === false) return
+    if (dueMs === null || layers.view.mergePending?.(budget.renew()) === false) return false
     this.#dueMs = null
-    const { building } = layers
+    const { building, markedOwners } = layers
     const revision = building.revision + 1
+    const markedBefore = [...markedOwners]
     layers.heads.allow(options.headsBytesMax)
     try {
       deleteDue(layers, dueMs, revision, options, budget.renew())
@@ -58,6 +60,7 @@ export class KeyExpiry {
       if (!(error instanceof Interrupted)) throw error
     }
     if (building.revision === revision) building.count += 1
+    return markedBefore.some((owner) => !markedOwners.has(owner))
   }
 }
 
@@ -83,7 +86,8 @@ function deleteDue(
     if (ending.size <= ownedMax) ending.add(key)
     let allBytes = 0
     for (const each of ending) allBytes += entryBytes(each, null)
-    const mayPart = allBytes > batchBytesMax / 2
+    const mayPart = ending.size > 1 && (!ending.has(key) || allBytes > batchBytesMax / 2)
+    if (mayPart && !layers.markedOwners.has(key) && !mark(key, layers, revision, batchBytesMax)) return
     for (const gone of ending) {
       const bytes = entryBytes(gone, null)
       if (building.bytes + (mayPart ? bytes : allBytes) > batchBytesMax) return
@@ -95,6 +99,19 @@ function deleteDue(
     }
     if (left <= 0 || budget.charge()) return
   }
+}
+
+/** Marks an owner before the first of its keys is deleted. Returns false if the batch is too full. */
+function mark(owner: string, layers: Layers, revision: number, batchBytesMax: number): boolean {
+  const { building } = layers
+  const entry = layers.get(owner)
+  if (entry === undefined) throw new Error(`the expiring owner ${JSON.stringify(owner)} does not exist`)
+  const bytes = entryBytes(owner, entry.value)
+  if (building.bytes + bytes > batchBytesMax) return false
+  layers.put(owner, { ...marked(entry), revision })
+  building.bytes += bytes
+  building.revision = revision
+  return true
 }
 
 function hasExpiring(view: ReadView, timeMs: number): boolean {

@@ -11,6 +11,7 @@ import {
   type ReplacedEntry,
 } from '../store/index.ts'
 import { Heads } from './heads.ts'
+import { MARKED_MS } from './owner-deletion.ts'
 import type { Respond, Response } from './requests.ts'
 import { FIELD_BYTES, NUMBER_BYTES } from './size.ts'
 
@@ -172,6 +173,7 @@ export function resultBytes(result: Uint8Array): number {
 export class Layers implements ProgramView {
   readonly view: ReadView
   readonly heads: Heads
+  readonly #markedOwners = new Set<string>()
   #chosen: Layer[] = []
   #flight: Layer | null
   #building: Layer
@@ -191,6 +193,18 @@ export class Layers implements ProgramView {
     this.#flight = reproposed === null ? null : Layer.decode(reproposed, slot, view)
     const below = this.#flight ?? view
     this.#building = new Layer(below.revision, below.timeMs)
+    for (const owner of view.expiring(MARKED_MS)) this.#markedOwners.add(owner)
+    for (const [key, entry] of this.#flight?.entries ?? []) this.#trackMark(key, entry)
+  }
+
+  /** The owners that are being deleted in several transactions; see `owner-deletion.ts`. */
+  get markedOwners(): ReadonlySet<string> {
+    return this.#markedOwners
+  }
+
+  #trackMark(key: string, { expiresMs }: PatchEntry): void {
+    if (expiresMs === MARKED_MS) this.#markedOwners.add(key)
+    else if (this.#markedOwners.size > 0) this.#markedOwners.delete(key)
   }
 
   /** The layer that is sealed or proposed and not yet chosen in this ballot. */
@@ -286,6 +300,7 @@ export class Layers implements ProgramView {
   put(key: string, entry: PatchEntry): void {
     this.#building.put(key, entry)
     this.heads.invalidate(key)
+    this.#trackMark(key, entry)
     if (entry.value !== null) this.#gaps.fill(key)
   }
 

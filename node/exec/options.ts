@@ -74,8 +74,8 @@ export interface ExecutorOptions {
    */
   readonly expiredMax: number
   /**
-   * An owner that expires with more keys than this is deleted after them, by several decrees. Default 4,000: about 40 ms of
-   * work.
+   * An owner with more keys than this is deleted after them, by several decrees (`owner-deletion.ts`). Default 4,000: about
+   * 40 ms of work.
    */
   readonly ownedMax: number
   /**

@@ -21,6 +21,8 @@ export interface Ran {
   readonly writes: ReadonlyMap<string, Written>
   /** Upper bound for the size of the writes in an encoded patch. */
   readonly bytes: number
+  /** See `RunResult.deferred`. */
+  readonly deferred?: ReadonlySet<string> | undefined
 }
 
 /** An execution without writes. */
@@ -49,7 +51,8 @@ export function run(
     let bytes = 0
     for (const [key, written] of writes) bytes += entryBytes(key, written.value, written.owner)
     const revision = writes.size > 0 ? view.revision + 1 : view.revision
-    return { result: { type: 'committed', revision, reads, value, complete: true }, writes, bytes }
+    const result = { type: 'committed', revision, reads, value, complete: true } as const
+    return { result, writes, bytes, deferred: ran.deferred }
   } catch (error) {
     // A failure of the store is not a result of the program: a node that cannot read its data must end.
     if (error instanceof StoreError || error instanceof Interrupted) throw error

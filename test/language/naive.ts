@@ -92,6 +92,8 @@ class Run {
   readonly #case: Case
   readonly #store: NaiveStore
   readonly #world: World
+  /** The strings that were built by adding null. */
+  readonly #withNull: Value[] = []
   readonly #variables = new Map<string, Value>()
   readonly #read: Set<string>
   readonly #facts: NaiveFacts
@@ -147,7 +149,7 @@ class Run {
       }
       case 'delete':
         if (statement.key.type === 'scan') {
-          for (const [key] of this.#found(statement.key)) this.#store.put(key, null)
+          for (const [key] of this.#found(statement.key, true)) this.#store.put(key, null)
         } else this.#store.put(this.#key(statement.key), null)
         return
       case 'assignment': {
@@ -176,7 +178,9 @@ class Run {
     const [index, ...rest] = left
     if (index === undefined) {
       if (statement.operator === '=') return right
-      return statement.operator === '+=' ? add(old, right, statement.at) : arithmetic('-', old, right, statement.at)
+      return statement.operator === '+='
+        ? this.#add(old, right, statement.at)
+        : arithmetic('-', old, right, statement.at)
     }
     const step = statement.steps[statement.steps.length - left.length] as Step
     const holder = old === null && typeof index !== 'bigint' ? new Map<string, Value>() : old
@@ -267,7 +271,7 @@ class Run {
         let total = this.#value(node.first)
         for (const { operator, operand, at } of node.terms) {
           const value = this.#value(operand)
-          total = operator === '+' ? add(total, value, at) : arithmetic('-', total, value, at)
+          total = operator === '+' ? this.#add(total, value, at) : arithmetic('-', total, value, at)
         }
         return total
       }
@@ -368,23 +372,37 @@ class Run {
     return found
   }
 
-  #found(node: Scan): [string, Value][] {
-    const prefix = this.#value(node.prefix)
+  #add(left: Value, right: Value, at: number): Value {
+    const sum = add(left, right, at)
+    const hasNull = [left, right].some((side) => side === null || this.#withNull.includes(side))
+    if (hasNull && typeof sum === 'string') this.#withNull.push(sum)
+    return sum
+  }
+
+  #found(node: Scan, isDelete = false): [string, Value][] {
+    const operand = (part: Expression): Value => {
+      const value = this.#value(part)
+      const isComputed = part.type !== 'literal' && part.type !== 'parameter'
+      if (isDelete && isComputed && this.#withNull.includes(value)) throw new NaiveFault('invalid_key', part.at)
+      return value
+    }
+    const prefix = operand(node.prefix)
     if (!isPrefix(prefix)) throw new NaiveFault('invalid_key', node.prefix.at)
-    const [from, to, after] = [node.from, node.to, node.after].map((bound): string => {
-      const text = bound === null ? '' : (this.#value(bound) ?? '')
+    const [from, to, after] = [node.from, node.to, node.after].map((bound): string | null => {
+      const text = bound === null ? null : operand(bound)
+      if (text === null) return null
       const isValid = isPrefix(text) && (bound === node.after || isPrefix(prefix + text))
       if (!isValid) throw new NaiveFault('invalid_key', bound?.at ?? node.at)
       return text
-    }) as [string, string, string]
-    const limit = node.limit === null ? undefined : this.#value(node.limit)
+    }) as [string | null, string | null, string | null]
+    const limit = node.limit === null ? undefined : operand(node.limit)
     const at = node.limit?.at ?? node.at
     if (limit !== undefined && typeof limit !== 'bigint') throw new NaiveFault('type_error', at)
     if (limit !== undefined && limit < 0n) throw new NaiveFault('invalid_argument', at)
     const found = this.#store.all().filter(([key]) => {
       const rest = key.slice(prefix.length)
-      const isInside = compareStrings(rest, from) >= 0 && (to === '' || compareStrings(rest, to) < 0)
-      const order = after === '' ? 1 : compareStrings(key, after) * (node.isReverse ? -1 : 1)
+      const isInside = compareStrings(rest, from ?? '') >= 0 && (to === null || compareStrings(rest, to) < 0)
+      const order = after === null || after === '' ? 1 : compareStrings(key, after) * (node.isReverse ? -1 : 1)
       return key.startsWith(prefix) && isInside && order > 0
     })
     if (node.isReverse) found.reverse()

@@ -1,6 +1,7 @@
 import { isOfKind } from '../../node/codec/session-name.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
 import { inOwnSession } from '../../node/exec/own-session.ts'
+import { MARKED_MS } from '../../node/exec/owner-deletion.ts'
 import { decodeResult } from '../../node/exec/results.ts'
 import { decodePatch, type Patch, type PatchEntry, type ReadView } from '../../node/store/index.ts'
 import { AccessTruth } from './access-truth.ts'
@@ -27,7 +28,11 @@ interface Written {
 /** What happens to keys that end by themselves. */
 type Event = Extract<
   WitnessName,
-  'expired key deleted' | 'owned key deleted with its owner' | 'expired key kept after an outage'
+  | 'expired key deleted'
+  | 'owned key deleted with its owner'
+  | 'expired key kept after an outage'
+  | 'owner expired in several decrees'
+  | 'delete of an owner finished by later decrees'
 >
 
 /** How long the session of a single request is kept, in ms. */
@@ -51,6 +56,8 @@ export class Decrees {
   readonly #answeredWhenForwarded = new WeakMap<Request, number>()
   /** When the keys that expire do so. */
   readonly #expiries = new Map<string, number>()
+  /** The same for the owners of the workload `owners`, which programs delete too. */
+  readonly #ownerExpiries = new Map<string, number>()
   /** The keys that have an owner, with it. */
   readonly #owned = new Map<string, string>()
   readonly #acked = new Map<string, number>()
@@ -87,6 +94,7 @@ export class Decrees {
     this.#access.add(slot, patch)
     this.#checkExpired(slot, patch)
     this.#checkOwned(slot, patch)
+    this.#checkMarked(slot, patch)
     this.#addSessions(slot, patch)
     this.#revision = revision
   }
@@ -198,6 +206,21 @@ export class Decrees {
     }
     for (const [key, owner] of this.#owned) {
       if (entries.get(owner)?.value === null) fail(`slot ${slot} deletes ${owner} and leaves ${key}, which it owns`)
+    }
+  }
+
+  /** Checks that an owner whose deletion has begun is never written again. */
+  #checkMarked(slot: number, { timeMs, entries }: Patch): void {
+    for (const [key, { value, expiresMs }] of entries) {
+      if (!key.startsWith('owner ')) continue
+      const beforeMs = this.#ownerExpiries.get(key)
+      if (expiresMs === undefined) this.#ownerExpiries.delete(key)
+      else this.#ownerExpiries.set(key, expiresMs)
+      if (beforeMs === MARKED_MS && value !== null) fail(`slot ${slot} writes ${key}, whose deletion has begun`)
+      if (beforeMs === undefined || expiresMs !== MARKED_MS) continue
+      this.#saw(
+        beforeMs <= timeMs ? 'owner expired in several decrees' : 'delete of an owner finished by later decrees',
+      )
     }
   }
 

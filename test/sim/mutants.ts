@@ -648,6 +648,24 @@ export const MUTANTS: readonly Mutant[] = [
     '',
   ),
   mutant(
+    'programs see a half-deleted owner',
+    'node/exec/owner-deletion.ts',
+    'owners.has(entry?.owner ?? key)',
+    'owners.has(key) && entry !== undefined',
+  ),
+  mutant(
+    'a new leader forgets a half-deleted owner',
+    'node/exec/layers.ts',
+    'for (const owner of view.expiring(MARKED_MS)) this.#markedOwners.add(owner)',
+    '',
+  ),
+  mutant(
+    'expiry does not mark a half-deleted owner',
+    'node/exec/key-expiry.ts',
+    'if (mayPart && !layers.markedOwners.has(key) && ',
+    'if (false && ',
+  ),
+  mutant(
     'keys expire right after an outage',
     'node/exec/executor.ts',
     'this.#host.servedMs() >= this.#options.renewalMs',

@@ -4,6 +4,7 @@ import { judge } from '../check/judge.ts'
 import type { Random as Randomness } from '../support/random.ts'
 import { Random } from '../support/random.ts'
 import { type Call, type Count, type Seen, WORKLOADS, type Workload } from '../workload/index.ts'
+import { ownersWorkload } from '../workload/owners.ts'
 import { Client } from './client.ts'
 import { Failure } from './failure.ts'
 import { type Machine, SERVE_MS } from './machine.ts'
@@ -79,6 +80,8 @@ class Run {
     for (const { disk } of this.#world.machines) disk.manners.commitMs = commitMs
     this.#workloads = WORKLOADS.filter(() => this.#random.chance(0.5)).map((make) => make())
     if (this.#workloads.length === 0) this.#workloads = [this.#random.pick(WORKLOADS)()]
+    if (bounds.ownedMax === 1 && random.stream('owners').chance(0.5))
+      this.#workloads = [...this.#workloads, ownersWorkload()]
     this.#clients = Array.from(
       { length: clients },
       (_, n) => new Client(`c${n + 1}`, this.#world, manners, random.stream(`c${n + 1}`)),

@@ -27,6 +27,8 @@ interface Connection {
   /** Time at which the latest message arrives. */
   arrivesAt: number
   heardAt: number
+  /** Whether a batch has arrived. Before that, the revision of a response says nothing about the watch. */
+  hasBegun: boolean
   close: () => void
 }
 
@@ -105,7 +107,13 @@ export class Watcher {
     const { schedule, network, machines } = this.#world
     const machine = this.#random.pick(machines)
     if (this.#manners.forgets > 0 && this.#random.chance(this.#manners.forgets)) this.#forget()
-    const connection: Connection = { machine, arrivesAt: 0, heardAt: schedule.now, close: () => undefined }
+    const connection: Connection = {
+      machine,
+      arrivesAt: 0,
+      heardAt: schedule.now,
+      hasBegun: false,
+      close: () => undefined,
+    }
     this.#connection = connection
     this.#isResumed = this.#revision !== null
     this.#parts = []
@@ -152,7 +160,8 @@ export class Watcher {
   #received(connection: Connection, { batches, revision }: WatchResponse, written: () => void): void {
     connection.heardAt = this.#world.schedule.now
     for (const batch of batches) this.#take(batch)
-    if (revision > 0 && this.#revision !== null && this.#parts.length === 0) this.#progress(revision)
+    connection.hasBegun ||= batches.length > 0
+    if (revision > 0 && connection.hasBegun && this.#parts.length === 0) this.#progress(revision)
     const readMs = this.#isCalm ? 0 : this.#manners.readMs * this.#random.fraction()
     this.#later(readMs, () => {
       if (this.#connection === connection) written()

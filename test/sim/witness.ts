@@ -73,6 +73,8 @@ export const WITNESSES = [
   'unequal rows looked at again',
   'expired key deleted',
   'owned key deleted with its owner',
+  'owner expired in several decrees',
+  'delete of an owner finished by later decrees',
   'expired key kept after an outage',
   'program refused without a right',
   'program refused with a revoked token',

@@ -2,7 +2,7 @@ import { compareKeys } from '../../../lang/values.ts'
 import { unserved } from './errors.ts'
 import { isPlain, keyOf, LEASES, textOf } from './keys.ts'
 
-/** Keys with a prefix, behind which they go on with a text from `from` up to before `to` (empty: all), as `scan` takes them. */
+/** Keys with a prefix, behind which they go on with a text from `from` up to before `to` (empty: all). */
 type Piece = readonly [prefix: string, from: string, to: string]
 
 /** One key, or the pieces that a range consists of. */
@@ -19,6 +19,11 @@ export function rangeOf(key: Buffer, end: Buffer): KeyRange {
   if (compareKeys(from, to) >= 0) return []
   const prefix = commonPrefix(from, to)
   return withoutLeases([prefix, from.slice(prefix.length), to.slice(prefix.length)])
+}
+
+/** The prefix, `from` and `to` of a scan for each piece. */
+export function scansOf(pieces: readonly Piece[]): readonly (readonly (string | null)[])[] {
+  return pieces.map(([prefix, from, to]) => [prefix, from, to === '' ? null : to])
 }
 
 /** Whether the range has the key. */

@@ -19,14 +19,14 @@ import { foundEntry, intOf, textIn } from './entries.ts'
 import { duplicateKey, keyNotFound, leaseNotFound, leaseProvided, tooLarge, unserved, valueProvided } from './errors.ts'
 import { keyOf, leaseKey, storedValue } from './keys.ts'
 import { chosen, isSorted } from './order.ts'
-import { type KeyRange, rangeOf } from './ranges.ts'
+import { type KeyRange, rangeOf, scansOf } from './ranges.ts'
 
 // One text serves all transactions, so the cluster compiles it once. Its parameters are lists of comparisons and
 // operations. Values are compared as the bytes that clients get, whatever a program has stored.
 
 const COMPARE = `
 holds = true;
-for c in $compare {
+for c in $comparisons {
   e = entry(c.key);
   v = c.absent;
   if e != null { v = e[c.property] ?? c.unknown; }
@@ -100,7 +100,7 @@ export async function transact(call: Call, request: TxnRequest): Promise<TxnResp
   for (const branch of branches) checkPuts(branch)
   const writes = branches.flat().some(({ does }) => does !== 'get' && does !== 'range')
   const answer = await run(call, writes ? WRITING : READING, {
-    compare: request.compare.map(comparisonOf),
+    comparisons: request.compare.map(comparisonOf),
     success: branches[0] ?? [],
     failure: branches[1] ?? [],
   })
@@ -126,7 +126,7 @@ function operationOf({ request }: RequestOp): Operation {
       const { key, rangeEnd, prevKv } = request.value
       const range = rangeOf(key, rangeEnd)
       if (typeof range === 'string') return { does: 'delete', key: range }
-      return { does: 'delete range', range, limit: prevKv ? ALL : 0 }
+      return { does: 'delete range', range: scansOf(range), limit: prevKv ? ALL : 0 }
     }
     default:
       throw unserved('transaction within a transaction', 'A program of Decree has any number of conditions.')
@@ -139,7 +139,7 @@ function readOf(request: RangeRequest): Operation {
   const range: KeyRange = rangeOf(request.key, request.rangeEnd)
   if (typeof range === 'string') return { does: 'get', key: range }
   const limit = request.limit === 0n || isSorted(request) ? ALL : Number(request.limit)
-  return { does: 'range', range, limit: request.countOnly ? 0 : limit }
+  return { does: 'range', range: scansOf(range), limit: request.countOnly ? 0 : limit }
 }
 
 function putOf({ key, value, lease, prevKv, ignoreValue, ignoreLease }: PutRequest): Operation {

@@ -13,6 +13,8 @@ export interface Lead {
   readonly executor: Executor
   readonly view: ReadView
   wallClockMs: number
+  /** A member lacks the features of this level and above. */
+  outdatedBelow: number
   /** Jobs given to the parser and not finished. */
   readonly jobs: ParseJob[]
   /** Submits a program, in a session of its own unless one is given. The returned list receives the responses. */
@@ -36,7 +38,7 @@ export async function lead(options: Partial<ExecutorOptions> = {}): Promise<Lead
   let sessions = 0
   const host: ExecutorHost = {
     clockMs: () => leader.wallClockMs,
-    memberBelow: () => null,
+    memberBelow: (level) => (level >= leader.outdatedBelow ? { address: '127.0.0.1:2', isOutdated: true } : null),
     servedMs: () => Number.POSITIVE_INFINITY,
     workClock: () => ++workMs,
     uuid: () => `uuid ${++uuids}`,
@@ -47,6 +49,7 @@ export async function lead(options: Partial<ExecutorOptions> = {}): Promise<Lead
     executor,
     view: store.view,
     wallClockMs: 1_700_000_000_000,
+    outdatedBelow: Number.POSITIVE_INFINITY,
     jobs,
     submit(text, session = `lown${++sessions}`) {
       const responses: Response[] = []

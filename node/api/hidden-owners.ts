@@ -1,0 +1,31 @@
+import type { Guard } from '../../lang/index.ts'
+import { KeyChangeTag, WatchBatchTag, WatchResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
+import { WatchResponse } from '../../proto/gen/decree/v1/store.ts'
+import { WireReader } from '../../proto/wire/reader.ts'
+
+/** The tags that lead from a `WatchResponse` to the owners of its changes. */
+const PATH = [WatchResponseTag.batches, WatchBatchTag.changes, KeyChangeTag.owner]
+
+/**
+ * Removes the owners that a token may not read from an encoded `WatchResponse`. Batches are encoded once for all watchers, so
+ * this comes last. A response without such owners is returned as it is, and its values are not decoded.
+ */
+export function withoutHiddenOwners(response: Uint8Array, guard: Pick<Guard, 'mayRead'>): Uint8Array {
+  if (!hasHiddenOwner(new WireReader(response), response.length, 0, guard)) return response
+  const decoded = WatchResponse.decode(response)
+  for (const change of decoded.batches.flatMap(({ changes }) => changes)) {
+    if (change.owner !== '' && !guard.mayRead(change.owner)) change.owner = ''
+  }
+  return WatchResponse.encode(decoded).finish()
+}
+
+function hasHiddenOwner(reader: WireReader, end: number, depth: number, guard: Pick<Guard, 'mayRead'>): boolean {
+  while (reader.pos < end) {
+    const tag = reader.uint32()
+    if (tag !== PATH[depth]) reader.pass(tag, end)
+    else if (depth === PATH.length - 1) {
+      if (!guard.mayRead(reader.string())) return true
+    } else if (hasHiddenOwner(reader, reader.partEnd(end), depth + 1, guard)) return true
+  }
+  return false
+}

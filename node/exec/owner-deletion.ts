@@ -1,0 +1,44 @@
+// An owner with too many keys for one transaction is deleted by several. The first one marks the owner, and the last one
+// deletes it. In between, a program that meets the owner or one of its remaining keys waits, and runs again afterwards. So
+// no program sees some of the keys deleted and others present, and none can renew the owner.
+
+import type { ProgramView, ViewEntry, Written } from '../../lang/index.ts'
+import { Interrupted } from './heads.ts'
+
+/**
+ * The mark is this time of expiry, 1 ms after 1970. As part of the entry it survives a change of leader, snapshots and
+ * backups without a new format, and it sorts first in the index of expiring keys.
+ */
+export const MARKED_MS = 1
+
+/** The entry that marks an owner. The value stays, because watchers receive this entry. */
+export function marked({ value, version, revision, created }: ViewEntry): Written {
+  const createdAt = created ?? (version === 0 ? revision : undefined)
+  return { value, version: version + 1, expiresMs: MARKED_MS, ...(createdAt !== undefined && { created: createdAt }) }
+}
+
+/** The program has had no effect, and must run again when a marked owner has been deleted. */
+export class OwnerBeingDeleted extends Interrupted {}
+
+/** A view that throws `OwnerBeingDeleted` instead of returning one of `owners` or one of their keys. */
+export function stoppingAt(owners: ReadonlySet<string>, view: ProgramView): ProgramView {
+  if (owners.size === 0) return view
+  const check = (key: string, entry: ViewEntry | undefined): void => {
+    if (owners.has(entry?.owner ?? key)) throw new OwnerBeingDeleted()
+  }
+  return {
+    revision: view.revision,
+    owned: view.owned,
+    get(key) {
+      const entry = view.get(key)
+      check(key, entry)
+      return entry
+    },
+    *scan(...range) {
+      for (const found of view.scan(...range)) {
+        check(...found)
+        yield found
+      }
+    },
+  }
+}

@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest'
+import { lead } from './testing/lead.ts'
+
+/** The beginning of the programs of the released etcd port, and their loop over the pieces of a range. */
+const RELEASED = `
+holds = true;
+for c in $compare {
+  e = entry(c.key);
+}
+o = {range: [["a/", "2", ""], ["b/", "", "2"]]};
+for piece in o.range { delete scan (piece[0]) from (piece[1]) to (piece[2]); }`
+
+test('a range without an end from a released etcd port still reaches the last key', async () => {
+  const leader = await lead()
+  leader.submit('put "a/1" 1; put "a/2" 1; put "b/1" 1; put "b/2" 1;')
+  await leader.decree()
+  const kind = { type: 'program', text: RELEASED, parameters: new Map([['compare', []]]) } as const
+  leader.executor.submit({ session: 'letcd', number: 1, acked: 0, deadlineMs: 1_000, kind }, () => {}, 0)
+  while (leader.jobs.length > 0) leader.parse()
+  await leader.decree()
+  expect(Array.from(leader.view.scan('', ''), ([key]) => key)).toEqual(['a/1', 'b/2'])
+  await leader.close()
+})

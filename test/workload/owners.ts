@@ -1,0 +1,80 @@
+import type { Random } from '../support/random.ts'
+import { Moments } from './moments.ts'
+import type { Call, Seen, Workload } from './workload.ts'
+
+/** The number of recent owners that calls use. */
+const RECENT = 3
+/** The number of keys of each owner. With `ownedMax` at 1, deleting them takes several decrees. */
+const SEATS = 7
+
+/** What callers have observed of an owner and its keys. Moments are numbers of events, in their order. */
+interface Group {
+  readonly owner: string
+  /** The prefix of the owned keys. */
+  readonly seats: string
+  /** When a caller first knew that the group existed. */
+  seenAt: number
+  /** When a caller first knew that any part of it was deleted. */
+  goneAt: number
+}
+
+/**
+ * Owners that are renewed, deleted by programs or left to expire. An owner and its keys must disappear together: once a
+ * caller has seen that one of them is deleted, no later caller may see any of them.
+ */
+export function ownersWorkload(): Workload {
+  const recent: Group[] = []
+  const moments = new Moments('owners')
+  let last = 0
+
+  const saw = (group: Group, exists: boolean, begunAt: number): void => {
+    if (exists && begunAt > group.goneAt) throw new Error(`a part of ${group.owner} exists after another was deleted`)
+    if (exists) group.seenAt = Math.min(group.seenAt, moments.now)
+    // Before `seenAt`, the group may not have been created yet.
+    else if (begunAt > group.seenAt) group.goneAt = Math.min(group.goneAt, moments.now)
+  }
+
+  const create = (ms: number): Call => {
+    last += 1
+    const never = Number.POSITIVE_INFINITY
+    const group = { owner: `owner ${last}`, seats: `seat ${last}.`, seenAt: never, goneAt: never }
+    recent.push(group)
+    if (recent.length > RECENT) recent.shift()
+    return moments.call(CREATE, { owner: group.owner, seats: group.seats, ms }, (_, begunAt) =>
+      saw(group, true, begunAt),
+    )
+  }
+
+  return {
+    name: 'owners',
+    setup: [],
+    next(random: Random): Call {
+      const ms = random.pick([50, 300, 4_000])
+      if (recent.length === 0 || random.chance(0.12)) return create(ms)
+      const group = random.pick(recent)
+      const { owner, seats } = group
+      const existed = ({ value }: Seen, begunAt: number): void => saw(group, value === true, begunAt)
+      const counted = ({ value }: Seen, begunAt: number): void => {
+        if (value !== 0 && value !== SEATS) throw new Error(`${owner} has ${String(value)} of its ${SEATS} keys`)
+        saw(group, value === SEATS, begunAt)
+      }
+      const deleted = ({ value }: Seen, begunAt: number): void => {
+        const [hasExisted, left] = value as readonly [boolean, number]
+        if (left !== 0) throw new Error(`the program that deleted ${owner} still saw ${left} of its keys`)
+        saw(group, hasExisted, begunAt)
+        if (hasExisted) group.goneAt = Math.min(group.goneAt, moments.now)
+      }
+      if (random.chance(0.1)) return moments.call(DELETE, { owner, seats }, deleted)
+      if (random.chance(0.2)) return moments.call(RENEW, { owner, ms }, existed)
+      if (random.chance(0.4)) return moments.call(COUNT, { seats }, counted)
+      return moments.call(EXISTS, { key: random.chance(0.3) ? owner : `${seats}${random.below(SEATS)}` }, existed)
+    },
+    final: [moments.call('return len(scan "owner ");', {})],
+  }
+}
+
+const CREATE = `put $owner 1 ttl $ms; for i in range(0, ${SEATS}) { put ($seats + str(i)) 1 ttl $owner; }`
+const DELETE = 'existed = exists $owner; delete $owner; return [existed, len(scan $seats)];'
+const RENEW = 'if !exists $owner { return false; } put $owner 1 ttl $ms; return true;'
+const COUNT = 'return len(scan $seats);'
+const EXISTS = 'return exists $key;'
