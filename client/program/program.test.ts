@@ -19,6 +19,14 @@ describe('program', () => {
     expect(program`get "a";`).toEqual({ text: 'get "a";', parameters: {} })
   })
 
+  test('a nested template is rejected, but a map with the same fields is a value', () => {
+    const inner = program`put "a" ${1};`
+    const rejected = expect.objectContaining({ code: 'invalid_argument', message: expect.stringContaining('value 2') })
+    expect(() => program`if ${true} { ${inner} }`).toThrow(rejected)
+    expect(() => program`if ${true} { ${[inner, inner]} }`).toThrow(rejected)
+    expect(program`put "job" ${{ ...inner }};`.parameters).toEqual({ p0: inner })
+  })
+
   test('names of parameters are identifiers', () => {
     expect(() => encodeProgram('', { 'a-b': 1 })).toThrow(expect.objectContaining({ code: 'invalid_argument' }))
     expect(() => encodeProgram('', { '1a': 1 })).toThrow('"1a"')

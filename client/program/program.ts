@@ -27,6 +27,8 @@ export interface RunOptions extends CallOptions {
 /**
  * Makes a program from a template. Each `${value}` becomes a parameter (`$p0`, `$p1`, …) and is never spliced into the
  * text. Programs that differ only in values have the same text, so the server compiles them once.
+ *
+ * Templates cannot be nested: throws `invalid_argument` if a value is itself a template, or a list that contains one.
  */
 export function program<T extends readonly unknown[]>(
   strings: TemplateStringsArray,
@@ -37,12 +39,24 @@ export function program(strings: TemplateStringsArray, ...values: readonly Input
   let text = strings[0] ?? ''
   const parameters: [string, Input][] = []
   values.forEach((value, index) => {
+    if (Array.isArray(value) ? value.some(isTemplate) : isTemplate(value)) {
+      throw invalid(`value ${index + 1} of the template contains another program; templates cannot be nested`)
+    }
     const following = strings[index + 1] ?? ''
     // Without the space, a letter or digit after the value would become part of the parameter's name.
     text += /^\w/.test(following) ? `$p${index} ${following}` : `$p${index}${following}`
     parameters.push([`p${index}`, value])
   })
-  return { text, parameters: Object.fromEntries(parameters) }
+  const made = { text, parameters: Object.fromEntries(parameters) }
+  templates.add(made)
+  return made
+}
+
+/** The results of `program`. Their shape does not identify them, because an ordinary map can have the same fields. */
+const templates = new WeakSet<object>()
+
+function isTemplate(value: Input): boolean {
+  return typeof value === 'object' && value !== null && templates.has(value)
 }
 
 /**
