@@ -5,6 +5,8 @@ import * as vitest from 'vitest'
 import type { Database } from './database.ts'
 import { KeyvDecree } from './keyv.ts'
 import { openLocal, startCluster } from './local.ts'
+import { closeAll, join, serve } from './testing/connections.ts'
+import { Store } from './testing/store.ts'
 
 const { afterAll, beforeAll, describe, expect, test } = vitest
 let db: Database
@@ -14,6 +16,7 @@ beforeAll(async () => {
 })
 
 afterAll(() => db.close())
+afterAll(closeAll)
 
 const store = () => new KeyvDecree(db)
 
@@ -41,6 +44,33 @@ describe('a Keyv', () => {
     expect(await other.get('kept')).toBe(1)
   })
 
+  test('replaces an entry whatever the ttl is', async () => {
+    const cache = new Keyv({ store: store(), namespace: 'ttl', throwOnErrors: true })
+    for (const ttl of [Infinity, Number.MAX_SAFE_INTEGER, 30 * 365 * 86_400_000, Number.NaN, -1]) {
+      await cache.set('k', 'old')
+      await cache.set('k', 'new', ttl)
+      expect([ttl, await cache.has('k'), await cache.get('k')]).toEqual(
+        ttl < 0 ? [ttl, false, undefined] : [ttl, true, 'new'],
+      )
+    }
+  })
+
+  test('accepts keys that the store does not, and keeps them apart', async () => {
+    const cache = new Keyv({ store: store(), namespace: 'odd', useKeyPrefix: false, throwOnErrors: true })
+    const long = 'é'.repeat(600)
+    await cache.set(long, 0)
+    const { value: first } = await db.scan('keyv/odd/').next()
+    const keys = [long, `${long}!`, '\ud800', '\ud801', String(first?.key.slice('keyv/odd/'.length))]
+    await cache.setMany(keys.map((key, value) => ({ key, value })))
+    expect(await cache.getMany(keys)).toEqual([0, 1, 2, 3, 4])
+    const found = new Map()
+    for await (const [key, value] of cache.iterator?.(undefined) ?? []) found.set(key, value)
+    expect(found).toEqual(new Map(keys.map((key, value) => [key, value])))
+    expect([await cache.has(long), await cache.delete(long), await cache.has(long)]).toEqual([true, true, false])
+    await cache.clear()
+    expect((await db.scan('keyv/odd/').next()).done).toBe(true)
+  })
+
   test('gives each entry the time that it is told', async () => {
     const brief = open('brief')
     await brief.set('long', 1, 60_000.5)
@@ -48,7 +78,7 @@ describe('a Keyv', () => {
       { key: 'short', value: 2, ttl: 1 },
       { key: 'lasting', value: 3 },
     ])
-    await vitest.vi.waitUntil(async () => !(await brief.has('short')))
+    await vitest.vi.waitUntil(async () => !(await db.has('keyv/brief/brief:short')))
     const count = 'n = 0; for key, value in scan $start { if expires key != null { n = n + 1; } } return n;'
     expect(await db.run(count, { start: 'keyv/brief/' })).toMatchObject({ value: 1 })
     const found = []
@@ -58,6 +88,16 @@ describe('a Keyv', () => {
       ['long', 1],
     ])
   })
+})
+
+test('has is false for an entry that has expired, even before the cluster deletes it', async () => {
+  const stored = new Store()
+  stored.entries.set('keyv/k', { value: 'old', version: 0, revision: 1, expiresMs: 1_000 })
+  const adapter = new KeyvDecree(await join(await serve(stored.obey)))
+  stored.clock = () => 1_000
+  expect(await adapter.has('k')).toBe(true)
+  stored.clock = () => 1_001
+  expect(await adapter.has('k')).toBe(false)
 })
 
 test('a cache does not notice that the leader fails', async () => {

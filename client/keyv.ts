@@ -1,7 +1,11 @@
 import '../proto/transport/load-grpc.ts'
 
+import { createHash } from 'node:crypto'
+import { keyProblem } from '../lang/keys.ts'
+import { TTL_MS_MAX } from '../lang/runtime/ttl.ts'
 import type { Database } from './database.ts'
 import { DecreeError } from './errors.ts'
+import type { Value } from './value.ts'
 
 /** Options of `KeyvDecree`. */
 export interface KeyvDecreeOptions {
@@ -17,7 +21,7 @@ export interface KeyvItem {
 }
 
 /** What the adapter needs of a database. */
-type Store = Pick<Database, 'run' | 'getMany' | 'has' | 'scan'>
+type Store = Pick<Database, 'run' | 'getMany' | 'scan'>
 
 /** How many entries one transaction touches at most, so that it does not delay others. */
 const PART = 500
@@ -25,32 +29,50 @@ const PART = 500
 const NO_READS = { reads: false }
 
 const SET = 'for key, item in $items { put key item[0] ttl item[1]; }'
+/** A key whose time has passed exists until the cluster deletes it, but Keyv's `get` no longer returns it. */
+const HAS = 'return exists $key && (expires $key == null || expires $key >= now());'
 const DELETE = `
-  found = false;
+  found = [];
   for key in $keys {
-    if exists key { found = true; }
+    found = append(found, exists key);
     delete key;
   }
   return found;`
 const CLEAR = 'entries = scan $start limit $limit; for key, value in entries { delete key; } return len(entries);'
 
 /**
+ * A key that the store would reject, such as a long one, is replaced by its hash. Its value is then stored as a list of the
+ * original key, in JSON, and the value. Keys that look like such a hash are hashed too, so that no two keys collide.
+ */
+const HASHED = /#sha256:[0-9a-f]{64}$/
+
+/**
  * Stores the entries of a Keyv in a cluster: `new Keyv({ store: new KeyvDecree(db) })`. Works with Keyv 5 and 6, and so with
  * cache-manager. The database stays open when the Keyv disconnects.
  *
  * Each Keyv with a namespace needs an adapter of its own, because it sets `namespace`. Methods throw `DecreeError`.
+ *
+ * The adapter must not get a method `hasMany`. With it, Keyv 6 would set `namespace` instead of adding the namespace to each
+ * key, and would no longer find the entries that are already stored.
  */
 export class KeyvDecree {
-  /** Set by Keyv. */
+  /** Set by Keyv 5. */
   namespace: string | undefined
   /** Keyv 5 iterates only over the kinds of stores that it knows. */
   readonly opts: Record<string, unknown> = { dialect: 'redis', url: '' }
   readonly #db: Store
   readonly #prefix: string
+  #isKeyv6 = false
 
   constructor(db: Store, { prefix = 'keyv/' }: KeyvDecreeOptions = {}) {
     this.#db = db
     this.#prefix = prefix
+  }
+
+  /** Keyv 6 reads this to learn that `set` takes a duration. Keyv 5 does not, which tells the two versions apart. */
+  get capabilities(): { readonly expires: false } {
+    this.#isKeyv6 = true
+    return { expires: false }
   }
 
   async get(key: string): Promise<unknown> {
@@ -62,7 +84,7 @@ export class KeyvDecree {
   getMany(keys: readonly string[]): Promise<unknown[]> {
     return inParts(keys.map(this.#stored), async (part) => {
       const found = await this.#db.getMany(part)
-      return part.map((key) => found.get(key))
+      return part.map((key) => (HASHED.test(key) ? unwrap(found.get(key))?.[1] : found.get(key)))
     })
   }
 
@@ -72,7 +94,14 @@ export class KeyvDecree {
   }
 
   async setMany(items: readonly KeyvItem[]): Promise<boolean[]> {
-    const rows = items.map(({ key, value, ttl }) => [this.#stored(key), [value, ttl ? Math.ceil(ttl) : null]])
+    const rows = items.map(({ key, value, ttl }) => {
+      const stored = this.#stored(key)
+      // An entry with a negative ttl has expired already.
+      if (ttl !== undefined && ttl < 0) return [stored, [null, null]]
+      // The store rejects a longer time. Keyv still hides the entry when it expires, because the value contains that time.
+      const ttlMs = ttl && ttl <= TTL_MS_MAX ? Math.ceil(ttl) : null
+      return [stored, [HASHED.test(stored) ? [JSON.stringify(key), value] : value, ttlMs]]
+    })
     await inParts(rows, async (part) => {
       await this.#db.run(SET, { items: part as never }, NO_READS)
       return []
@@ -80,26 +109,25 @@ export class KeyvDecree {
     return items.map(() => true)
   }
 
-  has(key: string): Promise<boolean> {
-    return this.#db.has(this.#stored(key))
+  async has(key: string): Promise<boolean> {
+    return (await this.#db.run<boolean>(HAS, { key: this.#stored(key) }, NO_READS)).value
   }
 
   /** Resolves with whether the key existed. */
-  delete(key: string): Promise<boolean> {
-    return this.deleteMany([key])
+  async delete(key: string): Promise<boolean> {
+    return (await this.#delete([key])).includes(true)
   }
 
-  /** Resolves with whether any of the keys existed. */
-  async deleteMany(keys: readonly string[]): Promise<boolean> {
-    const found = await inParts(keys.map(this.#stored), async (part) => [
-      (await this.#db.run(DELETE, { keys: part }, NO_READS)).value,
-    ])
-    return found.includes(true)
+  /** Resolves with whether any of the keys existed. Keyv 6 expects one result for each key, and gets that instead. */
+  deleteMany(keys: readonly string[]): Promise<boolean>
+  async deleteMany(keys: readonly string[]): Promise<boolean | boolean[]> {
+    const existed = await this.#delete(keys)
+    return this.#isKeyv6 ? existed : existed.includes(true)
   }
 
   /** Deletes all entries of the namespace, or of all if there is none. */
   async clear(): Promise<void> {
-    const start = this.#stored('')
+    const start = this.#start
     for (let limit = PART, deleted = limit; deleted === limit; ) {
       try {
         deleted = Number((await this.#db.run(CLEAR, { start, limit }, NO_READS)).value)
@@ -112,15 +140,33 @@ export class KeyvDecree {
 
   /** Iterates over the entries of the namespace, in the order of their keys. */
   async *iterator(): AsyncGenerator<[key: string, value: unknown], void, undefined> {
-    const start = this.#stored('')
-    for await (const { key, value } of this.#db.scan(start)) yield [key.slice(start.length), value]
+    const start = this.#start
+    for await (const { key, value } of this.#db.scan(start)) {
+      yield (HASHED.test(key) && unwrap(value)) || [key.slice(start.length), value]
+    }
   }
 
-  /** The key in the store. No namespace is the beginning of another one. */
-  readonly #stored = (key: string): string => {
-    const space = this.namespace === undefined ? '' : `${encodeURIComponent(this.namespace)}/`
-    return this.#prefix + space + key
+  #delete(keys: readonly string[]): Promise<boolean[]> {
+    const deletePart = async (part: string[]) => (await this.#db.run<boolean[]>(DELETE, { keys: part }, NO_READS)).value
+    return inParts(keys.map(this.#stored), deletePart)
   }
+
+  /** All keys of the namespace begin with this. No namespace is the beginning of another one. */
+  get #start(): string {
+    return this.#prefix + (this.namespace === undefined ? '' : `${encodeURIComponent(this.namespace)}/`)
+  }
+
+  /** The key in the store. */
+  readonly #stored = (key: string): string => {
+    const plain = this.#start + key
+    if (plain.isWellFormed() && keyProblem(plain) === undefined && !HASHED.test(plain)) return plain
+    return `${this.#start}#sha256:${createHash('sha256').update(JSON.stringify(key)).digest('hex')}`
+  }
+}
+
+/** The original key and the value of an entry with a hashed key. */
+function unwrap(stored: Value | undefined): [key: string, value: unknown] | undefined {
+  return Array.isArray(stored) ? [JSON.parse(stored[0]), stored[1]] : undefined
 }
 
 function isTooMuch(error: unknown): boolean {

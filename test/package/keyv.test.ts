@@ -25,8 +25,13 @@ const entries = []
 for await (const entry of users.iterator()) entries.push(entry)
 const read = await users.getMany(['cleo', 'ben'])
 const deleted = [await users.delete('cleo'), await users.delete('cleo')]
+await users.set('x'.repeat(2_000), 6, 1e13)
+const long = await users.get('x'.repeat(2_000))
+const deletedMany = await users.deleteMany(['nobody', 'ann'])
 await users.clear()
-console.log(JSON.stringify({ entries, read, deleted, left: [await users.get('ann') ?? null, await others.get('ann')] }))
+const stored = []
+for await (const { key } of db.scan('')) stored.push(key)
+console.log(JSON.stringify({ entries, read, deleted, long, deletedMany, stored, left: [await users.get('ann') ?? null, await others.get('ann')] }))
 await db.close()
 `
 
@@ -40,6 +45,10 @@ test('the adapter for Keyv works with its version 6', async () => {
     ],
     read: [5, null],
     deleted: [true, false],
+    long: 6,
+    deletedMany: [false, true],
+    // Released versions store entries under the same key.
+    stored: ['keyv/users/others::ann'],
     left: [null, 0],
   })
 })
