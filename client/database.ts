@@ -2,11 +2,12 @@ import { checkWaiting, invalid, shownArgument } from './arguments.ts'
 import { type Change, type ChangeOf, Changes } from './change/queue.ts'
 import { Collection } from './collection/collection.ts'
 import type { Schema } from './collection/schema.ts'
+import { UntrackedUse } from './collection/untracked.ts'
 import { InProgress } from './in-progress.ts'
 import { load } from './load/load.ts'
 import type { LoadEntries, LoadOptions, LoadProgress } from './load/options.ts'
-import { elect, type Leader, leaders } from './lock/election.ts'
-import { type Lock, lock } from './lock/lock.ts'
+import { elect, type Leader, type LeaderOptions, leaders } from './lock/election.ts'
+import { type Lock, lock, tryLock } from './lock/lock.ts'
 import type { LockOptions } from './lock/options.ts'
 import type { LockStore } from './lock/place.ts'
 import { checkKeys, Entries } from './program/entries.ts'
@@ -51,6 +52,7 @@ export class Database implements AsyncDisposable {
   readonly #changes: Changes
   readonly #conflicts = new ConflictQueues()
   readonly #inProgress = new InProgress()
+  readonly #untracked = new UntrackedUse()
   readonly #watches: Watches
   /** Locks use the store without spans, because they renew themselves long after the call that acquired them. */
   readonly #store: LockStore = {
@@ -242,7 +244,7 @@ export class Database implements AsyncDisposable {
   async transact<T>(work: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
     checkWaiting(options, OPTIONS)
     checkFunction(work)
-    return this.#call('transact', () => this.#transact(work, options))
+    return this.#call('transact', () => this.#transact((tx) => this.#untracked.run(() => work(tx)), options))
   }
 
   /**
@@ -270,7 +272,7 @@ export class Database implements AsyncDisposable {
    * that supports Standard Schema checks and types. Throws `invalid_argument`.
    */
   collection<T>(prefix: string, schema: Schema<T>): Collection<T> {
-    return new Collection(this, prefix, schema)
+    return new Collection(this, this.#untracked, prefix, schema)
   }
 
   /**
@@ -280,10 +282,19 @@ export class Database implements AsyncDisposable {
    * A lock can be lost, such as by a process that is paused for longer than `ttlMs`. Stop when `Lock.signal` fires, and
    * protect what you write by `Lock.place` or `Lock.token`.
    *
-   * Throws `DecreeError`: `invalid_argument`; `cancelled`; `closed`; `version_mismatch` if the servers do not support locks.
+   * Throws `DecreeError`: `invalid_argument`; `timeout` after `timeoutMs`, which has no default here; `cancelled`; `closed`;
+   * `not_allowed` if the access token does not cover the lock's keys; `version_mismatch` if the servers do not support locks.
    */
   lock(name: string, options?: LockOptions): Promise<Lock> {
     return this.#call('lock', () => lock(this.#store, name, options))
+  }
+
+  /**
+   * Like `lock`, but returns null instead of waiting if another caller holds the lock or waits for it. `timeoutMs` limits
+   * the wait for the cluster's response, and is 5,000 by default.
+   */
+  tryLock(name: string, options?: LockOptions): Promise<Lock | null> {
+    return this.#call('tryLock', () => tryLock(this.#store, name, options))
   }
 
   /**
@@ -300,9 +311,9 @@ export class Database implements AsyncDisposable {
    * Follows the leader of an election: returns the current one first, then each new one. Null: nobody leads. The iteration
    * throws as `watch` does.
    */
-  leader(name: string, options?: Pick<WatchOptions, 'signal'>): AsyncIterable<Leader | null>
-  leader<T extends Value>(name: string, options?: Pick<WatchOptions, 'signal'>): AsyncIterable<Leader<T> | null>
-  leader(name: string, options?: Pick<WatchOptions, 'signal'>): AsyncIterable<Leader | null> {
+  leader(name: string, options?: LeaderOptions): AsyncIterable<Leader | null>
+  leader<T extends Value>(name: string, options?: LeaderOptions): AsyncIterable<Leader<T> | null>
+  leader(name: string, options?: LeaderOptions): AsyncIterable<Leader | null> {
     return leaders(this.#store, name, options)
   }
 

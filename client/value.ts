@@ -233,7 +233,7 @@ function tooDeep(path: string): DecreeError {
 }
 
 /** Whether the object has no prototype or that of object literals. Each realm has its own `Object.prototype`. */
-function isPlain(value: object): boolean {
+export function isPlain(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype === null || prototype === Object.prototype) return true
   return Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype as object, 'isPrototypeOf')

@@ -13,7 +13,8 @@ import { isNull, NULL_VALUE } from '../wire/parts.ts'
 const CHECK = 'if revision $key != $revision { abort null; } '
 const COMMIT = `${CHECK}put $key $value;`
 const COMMITS_KEEPING_EXPIRY = keepingPuts('$key', '$value').map((put) => CHECK + put)
-const COMMIT_WITH_TTL = `${CHECK}put $key $value ttl $ttl;`
+/** For a batch that deletes the key and creates it again. The delete also removes the keys that the key owns. */
+const CHECK_AND_DELETE = `${CHECK}delete $key; `
 
 /** Computes the new value of a key from the old one. Null means that the key does not exist, or is to be deleted. */
 export type Change = (old: Value) => Input | Promise<Input>
@@ -172,9 +173,8 @@ class ChangeQueue {
     const isAbsent = isNull(value)
     // The key did not exist and is to be deleted, so there is nothing to write.
     if (isAbsent && state.revision === 0n) return this.#succeed(made, state)
-    const ttl = lastTtl(made, state.revision > 0n)
     try {
-      const answer = await this.#commit(this.#requestOf(made.map(({ wish }) => wish)), state.revision, value, ttl)
+      const answer = await this.#commit(made, state.revision, value)
       if (answer.$case === 'aborted') return this.#beAgain(made)
       return this.#succeed(made, { value, revision: isAbsent ? 0n : BigInt(answer.value.revision) })
     } catch (thrown) {
@@ -188,12 +188,18 @@ class ChangeQueue {
     }
   }
 
-  #commit(request: Request, seen: bigint, value: WireValue, ttl: Ttl): Promise<ProgramResult> {
+  #commit(made: readonly ComputedValue[], seen: bigint, value: WireValue): Promise<ProgramResult> {
+    const request = this.#requestOf(made.map(({ wish }) => wish))
+    const ttl = lastTtl(made, seen > 0n)
+    const start = seen > 0n && made.slice(0, -1).some((each) => isNull(each.value)) ? CHECK_AND_DELETE : CHECK
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
     const write = (text: string) => request(programOf(text, given))
-    if (ttl === null) return write(COMMIT)
+    if (ttl === null) return write(`${start}put $key $value;`)
+    // After a delete, `ttl` is never undefined.
     if (ttl === undefined) return keepingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
-    return needingTtl(request(programOf(COMMIT_WITH_TTL, { ...given, ttl: encodeValue(ttl, 'ttl') })))
+    return needingTtl(
+      request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),
+    )
   }
 
   #succeed(made: readonly ComputedValue[], state: State): State {

@@ -1,4 +1,4 @@
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import type { Database } from '../database.ts'
 import { openLocal } from '../local.ts'
@@ -8,6 +8,7 @@ import type { Collection } from './collection.ts'
 import type { Schema } from './schema.ts'
 
 afterEach(closeAll)
+afterEach(() => vi.restoreAllMocks())
 
 const isoDate = z.codec(z.iso.datetime(), z.date(), {
   decode: (text) => new Date(text),
@@ -147,6 +148,171 @@ describe('a collection', () => {
     const texts = db.collection('text/', { ...even, encode: (value: number) => String(value) })
     await texts.put('a', 4)
     expect([await db.get('text/a'), await texts.get('a')]).toEqual(['4', 4])
+  })
+
+  test('rejects values that it could not read back, and keeps the old value', async () => {
+    const cents: Schema<number> = {
+      '~standard': { version: 1, vendor: 'test', validate: (euros) => ({ value: Number(euros) * 100 }) },
+    }
+    const cases: readonly (readonly [Schema, unknown])[] = [
+      [z.object({ balance: z.bigint() }), { balance: 5n }],
+      [z.instanceof(Buffer), Buffer.from('ab')],
+      [cents, 12],
+      [z.number().overwrite((euros) => euros * 100), 12],
+    ]
+    const rejected = { code: 'invalid_argument', message: expect.stringContaining('could not be read back') }
+    await db.put('lossy/a', 'old')
+    for (const [schema, value] of cases) {
+      const lossy = db.collection('lossy/', schema)
+      expect(await failure(lossy.put('a', value))).toMatchObject(rejected)
+      expect(await failure(lossy.change('new', () => value))).toMatchObject(rejected)
+      expect(await failure(db.transact((tx) => tx.collection(lossy).put('a', value)))).toMatchObject(rejected)
+    }
+    expect(await db.getMany(['lossy/a', 'lossy/new'])).toEqual(new Map([['lossy/a', 'old']]))
+  })
+
+  test('accepts a schema that normalizes values, and a codec whose output varies', async () => {
+    let salt = 0
+    const salted = z.codec(z.string(), z.bigint(), {
+      decode: (text) => BigInt(text.slice(2)),
+      encode: (n) => `${salt++ % 10}:${n}`,
+    })
+    const things = db.collection('stable/', z.object({ name: z.string().trim(), count: salted }))
+    await things.put('a', { name: ' Ann ', count: 5n })
+    expect(await things.get('a')).toEqual({ name: 'Ann', count: 5n })
+  })
+
+  describe('keeps the fields that its schema does not know', () => {
+    const Item = z.object({ id: z.number() })
+    const Order = z.object({ note: z.string().optional(), to: z.object({ city: z.string() }), items: z.array(Item) })
+    const [one, two] = [
+      { id: 1, gift: true },
+      { id: 2, gift: false },
+    ]
+    const stored = { note: 'n', paid: true, to: { city: 'Oslo', floor: 3 }, items: [one, two] }
+
+    test('in maps, but not known fields that were removed', async () => {
+      const orders = db.collection('order/', Order)
+      const move = (order: z.output<typeof Order> | null) => {
+        if (order === null) throw new Error('the order is missing')
+        order.to.city = 'Bergen'
+        delete order.note
+        return order
+      }
+      for (const write of [
+        () => orders.change('a', move),
+        () => db.transact(async (tx) => tx.collection(orders).put('a', move(await tx.collection(orders).get('a')))),
+      ]) {
+        await db.put('order/a', stored)
+        await write()
+        expect(await db.get('order/a')).toEqual({ paid: true, to: { city: 'Bergen', floor: 3 }, items: [one, two] })
+      }
+    })
+
+    test.each([
+      [
+        [2, 1],
+        [two, one],
+      ],
+      [[2], [two]],
+      [
+        [0, 1, 2],
+        [{ id: 0 }, one, two],
+      ],
+      [
+        [1, 5],
+        [one, { id: 5, gift: false }],
+      ],
+      [
+        [2, 3],
+        [two, { id: 3 }],
+      ],
+    ])('in a list that becomes %j', async (ids, items) => {
+      await db.put('order/b', stored)
+      await db.collection('order/', Order).change('b', (old) => old && { ...old, items: ids.map((id) => ({ id })) })
+      expect(await db.get('order/b')).toEqual({ ...stored, items })
+    })
+
+    test('unless they would undo the change', async () => {
+      const Named = z.object({ name: z.string() })
+      const Migrated = z.codec(z.union([z.object({ title: z.string() }), Named]), Named, {
+        decode: (old) => ('title' in old ? { name: old.title } : old),
+        encode: (value) => value,
+      })
+      await db.put('migrated/a', { title: 'old' })
+      expect(await db.collection('migrated/', Migrated).change('a', () => ({ name: 'new' }))).toEqual({ name: 'new' })
+    })
+  })
+
+  test('skips invalid entries in scans and watches if onInvalid is given', async () => {
+    const Json = z.codec(z.string(), z.number(), { decode: (text) => JSON.parse(text), encode: String })
+    const mixed = db.collection('mixed/', Json)
+    const skipped: string[] = []
+    const onInvalid = (key: string, { code }: { code: string }) => void skipped.push(`${key} ${code}`)
+    const keysOf = async (entries: AsyncIterable<{ key: string }>) => {
+      const keys: string[] = []
+      for await (const { key } of entries) keys.push(key)
+      return keys
+    }
+    await db.run('for key, value in {a: true, b: "1", c: "{", d: "2", e: "3"} { put ("mixed/" + key) value; }')
+    expect(await keysOf(mixed.scan({ onInvalid }))).toEqual(['b', 'd', 'e'])
+    expect(await keysOf(mixed.scan({ onInvalid, limit: 2 }))).toEqual(['b', 'd'])
+    expect(await db.transact((tx) => keysOf(tx.collection(mixed).scan({ onInvalid })))).toEqual(['b', 'd', 'e'])
+    for await (const { changes } of mixed.watch({ after: 0, onInvalid })) {
+      if (changes.length === 0) continue
+      expect(changes.map(({ value }) => value)).toEqual([1, 2, 3])
+      break
+    }
+    expect(skipped.sort()).toEqual([...Array(4).fill('a type_error'), ...Array(4).fill('c type_error')])
+  })
+
+  test('of a transaction loses no concurrent update, and sees its own writes', async () => {
+    const counters = db.collection('counter/', z.number())
+    const increment = () =>
+      db.transact(async (tx) => {
+        const tracked = tx.collection(counters)
+        await tracked.put('n', ((await tracked.get('n')) ?? 0) + 1)
+      })
+    await Promise.all(Array.from({ length: 10 }, increment))
+    expect(await counters.get('n')).toBe(10)
+    await db.transact(async (tx) => {
+      const tracked = tx.collection('counter/', z.number())
+      await tracked.put('other', 1, { ttlMs: 60_000 })
+      tracked.delete('n')
+      expect((await tracked.scan().next()).value).toMatchObject({ key: 'other', value: 1 })
+    })
+    expect((await db.run('return [get "counter/n", expires "counter/other" > 0];')).value).toEqual([null, true])
+  })
+
+  test('of a transaction fails it if a put is not awaited', async () => {
+    const never = z.number().refine(() => new Promise<boolean>(() => {}))
+    const forgetful = db.transact((tx) => {
+      tx.put('forgetful', 1)
+      tx.collection('never/', never).put('a', 1)
+    })
+    expect(await failure(forgetful)).toMatchObject({ message: expect.stringContaining('await the put') })
+    expect(await db.has('forgetful')).toBe(false)
+  })
+
+  test('of the database warns once if it is used inside a transaction, but not beside one', async () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    let finish = (): void => {}
+    const running = db.transact(
+      () =>
+        new Promise<void>((resolve) => {
+          finish = resolve
+        }),
+    )
+    await users.get('ann')
+    finish()
+    await running
+    expect(warn).not.toHaveBeenCalled()
+    await db.transact(async (tx) => {
+      await tx.get('k')
+      await users.get('ann')
+      await users.get('ben')
+    })
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('"user/" is used inside transact'), 'DecreeWarning']])
   })
 
   test('needs a schema and strings', async () => {

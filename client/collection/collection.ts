@@ -6,7 +6,9 @@ import type { ChangeOptions, PutOptions } from '../program/ttl.ts'
 import type { CallOptions } from '../session/call.ts'
 import type { Input, Value } from '../value.ts'
 import type { WatchBatch, WatchOptions } from '../watch/options.ts'
-import { decodeBy, encodeBy, isSchema, type Schema } from './schema.ts'
+import { asStored, Codec, checkOnInvalid, type InvalidOption } from './codec.ts'
+import type { Schema } from './schema.ts'
+import type { UntrackedUse } from './untracked.ts'
 
 /** The methods of `Database` on which a collection is built. */
 interface Untyped {
@@ -22,86 +24,87 @@ interface Untyped {
  * The entries with a prefix, whose values are checked by a schema and typed as `T`. Made by `Database.collection`. All keys
  * here, also those in options and results, are without the prefix.
  *
- * The methods do what those of `Database` do. They also throw `invalid_argument` for a value that does not fit the schema,
- * and `type_error` if a stored value does not. The `cause` of these errors has the issues that the schema has reported.
+ * The methods do what those of `Database` do. They also throw `invalid_argument` for a value that does not fit the schema or
+ * could not be read back, and `type_error` if a stored value does not fit. The `cause` of these errors contains the issues that
+ * the schema has reported.
+ *
+ * The methods are never part of a transaction. Inside `transact`, use `tx.collection(collection)`.
  */
 export class Collection<T> {
   readonly prefix: string
+  readonly schema: Schema<T>
   readonly #db: Untyped
-  readonly #schema: Schema<T>
+  readonly #codec: Codec<T>
+  readonly #untracked: UntrackedUse
 
   /** @internal */
-  constructor(db: Untyped, prefix: string, schema: Schema<T>) {
-    if (typeof prefix !== 'string') throw invalid('the prefix must be a string')
-    if (!isSchema(schema)) throw invalid('the schema must be one of a library that supports Standard Schema')
+  constructor(db: Untyped, untracked: UntrackedUse, prefix: string, schema: Schema<T>) {
+    this.#codec = new Codec(prefix, schema)
     this.#db = db
+    this.#untracked = untracked
     this.prefix = prefix
-    this.#schema = schema
+    this.schema = schema
+    untracked.startWatching()
   }
 
   /** Returns a value, or null if the key does not exist. */
   async get(key: string, options?: CallOptions): Promise<T | null> {
-    return this.#decode(key, await this.#db.get(this.#full(key), options))
+    return this.#codec.decode(key, await this.#use().get(this.#codec.fullKey(key), options))
   }
 
-  /** Sets a value. */
+  /** Sets a value. It replaces the whole stored value, including fields that the schema does not know. */
   async put(key: string, value: T, options?: PutOptions): Promise<Written> {
-    const full = this.#full(key)
-    return this.#db.put(full, await encodeBy(this.#schema, full, value), options)
+    return this.#use().put(this.#codec.fullKey(key), await this.#codec.encode(key, value), options)
   }
 
   /** Deletes a key, and returns whether it existed. */
   async delete(key: string, options?: CallOptions): Promise<Deleted> {
-    return this.#db.delete(this.#full(key), options)
+    return this.#use().delete(this.#codec.fullKey(key), options)
   }
 
-  /** Changes a value with a function. Null stands for a key that does not exist, also as the result of the function. */
+  /**
+   * Changes a value with a function. Null stands for a key that does not exist, both as the argument and as the result of the
+   * function. Stored fields that the schema does not know are kept.
+   */
   async change(
     key: string,
     next: (old: T | null) => T | null | Promise<T | null>,
     options?: ChangeOptions,
   ): Promise<T | null> {
     if (typeof next !== 'function') throw invalid('a function is needed')
-    const full = this.#full(key)
     const change = async (old: Value) => {
-      const value = await next(await this.#decode(key, old))
-      return value === null ? null : encodeBy(this.#schema, full, value)
+      // The function gets a copy, because it may modify its argument.
+      const value = await next(await this.#codec.decode(key, asStored(old)))
+      return value === null ? null : this.#codec.encode(key, value, old)
     }
-    return this.#decode(key, await this.#db.change(full, change, options))
+    return this.#codec.decode(key, await this.#use().change(this.#codec.fullKey(key), change, options))
   }
 
   /** Iterates over the entries, in key order. */
-  async *scan(options: ScanOptions = {}): AsyncGenerator<ScanEntry<T>, void, undefined> {
-    const { after } = options
-    const range = after ? { ...options, after: this.#full(after) } : options
-    for await (const { key, value, revision } of this.#db.scan(this.prefix, range)) {
-      const name = key.slice(this.prefix.length)
-      yield withJson({ key: name, value: await decodeBy(this.#schema, key, value), revision })
-    }
+  scan(options: ScanOptions & InvalidOption = {}): AsyncGenerator<ScanEntry<T>, void, undefined> {
+    return this.#codec.scan((prefix, range) => this.#use().scan(prefix, range), options)
   }
 
   /** Follows the changes, from the call on. */
-  watch(options?: WatchOptions): AsyncIterable<WatchBatch<T>> {
+  watch(options: WatchOptions & InvalidOption = {}): AsyncIterable<WatchBatch<T>> {
+    checkOnInvalid(options)
     const batches = this.#db.watch(this.prefix, options)
-    return { [Symbol.asyncIterator]: () => this.#typed(batches) }
+    return { [Symbol.asyncIterator]: () => this.#typed(batches, options) }
   }
 
-  async *#typed(batches: AsyncIterable<WatchBatch>): AsyncGenerator<WatchBatch<T>, void, undefined> {
+  async *#typed(
+    batches: AsyncIterable<WatchBatch>,
+    options: InvalidOption,
+  ): AsyncGenerator<WatchBatch<T>, void, undefined> {
     for await (const batch of batches) {
-      const changes = batch.changes.map(async (change) => {
-        const key = change.key.slice(this.prefix.length)
-        return withJson({ ...change, key, value: await this.#decode(key, change.value) })
-      })
-      yield withJson({ ...batch, changes: await Promise.all(changes) })
+      const changes = await Promise.all(batch.changes.map((change) => this.#codec.decodeEntry(change, options)))
+      yield withJson({ ...batch, changes: changes.filter((change) => change !== undefined) })
     }
   }
 
-  #full(key: unknown): string {
-    if (typeof key !== 'string') throw invalid('a key must be a string')
-    return this.prefix + key
-  }
-
-  async #decode(key: string, value: Value): Promise<T | null> {
-    return value === null ? null : decodeBy(this.#schema, this.#full(key), value)
+  /** Returns the database, for a call that would be a mistake inside a transaction. */
+  #use(): Untyped {
+    this.#untracked.check(this.prefix)
+    return this.#db
   }
 }

@@ -1,5 +1,5 @@
 import { shown } from '../../lang/diagnostics/shown.ts'
-import { DecreeError } from '../errors.ts'
+import { DecreeError, type ErrorCode } from '../errors.ts'
 import type { Input, Value } from '../value.ts'
 
 /**
@@ -15,7 +15,7 @@ export interface Schema<T = unknown> {
   }
   /**
    * Turns a value of the application into the one that is stored, which `validate` turns back. Schemas of zod and ArkType
-   * have this method. Without it, a value is stored as `validate` returns it.
+   * have this method. Without it, a value is stored as `validate` returns it, and validating it again must not change it.
    */
   encode?(value: never): unknown
   /** Like `encode`, and preferred. */
@@ -31,16 +31,13 @@ interface Issue {
 
 /** Encodes a value for the store. Throws `invalid_argument`, naming the key, if it does not fit the schema. */
 export async function encodeBy<T>(schema: Schema<T>, key: string, value: T): Promise<Input> {
+  const reject = unfitting('invalid_argument', 'the value for', key)
   const encode = encoderOf(schema)
-  if (encode === undefined || isSchema(encode)) {
-    return (await validated(encode ?? schema, 'invalid_argument', key, value)) as Input
-  }
+  if (encode === undefined || isSchema(encode)) return (await validated(encode ?? schema, value, reject)) as Input
   try {
     return (await encode.call(schema, value as never)) as Input
   } catch (error) {
-    const { issues, message = error } = Object(error) as { readonly issues?: unknown; readonly message?: unknown }
-    if (Array.isArray(issues)) throw unfitting('invalid_argument', key, issues)
-    throw unfitting('invalid_argument', key, [{ message: String(message) }], error)
+    throw rejectThrown(error, reject)
   }
 }
 
@@ -59,28 +56,48 @@ export function isSchema(value: unknown): value is Schema {
   return typeof standard?.validate === 'function'
 }
 
-/** Decodes a stored value. Throws `type_error`, naming the key, if it does not fit the schema. */
-export function decodeBy<T>(schema: Schema<T>, key: string, value: Value): Promise<T> {
-  return validated(schema, 'type_error', key, value)
+/** Decodes a stored value. If it does not fit the schema, throws the error of `reject`: by default a `type_error`. */
+export function decodeBy<T>(
+  schema: Schema<T>,
+  key: string,
+  value: Value,
+  reject: Reject = unfitting('type_error', 'the value stored under', key),
+): Promise<T> {
+  return validated(schema, value, reject)
 }
 
-async function validated<T>(schema: Schema<T>, code: Refusal, key: string, value: unknown): Promise<T> {
-  const result = await schema['~standard'].validate(value)
+/** Creates the error for a value that does not fit. `issues` lists the paths and the reasons. */
+type Reject = (issues: string, cause: unknown) => DecreeError
+
+async function validated<T>(schema: Schema<T>, value: unknown, reject: Reject): Promise<T> {
+  let result: Validated<T>
+  try {
+    result = await schema['~standard'].validate(value)
+  } catch (error) {
+    // Codecs that call functions such as `JSON.parse` throw instead of reporting an issue.
+    throw rejectThrown(error, reject)
+  }
   if (result.issues === undefined) return result.value
-  throw unfitting(code, key, result.issues)
+  throw reject(describeIssues(result.issues), result.issues)
 }
 
-type Refusal = 'invalid_argument' | 'type_error'
+function rejectThrown(error: unknown, reject: Reject): DecreeError {
+  const { issues, message = error } = Object(error) as { readonly issues?: unknown; readonly message?: unknown }
+  return Array.isArray(issues) ? reject(describeIssues(issues), issues) : reject(String(message), error)
+}
 
-function unfitting(code: Refusal, key: string, issues: readonly Issue[], cause: unknown = issues): DecreeError {
+function unfitting(code: ErrorCode, subject: string, key: string): Reject {
+  return (issues, cause) =>
+    new DecreeError(code, `${subject} ${JSON.stringify(shown(key))} does not fit the schema: ${issues}`, { cause })
+}
+
+function describeIssues(issues: readonly Issue[]): string {
   const shownIssues = issues.slice(0, ISSUES_SHOWN).map(({ path = [], message }) => {
     const names = path.map((part) => String(typeof part === 'object' ? part.key : part))
     return names.length === 0 ? message : `${shown(names.join('.'))}: ${message}`
   })
   const more = issues.length > ISSUES_SHOWN ? [`${issues.length - ISSUES_SHOWN} more`] : []
-  const subject = code === 'type_error' ? 'the value stored under' : 'the value for'
-  const message = `${subject} ${JSON.stringify(shown(key))} does not fit the schema: ${[...shownIssues, ...more].join('; ')}`
-  return new DecreeError(code, message, { cause })
+  return [...shownIssues, ...more].join('; ')
 }
 
 const ISSUES_SHOWN = 3

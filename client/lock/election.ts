@@ -3,7 +3,7 @@ import { DecreeError } from '../errors.ts'
 import type { Input, Value } from '../value.ts'
 import type { WatchOptions } from '../watch/options.ts'
 import { hold, type Lock } from './lock.ts'
-import { checkName, type LockOptions, termsOf } from './options.ts'
+import { checkName, type LockOptions, prefixOf, termsOf } from './options.ts'
 import { type LockStore, takeTurn, valueIn } from './place.ts'
 
 /** The leader of an election. */
@@ -14,14 +14,17 @@ export interface Leader<T = Value> {
   readonly token: bigint
 }
 
+/** Options of `Database.leader`. `prefix` must be that of the candidates. */
+export type LeaderOptions = Pick<WatchOptions, 'signal'> & Pick<LockOptions, 'prefix'>
+
 /**
  * Waits until the caller leads, in order of arrival. An election is the lock of the name `leader/NAME`, whose holder
- * publishes its value under the key `leader/NAME`.
+ * publishes its value under the key `leader/NAME`, after the prefix.
  */
 export async function elect(store: LockStore, name: string, value: Input, options?: LockOptions): Promise<Lock> {
   const terms = termsOf(name, options)
-  const leader = keyOf(name)
-  const place = await takeTurn(store, leader, terms, { leader, value })
+  const candidacy = { leader: terms.prefix + keyOf(name), value }
+  const place = await takeTurn(store, keyOf(name), terms, { candidacy })
   return hold(`the election ${JSON.stringify(name)}`, terms.ttlMs, place)
 }
 
@@ -29,11 +32,11 @@ export async function elect(store: LockStore, name: string, value: Input, option
 export async function* leaders(
   store: LockStore,
   name: string,
-  options: Pick<WatchOptions, 'signal'> = {},
+  options: LeaderOptions = {},
 ): AsyncGenerator<Leader | null, void, undefined> {
   checkName(name)
   checkWaiting(options, 'the options')
-  const leader = keyOf(name)
+  const leader = prefixOf(options) + keyOf(name)
   const { signal } = options
   const found = await store.run('return get $leader;', { leader }, { timeoutMs: Number.POSITIVE_INFINITY, signal })
   let current = leaderOf(leader, found.value)

@@ -3,7 +3,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi 
 import type { Database } from '../database.ts'
 import { type Cluster, startCluster } from '../local.ts'
 import { failure } from '../testing/connections.ts'
-import { type Lock, lock } from './lock.ts'
+import { type Lock, lock, tryLock } from './lock.ts'
 import { LOCK, RENEW } from './programs.ts'
 import { Gate } from './testing/gate.ts'
 import { fakeTime, pass, passing, until } from './testing/passing.ts'
@@ -202,6 +202,56 @@ describe('a caller who waits', () => {
   })
 })
 
+describe('timeoutMs', () => {
+  test('ends the wait for a lock or an election, and leaves no place behind', async () => {
+    const held = await passing(Promise.all([db.lock(name), db.elect(name, 1)]))
+    for (const wait of [() => other.lock(name, { timeoutMs: 50 }), () => other.elect(name, 2, { timeoutMs: 50 })]) {
+      const startMs = performance.now()
+      expect(await passing(failure(wait()))).toMatchObject({ code: 'timeout', outcome: 'none' })
+      expect(performance.now() - startMs).toBeGreaterThanOrEqual(50)
+      expect(performance.now() - startMs).toBeLessThan(100)
+    }
+    expect(await places()).toEqual([held[0].place])
+    await passing(Promise.all(held.map((each) => each.release())))
+  })
+
+  test('does not limit how long the lock is held, and does not hide a cancellation', async () => {
+    const held = await passing(db.lock(name, { ttlMs, timeoutMs: 20 }))
+    const controller = new AbortController()
+    const { signal } = controller
+    const waiting = [1_000, 2 ** 31, Infinity].map((timeoutMs) => failure(other.lock(name, { timeoutMs, signal })))
+    await pass(2 * ttlMs)
+    controller.abort('enough')
+    const cancelled = { code: 'cancelled', cause: 'enough' }
+    expect(await passing(Promise.all(waiting))).toMatchObject([cancelled, cancelled, cancelled])
+    expect([held.signal.aborted, await places()]).toEqual([false, [held.place]])
+    await passing(held.release())
+  })
+})
+
+describe('tryLock', () => {
+  test('gives a free lock to one caller, and the others do not join the queue', async () => {
+    const tried = await passing(Promise.all([db, other, db].map((each) => each.tryLock(name, { ttlMs }))))
+    const held = tried.filter((each) => each !== null)
+    expect(held).toHaveLength(1)
+    await pass(2 * ttlMs)
+    expect(await places()).toEqual([held[0]?.place])
+    const waiting = other.lock(name)
+    await pass(3)
+    await passing(Promise.all(held.map((each) => each.release())))
+    expect(await passing(db.tryLock(name))).toBeNull()
+    await passing((await passing(waiting)).release())
+  })
+
+  test('fails with timeout if the cluster cannot be reached', async () => {
+    const gate = new Gate(db)
+    gate.isCut = true
+    const failing = failure(tryLock(gate, name))
+    await vi.advanceTimersByTimeAsync(5_000)
+    expect(await failing).toMatchObject({ code: 'timeout', message: expect.stringContaining('within 5000 ms') })
+  })
+})
+
 describe('the signal of a lock', () => {
   test('fires when the time since the last renewal was sent is over, and not before', async () => {
     const gate = new Gate(db)
@@ -313,5 +363,6 @@ test('an invalid name or option is refused', async () => {
     const error = await failure(db.lock(name, { ttlMs: invalid as number }))
     expect(error).toMatchObject({ code: 'invalid_argument', message: expect.stringContaining('ttlMs is ') })
   }
+  expect(await failure(db.lock(name, { prefix: 1 as never }))).toMatchObject({ code: 'invalid_argument' })
   expect(await failure(db.lock(name, { signal: 1 as never }))).toMatchObject({ code: 'invalid_argument' })
 })

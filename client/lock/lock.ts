@@ -1,4 +1,5 @@
 import { DecreeError } from '../errors.ts'
+import { LIMITS } from '../limits.ts'
 import { TIMER_MS_MAX } from '../session/deadline.ts'
 import { type LockOptions, termsOf } from './options.ts'
 import { type LockPlace, type LockStore, takeTurn } from './place.ts'
@@ -28,6 +29,13 @@ export interface Lock extends AsyncDisposable {
 export async function lock(store: LockStore, name: string, options?: LockOptions): Promise<Lock> {
   const terms = termsOf(name, options)
   return hold(`the lock ${JSON.stringify(name)}`, terms.ttlMs, await takeTurn(store, name, terms))
+}
+
+/** Takes the lock if its queue is empty. Otherwise returns null. */
+export async function tryLock(store: LockStore, name: string, options?: LockOptions): Promise<Lock | null> {
+  const { timeoutMs = LIMITS.timeoutMs, ...terms } = termsOf(name, options)
+  const place = await takeTurn(store, name, { ...terms, timeoutMs }, { onlyIfFree: true })
+  return place && hold(`the lock ${JSON.stringify(name)}`, terms.ttlMs, place)
 }
 
 /** Keeps the first place of a queue. `what` names the lock in errors. */

@@ -1,4 +1,4 @@
-import { checkWaiting } from '../arguments.ts'
+import { checkWaiting, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { checkTtl } from '../program/ttl.ts'
 import { checkText } from '../value.ts'
@@ -8,7 +8,7 @@ const TTL_MS = 10_000
 /** With a shorter time, renewals would keep the cluster busy, and any delay would end the lock. */
 const TTL_MS_MIN = 100
 
-/** Options of `Database.lock` and `Database.elect`. */
+/** Options of `Database.lock`, `Database.tryLock` and `Database.elect`. */
 export interface LockOptions {
   /**
    * Milliseconds after which others get the lock if its holder does not renew it. The library renews it three times as
@@ -16,6 +16,16 @@ export interface LockOptions {
    * it.
    */
   readonly ttlMs?: number | undefined
+  /**
+   * Milliseconds after which the caller stops waiting, and the call fails with `timeout`. It does not limit how long the lock
+   * is held. Default: no limit, and 5,000 for `tryLock`.
+   */
+  readonly timeoutMs?: number | undefined
+  /**
+   * The keys of the lock begin with this, so that an access token for the application's prefix covers them. Callers share a
+   * lock only if both the prefix and the name are equal. Default: empty.
+   */
+  readonly prefix?: string | undefined
   /** When it fires, the caller stops waiting, and the call fails with `cancelled`. It does not release a lock. */
   readonly signal?: AbortSignal | undefined
 }
@@ -27,9 +37,15 @@ export type LockTerms = ReturnType<typeof termsOf>
 export function termsOf(name: unknown, options: LockOptions = {}) {
   checkName(name)
   checkWaiting(options, 'the options')
-  const { ttlMs = TTL_MS, signal } = options
+  const { ttlMs = TTL_MS, timeoutMs, signal } = options
   checkTtl(ttlMs, TTL_MS_MIN)
-  return { ttlMs, signal }
+  return { ttlMs, timeoutMs, signal, prefix: prefixOf(options) }
+}
+
+/** Returns the option `prefix` or its default. Throws `invalid_argument` unless it is a string. */
+export function prefixOf({ prefix = '' }: Pick<LockOptions, 'prefix'>): string {
+  if (typeof prefix !== 'string') throw invalid('the prefix must be a string')
+  return checkText(prefix, 'the prefix')
 }
 
 /** Throws `invalid_argument` unless the name is a text. */

@@ -4,11 +4,11 @@ import type { Parameters } from '../program/program.ts'
 import type { Ended, Result } from '../program/result.ts'
 import { needingTtl } from '../program/ttl.ts'
 import type { CallOptions } from '../session/call.ts'
-import { repeatedlyWithin, TIMER_MS_MAX } from '../session/deadline.ts'
+import { Deadline, repeatedlyWithin, TIMER_MS_MAX } from '../session/deadline.ts'
 import type { Input, Value } from '../value.ts'
 import type { WatchBatch, WatchOptions } from '../watch/options.ts'
 import type { LockTerms } from './options.ts'
-import { LEAD, LOCK, RENEW, RESIGN, UNLOCK } from './programs.ts'
+import { LEAD, lockProgram, RENEW, RESIGN, UNLOCK } from './programs.ts'
 
 /** What locks need of a database. */
 export interface LockStore {
@@ -40,23 +40,60 @@ type Call = readonly [text: string, parameters: Parameters]
 /** How long a caller who gives up waits until the place is left. Without a connection it expires. */
 const LEAVE_MS = 1_000
 
-export type LockPlace = Awaited<ReturnType<typeof takePlace>>
+export type LockPlace = NonNullable<Awaited<ReturnType<typeof takePlace>>>
 
-/** Waits in the queue of a lock. Returns a place that is the first one. */
-export async function takeTurn(
+/** How a caller joins the queue. */
+interface Entry {
+  readonly candidacy?: Candidacy
+  /** Take no place unless the queue is empty. */
+  readonly onlyIfFree?: boolean
+}
+
+/** Waits in the queue of a lock. Returns a place that is the first one; with `onlyIfFree`, null if the lock is not free. */
+export function takeTurn(
   store: LockStore,
   name: string,
   terms: LockTerms,
-  candidacy?: Candidacy,
-): Promise<LockPlace> {
-  for (;;) {
-    const place = await takePlace(store, name, terms, candidacy)
-    try {
-      if (await comesFirst(store, place, terms.signal)) return place
-    } catch (error) {
-      await place.leave()
-      throw error
+  entry?: Omit<Entry, 'onlyIfFree'>,
+): Promise<LockPlace>
+export function takeTurn(store: LockStore, name: string, terms: LockTerms, entry: Entry): Promise<LockPlace | null>
+export function takeTurn(
+  store: LockStore,
+  name: string,
+  terms: LockTerms,
+  entry: Entry = {},
+): Promise<LockPlace | null> {
+  return untilTimeout(name, terms, async (signal) => {
+    for (;;) {
+      const place = await takePlace(store, name, { ...terms, signal }, entry)
+      try {
+        if (place === null || (await comesFirst(store, place, signal))) return place
+      } catch (error) {
+        await place?.leave()
+        throw error
+      }
     }
+  })
+}
+
+/** Runs `wait` with a signal that also fires after `timeoutMs`, so that a timeout leaves the queue as a cancellation does. */
+async function untilTimeout<T>(
+  name: string,
+  { timeoutMs, signal }: LockTerms,
+  wait: (signal: AbortSignal | undefined) => Promise<T>,
+): Promise<T> {
+  if (timeoutMs === undefined || timeoutMs > TIMER_MS_MAX || signal?.aborted) return wait(signal)
+  const end = new AbortController()
+  const release = new Deadline({ timeoutMs, signal }).onEnd((error) => end.abort(error))
+  try {
+    return await wait(end.signal)
+  } catch (error) {
+    if (!end.signal.aborted || DecreeError.from(error).code !== 'cancelled') throw error
+    const reason = DecreeError.from(end.signal.reason)
+    if (reason.code !== 'timeout') throw reason
+    throw new DecreeError('timeout', `the lock ${JSON.stringify(name)} was not acquired within ${timeoutMs} ms`)
+  } finally {
+    release()
   }
 }
 
@@ -111,16 +148,19 @@ export function valueIn({ changes, reset }: WatchBatch, key: string): Value | un
  * Takes the last place in the queue of a lock. It is a key, which exists until `leave`, or until it was not renewed for `ttlMs`. If this
  * fails, it leaves no place behind, provided that the cluster can be reached.
  */
-async function takePlace(store: LockStore, name: string, terms: LockTerms, candidacy?: Candidacy) {
-  const { ttlMs, signal } = terms
+async function takePlace(store: LockStore, name: string, terms: LockTerms, { candidacy, onlyIfFree = false }: Entry) {
+  const { ttlMs, signal, prefix } = terms
   const takenAtMs = performance.now()
   const owner = `${hostname()}, process ${process.pid}`
   const options = { timeoutMs: Number.POSITIVE_INFINITY, signal }
-  const taking = needingTtl(store.run(LOCK, { name, owner, ms: ttlMs }, options))
+  const hasPrefix = prefix !== ''
+  const parameters = { name, owner, ms: ttlMs, ...(hasPrefix && { prefix }) }
+  const taking = needingTtl(store.run(lockProgram({ hasPrefix, onlyIfFree }), parameters, options))
   const result = await taking.catch(async (error: unknown) => {
     await leaveIfTaken(store, error)
-    throw error
+    throw explainRights(error, prefix)
   })
+  if (onlyIfFree && result.value === null) return null
   const { place: key, token, ahead } = result.value as unknown as Taken
   const held = { place: key, ms: ttlMs }
   const renewal: Call = candidacy === undefined ? [RENEW, held] : [LEAD, { ...held, ...candidacy }]
@@ -182,6 +222,15 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, candi
   return place
 }
 
+/** Adds the rights that a lock needs to a `not_allowed`. Returns other errors as they are. */
+function explainRights(error: unknown, prefix: string): unknown {
+  if (!(error instanceof DecreeError) || error.code !== 'not_allowed') return error
+  const { code, outcome, requestId, readable } = error
+  const rights = `locks need the rights to read and write ${JSON.stringify(`${prefix}lock/`)}`
+  const message = `${error.message}; ${rights}, or an option prefix that the token covers`
+  return new DecreeError(code, message, { outcome, requestId, readable, cause: error })
+}
+
 /** Leaves the place that a call has taken whose result did not arrive. */
 async function leaveIfTaken(store: LockStore, error: unknown): Promise<void> {
   const { requestId } = DecreeError.from(error)
@@ -189,7 +238,7 @@ async function leaveIfTaken(store: LockStore, error: unknown): Promise<void> {
   const options = { timeoutMs: LEAVE_MS }
   const leave = async (): Promise<void> => {
     const ended = await store.outcome(requestId, options)
-    if (ended.status !== 'committed' || !ended.complete) return
+    if (ended.status !== 'committed' || !ended.complete || ended.value === null) return
     const { place } = ended.value as unknown as Taken
     await store.run(UNLOCK, { place }, options)
   }

@@ -4,14 +4,22 @@
 /**
  * Takes a place in the queue of a lock. The places are keys, newest first, so that the next key after one's own is that of
  * the caller who came directly before. Whoever has no place ahead holds the lock.
+ *
+ * `hasPrefix`: the keys begin with `$prefix`. `onlyIfFree`: the program returns null unless the queue is empty.
  */
-export const LOCK = `queue = "lock/" + text($name) + "/";
-put queue true;
+export function lockProgram({ hasPrefix = false, onlyIfFree = false }): string {
+  const queue = `queue = ${hasPrefix ? '$prefix + ' : ''}"lock/" + text($name) + "/";\n`
+  return queue + (onlyIfFree ? 'if len(scan queue limit 1) > 0 { return null; }\n' : '') + ENQUEUE
+}
+
+const ENQUEUE = `put queue true;
 token = revision queue;
 delete queue;
 place = queue + str(9223372036854775807 - token);
 put place $owner ttl $ms;
 return {token: token, place: place, ahead: scan queue after place limit 1};`
+
+export const LOCK = lockProgram({})
 
 /** Keeps a place, and returns who is ahead. Null: the place has expired. */
 export const RENEW = `if !exists $place { return null; }

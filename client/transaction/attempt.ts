@@ -1,12 +1,16 @@
 import { compareKeys } from '../../lang/values.ts'
 import { unshared } from '../../proto/wire/encode.ts'
-import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { checkWaiting, invalid } from '../arguments.ts'
+import { Codec } from '../collection/codec.ts'
+import type { Collection } from '../collection/collection.ts'
+import { TransactionCollection } from '../collection/in-transaction.ts'
+import type { Schema } from '../collection/schema.ts'
 import { DecreeError } from '../errors.ts'
 import { type Request, readKey } from '../program/requests.ts'
 import {
   checkRange,
   decodeEntry,
+  type FoundEntry,
   type KeysRange,
   type ScanEntry,
   type ScanKey,
@@ -14,20 +18,33 @@ import {
   scanPages,
   withoutValue,
 } from '../program/scan.ts'
-import { checkTtlOption, nextTtl, type TtlOption } from '../program/ttl.ts'
+import { checkTtlOption, type TtlOption } from '../program/ttl.ts'
 import { decodeValue, encodeInPlaceOf, encodeValue, type Input, type Storable, type Value } from '../value.ts'
 import { isNull, NULL_VALUE } from '../wire/parts.ts'
-import { commit, type Write } from './commit.ts'
+import { commit } from './commit.ts'
+import { readOwners } from './owners.ts'
 import { ReadSet } from './read-set.ts'
+import { type Write, WriteSet } from './write-set.ts'
+
+/** The writes that a read must reflect: those that the transaction had made when the read began. */
+interface EarlierWrites {
+  /** The last write of each key that the read may find. */
+  readonly own: ReadonlyMap<string, Write>
+  readonly deleteCount: number
+}
 
 /** One attempt at a transaction, with its reads and buffered writes. */
 export class Attempt implements Transaction {
   readonly #request: Request
   readonly reads: ReadSet
-  readonly #gets = new Map<string, Promise<WireValue | undefined>>()
-  /** The values of all keys that were read. They tell `put` which numbers are floats. */
-  readonly #held = new Map<string, WireValue>()
-  readonly #writes = new Map<string, Write>()
+  readonly #gets = new Map<string, Promise<FoundEntry>>()
+  /** All entries whose values were read; an absent key has a null value. They tell `put` which numbers are floats. */
+  readonly #held = new Map<string, FoundEntry>()
+  /** The owners of the keys that were read after a delete; undefined for a key without an owner. */
+  readonly #owners = new Map<string, string | undefined>()
+  readonly #writes = new WriteSet()
+  /** The calls of `putComputed` that have not finished. */
+  readonly #pendingPuts = new Set<Promise<void>>()
   /** Whether something that was read has changed in the meantime, so that the attempt must be repeated. */
   isChanged = false
   #isOver = false
@@ -48,11 +65,25 @@ export class Attempt implements Transaction {
     this.#check(key)
     checkWaiting(options, 'the options')
     checkTtlOption(options)
-    const own = this.#writes.get(key)
-    const encoded = encodeInPlaceOf(own?.value ?? this.#held.get(key), value, '$value')
-    // In the order of the last writes.
-    this.#writes.delete(key)
-    this.#writes.set(key, { value: encoded, ttlMs: nextTtl(own?.ttlMs, encoded, options?.ttlMs) })
+    const replaced = this.#writes.latest.get(key) ?? this.#held.get(key)
+    this.#writes.add(key, encodeInPlaceOf(replaced?.value, value, '$value'), options?.ttlMs)
+  }
+
+  /** Puts the result of `compute`, which gets the current value if this transaction has read it, and otherwise null. */
+  putComputed(key: string, compute: (replaced: Value) => Promise<Input>, options?: TtlOption): Promise<void> {
+    const replaced = this.#held.has(key) ? this.#get(key) : Promise.resolve(null)
+    const pending = replaced
+      .then(compute)
+      .then((value) => this.put(key, value, options))
+      .finally(() => this.#pendingPuts.delete(pending))
+    this.#pendingPuts.add(pending)
+    return pending
+  }
+
+  collection<T>(source: Collection<T> | string, schema?: Schema<T>): TransactionCollection<T> {
+    const codec =
+      typeof source === 'string' ? new Codec(source, schema as Schema<T>) : new Codec(source?.prefix, source?.schema)
+    return new TransactionCollection(this, codec)
   }
 
   delete(key: string): void {
@@ -66,12 +97,13 @@ export class Attempt implements Transaction {
     checkRange(prefix, range)
     const { limit = Number.POSITIVE_INFINITY, reverse, keysOnly } = range
     const compare = (one: string, other: string) => (reverse ? compareKeys(other, one) : compareKeys(one, other))
-    const own = Array.from(this.#writes, ([name, { value }]) => [name, value] as const)
-      .filter(([key]) => key.startsWith(prefix) && isWithin(key, prefix, range))
-      .sort(([a], [b]) => compare(a, b))
+    const own = [...this.#writes.latest.values()]
+      .filter(({ key }) => key.startsWith(prefix) && isWithin(key, prefix, range))
+      .sort((a, b) => compare(a.key, b.key))
     let left = limit
     if (left === 0) return
-    const found = this.#found(prefix, { ...range, limit: limit + own.length })
+    const earlier = { own: new Map(own.map((write) => [write.key, write])), deleteCount: this.#writes.deleteCount }
+    const found = this.#found(prefix, { ...range, limit: limit + own.length }, earlier)
     for await (const entry of merged(found, own, compare)) {
       yield keysOnly ? withoutValue(entry) : entry
       left -= 1
@@ -82,55 +114,106 @@ export class Attempt implements Transaction {
   /** Makes all further reads and writes fail. */
   end(): void {
     this.#isOver = true
+    // These puts will fail. `commit` reports the mistake, so they need not crash the process as unhandled rejections.
+    for (const pending of this.#pendingPuts) pending.catch(() => undefined)
   }
 
   /** Checks the reads and applies the writes. Returns false, without writing, if something that was read changed. */
   async commit(): Promise<boolean> {
     if (this.isChanged) return false
+    if (this.#pendingPuts.size > 0) {
+      throw invalid('the function returned before a put of a collection had finished; await the put')
+    }
     // All reads are of one state, so a transaction without writes is already serializable at that state.
-    if (this.#writes.size === 0) return true
-    return this.reads.isUnchanged(await commit(this.#request, this.reads.check, this.#writes))
+    if (this.#writes.latest.size === 0) return true
+    return this.reads.isUnchanged(await commit(this.#request, this.reads.check, this.#writes.ordered))
   }
 
   async #get(key: string): Promise<Value> {
     this.#check(key)
-    const written = this.#writes.get(key)
-    if (written !== undefined) return decodeValue(written.value)
-    const known = this.#gets.get(key) ?? this.#read(key)
-    this.#gets.set(key, known)
-    const value = await known
-    return value === undefined ? null : decodeValue(value)
+    const written = this.#writes.latest.get(key)
+    const earlier = { own: new Map(written && [[key, written]]), deleteCount: this.#writes.deleteCount }
+    if (written !== undefined && !mayHaveLostOwner(key, earlier)) return decodeValue(written.value)
+    const stored = await this.#stored(key).catch((error: unknown) => {
+      // A token that may only write a key can still read back its own put.
+      if (written === undefined || DecreeError.from(error).code !== 'not_allowed') throw error
+      return { key, value: NULL_VALUE, revision: 0n }
+    })
+    const deleted = await this.#deletedWithOwners([stored], earlier)
+    return deleted.has(key) ? null : decodeValue((written ?? stored).value)
   }
 
-  async #read(key: string): Promise<WireValue | undefined> {
-    const { value, revision, at } = await readKey(this.#request, encodeValue(key, '$key'))
-    await this.#admit(this.reads.addKey(key, { revision, at }))
-    if (value === undefined) return undefined
+  /** Reads a key from the store, unless an earlier `get` or scan has done so. */
+  async #stored(key: string): Promise<FoundEntry> {
+    const held = this.#held.get(key)
+    if (held !== undefined) return held
+    const reading = this.#gets.get(key) ?? this.#read(key)
+    this.#gets.set(key, reading)
+    return reading
+  }
+
+  async #read(key: string): Promise<FoundEntry> {
+    const { value = NULL_VALUE, revision, at } = await readKey(this.#request, encodeValue(key, '$key'))
+    if (!(await this.reads.addKey(key, { revision, at }))) throw this.#conflict()
     // A view would keep the responses to other calls in memory for as long as the transaction runs.
-    const copy = unshared(value)
-    this.#held.set(key, copy)
-    return copy
+    const entry = { key, value: unshared(value), revision }
+    this.#held.set(key, entry)
+    return entry
   }
 
-  /** The entries in the store, page by page. Each page is first checked against the earlier reads. */
-  async *#found(prefix: string, range: ScanRange | KeysRange): AsyncGenerator<ScanEntry, void, undefined> {
+  /**
+   * The entries in the store, page by page. Each page is first checked against the earlier reads. The caller stops when it has
+   * enough entries; that takes more than `range.limit` if some were deleted with their owners.
+   */
+  async *#found(
+    prefix: string,
+    range: (ScanRange | KeysRange) & { readonly limit: number },
+    earlier: EarlierWrites,
+  ): AsyncGenerator<Found, void, undefined> {
     const { from = null, to = null, reverse = false, keysOnly } = range
-    for await (const page of scanPages(this.#request, prefix, range)) {
-      const { after, asked, entries, at } = page
-      const last = entries.length === asked ? (entries.at(-1)?.key ?? null) : null
-      await this.#admit(this.reads.addRange({ prefix, from, to, reverse, after, count: entries.length, last, at }))
-      for (const entry of entries) {
-        if (!keysOnly) this.#held.set(entry.key, entry.value)
-        yield decodeEntry(entry)
+    for (let rest = range; ; rest = { ...rest, limit: 2 * rest.limit }) {
+      for await (const { after, asked, entries, at } of scanPages(this.#request, prefix, rest)) {
+        const last = entries.length === asked ? (entries.at(-1)?.key ?? null) : null
+        const read = { prefix, from, to, reverse, after, count: entries.length, last, at }
+        if (!(await this.reads.addRange(read))) throw this.#conflict()
+        const deleted = await this.#deletedWithOwners(entries, earlier)
+        for (const entry of entries) {
+          if (!keysOnly) this.#held.set(entry.key, entry)
+          yield { entry, isDeleted: deleted.has(entry.key) }
+        }
+        if (last === null) return
+        rest = { ...rest, after: last }
       }
     }
   }
 
-  async #admit(added: Promise<boolean>): Promise<void> {
-    if (await added) return
-    this.isChanged = true
+  /** Returns the keys among these stored entries that the transaction has deleted by deleting their owners. */
+  async #deletedWithOwners(entries: readonly FoundEntry[], earlier: EarlierWrites): Promise<ReadonlySet<string>> {
+    const candidates = entries.filter(({ key, revision }) => revision > 0n && mayHaveLostOwner(key, earlier))
+    const unknown = candidates.filter(({ key }) => !this.#owners.has(key))
+    const names = unknown.map(({ key }) => key)
+    const owners = names.length === 0 ? [] : await readOwners(this.#request, names)
+    for (const [index, { key, revision }] of unknown.entries()) {
+      const found = owners[index]
+      if (found !== undefined && found.revision !== revision) {
+        this.reads.changedAt = key
+        throw this.#conflict()
+      }
+      this.#owners.set(key, found?.owner)
+    }
+    const isDeleted = (key: string): boolean => {
+      const owner = this.#owners.get(key)
+      const index = owner === undefined ? undefined : this.#writes.deleteIndex(owner)
+      // A put after the owner's delete creates the key again.
+      return index !== undefined && index >= (earlier.own.get(key)?.deletesBefore ?? 0) && index < earlier.deleteCount
+    }
+    return new Set(candidates.map(({ key }) => key).filter(isDeleted))
+  }
+
+  #conflict(): DecreeError {
     // If the function catches this error, `isChanged` still makes the attempt fail.
-    throw new DecreeError('conflict', 'what this transaction has read was changed by others; it is run again')
+    this.isChanged = true
+    return new DecreeError('conflict', 'what this transaction has read was changed by others; it is run again')
   }
 
   #check(key: unknown): void {
@@ -139,32 +222,48 @@ export class Attempt implements Transaction {
   }
 }
 
-/** Whether a key with the prefix is in the range. As in the store, an empty text is no bound. */
+/** Whether a delete came while the key still had its stored owner. A delete of the key or a put with `ttlMs` detaches it. */
+function mayHaveLostOwner(key: string, { own, deleteCount }: EarlierWrites): boolean {
+  const write = own.get(key)
+  return write?.ttlMs === undefined && (write?.deletesBefore ?? 0) < deleteCount
+}
+
+/** Whether a key with the prefix is in the range. As in the store, an empty `to` selects nothing. */
 function isWithin(key: string, prefix: string, { from, to, after, reverse }: ScanRange | KeysRange): boolean {
   const rest = key.slice(prefix.length)
   if (from && compareKeys(rest, from) < 0) return false
-  if (to && compareKeys(rest, to) >= 0) return false
+  if (to !== undefined && compareKeys(rest, to) >= 0) return false
   return !after || (reverse ? compareKeys(key, after) < 0 : compareKeys(key, after) > 0)
+}
+
+/** A stored entry. `isDeleted`: the transaction has deleted it, along with its own put of the key, by deleting its owner. */
+interface Found {
+  readonly entry: FoundEntry
+  readonly isDeleted: boolean
 }
 
 /** Merges the transaction's own writes into the entries of the store, in the order of `compare`. */
 async function* merged(
-  found: AsyncIterable<ScanEntry>,
-  own: readonly (readonly [key: string, value: WireValue])[],
+  found: AsyncIterable<Found>,
+  own: readonly Write[],
   compare: (one: string, other: string) => number,
 ): AsyncGenerator<ScanEntry, void, undefined> {
   let next = 0
-  for await (const entry of found) {
-    for (; next < own.length; next++) {
-      const [key, value] = own[next] ?? ['', NULL_VALUE]
-      if (compare(key, entry.key) >= 0) break
-      if (!isNull(value)) yield decodeEntry({ key, value, revision: 0n })
+  for await (const { entry, isDeleted } of found) {
+    for (let write = own[next]; write !== undefined && compare(write.key, entry.key) < 0; write = own[++next]) {
+      yield* entryOf(write)
     }
-    if (own[next]?.[0] !== entry.key) yield entry
+    const write = own[next]?.key === entry.key ? own[next++] : undefined
+    if (isDeleted) continue
+    if (write === undefined) yield decodeEntry(entry)
+    else yield* entryOf(write)
   }
-  for (const [key, value] of own.slice(next)) {
-    if (!isNull(value)) yield decodeEntry({ key, value, revision: 0n })
-  }
+  for (const write of own.slice(next)) yield* entryOf(write)
+}
+
+/** The entry that a write creates; none for a delete. */
+function entryOf({ key, value }: Write): readonly ScanEntry[] {
+  return isNull(value) ? [] : [decodeEntry({ key, value, revision: 0n })]
 }
 
 /**
@@ -185,7 +284,10 @@ export interface Transaction {
    */
   put<T>(key: string, value: Storable<T>, options?: TtlOption): void
   put(key: string, value: Input, options?: TtlOption): void
-  /** Deletes the key when the transaction commits; a key that does not exist is no error. */
+  /**
+   * Deletes the key, and the keys that it owns, when the transaction commits. Later reads of this transaction find none of
+   * them. A key that does not exist is no error.
+   */
   delete(key: string): void
   /**
    * Iterates over the entries whose keys start with `prefix`, in key order. They include the writes that this
@@ -195,4 +297,7 @@ export interface Transaction {
   scan(prefix: string, range?: ScanRange): AsyncIterable<ScanEntry>
   scan(prefix: string, range: KeysRange): AsyncIterable<ScanKey>
   scan<T extends Value>(prefix: string, range?: ScanRange): AsyncIterable<ScanEntry<T>>
+  /** Returns a collection whose reads and writes are part of this transaction. Throws `invalid_argument`. */
+  collection<T>(collection: Collection<T>): TransactionCollection<T>
+  collection<T>(prefix: string, schema: Schema<T>): TransactionCollection<T>
 }

@@ -2,18 +2,14 @@ import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { programOf, type Request, unexpected } from '../program/requests.ts'
-import { keepingExpiry, keepingPuts, needingTtl, type TtlOption } from '../program/ttl.ts'
+import { keepingExpiry, keepingPuts, needingTtl } from '../program/ttl.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { decodeValue, encodeValue } from '../value.ts'
 import { isNull, listValue } from '../wire/parts.ts'
 import type { ReadSet } from './read-set.ts'
+import type { Write } from './write-set.ts'
 
-/** A buffered write of a transaction. */
-export interface Write extends TtlOption {
-  readonly value: WireValue
-}
-
-type Writes = ReadonlyMap<string, Write>
+type Writes = readonly Write[]
 
 const LASTING = 'for key, value in $lasting { put key value; }\n'
 const KEEPING = keepingPuts('key', 'value').map((put) => `for key, value in $kept { ${put} }\n`)
@@ -48,13 +44,15 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
   const lasting: WireValue[] = []
   const kept: WireValue[] = []
   const timed: WireValue[] = []
-  const keeps = [...writes.values()].some(({ ttlMs }) => ttlMs === undefined)
-  for (const [name, { value, ttlMs }] of writes) {
-    // A delete may end other keys, so its place among the writes that keep an owner counts.
-    const isDelete = keeps && isNull(value)
+  const keeps = writes.some(({ ttlMs }) => ttlMs === undefined)
+  const deleted = new Set<string>()
+  for (const { key: name, value, ttlMs } of writes) {
+    if (isNull(value)) deleted.add(name)
+    // A delete also removes owned keys, so it stays in order with the puts that keep an owner. So does a put after it.
+    const staysInOrder = keeps && deleted.has(name)
     const key = encodeValue(name, 'key')
     if (typeof ttlMs === 'number') timed.push(listValue([key, value, encodeValue(ttlMs, 'ttlMs')]))
-    else if ((ttlMs === undefined || isDelete) && isKept(name)) kept.push(listValue([key, value]))
+    else if ((ttlMs === undefined || staysInOrder) && isKept(name)) kept.push(listValue([key, value]))
     else lasting.push(listValue([key, value]))
   }
   // Servers that do not know `ttl` and `expires` accept the program without these parts.
@@ -68,7 +66,7 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
 
 /** Which of the keys that keep their expiry have one. */
 async function expiringOf(request: Request, writes: Writes): Promise<ReadonlySet<string>> {
-  const names = [...writes].flatMap(([name, { ttlMs }]) => (ttlMs === undefined ? [name] : []))
+  const names = writes.flatMap(({ key, ttlMs }) => (ttlMs === undefined ? [key] : []))
   const expiring = new Set<string>()
   for (let from = 0; from < names.length; from += LIMITS.pageEntriesMax) {
     const keys = encodeValue(names.slice(from, from + LIMITS.pageEntriesMax), 'keys')

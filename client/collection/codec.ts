@@ -1,0 +1,134 @@
+import { isDeepStrictEqual } from 'node:util'
+import { shown } from '../../lang/diagnostics/shown.ts'
+import { invalid } from '../arguments.ts'
+import { DecreeError } from '../errors.ts'
+import { withJson } from '../program/result.ts'
+import type { ScanEntry, ScanRange } from '../program/scan.ts'
+import { decodeValue, encodeValue, type Input, type Value } from '../value.ts'
+import { decodeBy, encodeBy, isSchema, type Schema } from './schema.ts'
+import { withUnknownFields } from './unknown-fields.ts'
+
+/** The option of a collection's `scan` and `watch` for stored values that do not fit the schema. */
+export interface InvalidOption {
+  /**
+   * Is called with the key and the `type_error` of each such value, which is then skipped. Default: the iteration throws
+   * the error.
+   */
+  readonly onInvalid?: ((key: string, error: DecreeError) => void) | undefined
+}
+
+/** Translates between the keys and values of a collection and those of the store. All `key` parameters lack the prefix. */
+export class Codec<T> {
+  readonly #prefix: string
+  readonly #schema: Schema<T>
+
+  constructor(prefix: string, schema: Schema<T>) {
+    if (typeof prefix !== 'string') throw invalid('the prefix must be a string')
+    if (!isSchema(schema)) throw invalid('the schema must be one of a library that supports Standard Schema')
+    this.#prefix = prefix
+    this.#schema = schema
+  }
+
+  /** The key in the store. */
+  fullKey(key: unknown): string {
+    if (typeof key !== 'string') throw invalid('a key must be a string')
+    return this.#prefix + key
+  }
+
+  /** Throws `type_error` if the stored value does not fit the schema. */
+  async decode(key: string, stored: Value): Promise<T | null> {
+    return stored === null ? null : decodeBy(this.#schema, this.fullKey(key), stored)
+  }
+
+  /**
+   * Returns the value to store. It keeps the fields of the stored value `replaced` that the schema does not know. Throws
+   * `invalid_argument` if the value does not fit the schema, or if it could not be read back.
+   */
+  async encode(key: string, value: T, replaced: Value = null): Promise<Input> {
+    const full = this.fullKey(key)
+    const encoded = await encodeBy(this.#schema, full, value)
+    if (encoded === null) return null
+    const read = await this.#readBack(full, encoded)
+    // A schema may normalize a value, for example by trimming it, but the result must be stable.
+    if (!isDeepStrictEqual(read, value)) {
+      const again = await this.#readBack(full, await encodeBy(this.#schema, full, read))
+      if (!isDeepStrictEqual(again, read)) {
+        throw unreadable(full, 'the schema changes it each time it is validated; use a codec, or add an encode method')
+      }
+    }
+    return replaced === null ? encoded : this.#keepUnknownFields(full, replaced, encoded, read)
+  }
+
+  /** Decodes the entries that `scan` finds under the prefix. Skipped entries do not count toward `limit`. */
+  async *scan<Range extends ScanRange & InvalidOption>(
+    scan: (prefix: string, range: Range) => AsyncIterable<ScanEntry>,
+    range: Range,
+  ): AsyncGenerator<ScanEntry<T>, void, undefined> {
+    checkOnInvalid(range)
+    let { limit } = range
+    let after = range.after ? this.fullKey(range.after) : range.after
+    do {
+      let skipped = 0
+      for await (const entry of scan(this.#prefix, { ...range, after, limit })) {
+        after = entry.key
+        const decoded = await this.decodeEntry(entry, range)
+        if (decoded === undefined) skipped += 1
+        else yield decoded as ScanEntry<T>
+      }
+      limit &&= skipped
+    } while (limit)
+  }
+
+  /** Decodes an entry of a scan or a change of a watch. Returns undefined for one that was passed to `onInvalid`. */
+  async decodeEntry<Entry extends { readonly key: string; readonly value: Value }>(
+    entry: Entry,
+    { onInvalid }: InvalidOption,
+  ) {
+    const key = entry.key.slice(this.#prefix.length)
+    try {
+      const rest: Omit<Entry, 'value'> = entry
+      return withJson({ ...rest, key, value: await this.decode(key, entry.value) })
+    } catch (error) {
+      if (onInvalid === undefined) throw error
+      onInvalid(key, DecreeError.from(error))
+      return undefined
+    }
+  }
+
+  /** What `get` would return. The store changes some types: a small bigint becomes a number, and a Buffer a Uint8Array. */
+  async #readBack(full: string, encoded: Input): Promise<T> {
+    const stored = asStored(encoded)
+    return decodeBy(this.#schema, full, stored, (issues, cause) =>
+      unreadable(full, `${issues}; use a codec for types that the store does not preserve`, cause),
+    )
+  }
+
+  async #keepUnknownFields(full: string, replaced: Value, encoded: Input, read: T): Promise<Input> {
+    try {
+      const known = await encodeBy(this.#schema, full, await decodeBy(this.#schema, full, asStored(replaced)))
+      if (isDeepStrictEqual(known, replaced)) return encoded
+      const merged = withUnknownFields(replaced, known, encoded)
+      // A schema that migrates old fields does know them. Keeping those fields could undo the change.
+      return isDeepStrictEqual(await this.#readBack(full, merged), read) ? merged : encoded
+    } catch (error) {
+      // The schema rejects the old value or its fields, so the new value replaces it entirely.
+      if (error instanceof DecreeError) return encoded
+      throw error
+    }
+  }
+}
+
+/** Throws `invalid_argument` unless `onInvalid` is a function or absent. */
+export function checkOnInvalid({ onInvalid }: InvalidOption): void {
+  if (onInvalid !== undefined && typeof onInvalid !== 'function') throw invalid('onInvalid must be a function')
+}
+
+/** A copy of the value, as the store would return it. */
+export function asStored(value: Input): Value {
+  return decodeValue(encodeValue(value, '$value'))
+}
+
+function unreadable(key: string, reason: string, cause?: unknown): DecreeError {
+  const message = `the value for ${JSON.stringify(shown(key))} could not be read back: ${reason}`
+  return new DecreeError('invalid_argument', message, { cause })
+}

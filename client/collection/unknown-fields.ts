@@ -1,0 +1,53 @@
+import { encodeValue, type Input, isPlain, type Value } from '../value.ts'
+
+/**
+ * Returns `next` with the fields of `stored` that a schema does not know. `known` is what the schema makes of `stored`, so
+ * the unknown fields are those that `known` lacks. A field that only `next` lacks was removed on purpose.
+ */
+export function withUnknownFields(stored: Value | undefined, known: Input | undefined, next: Input): Input {
+  if (Array.isArray(stored) && Array.isArray(known) && Array.isArray(next)) return mergeLists(stored, known, next)
+  if (!isMap(stored) || !isMap(known) || !isMap(next)) return next
+  const [storedFields, knownFields] = [fieldsOf(stored), fieldsOf(known)]
+  const merged = new Map<string, Input>([...storedFields].filter(([name]) => !knownFields.has(name)))
+  for (const [name, value] of fieldsOf(next)) {
+    merged.set(name, withUnknownFields(storedFields.get(name), knownFields.get(name), value))
+  }
+  return Object.fromEntries(merged)
+}
+
+/**
+ * An unchanged element keeps its unknown fields wherever it has moved. A changed element keeps those of the element that it
+ * replaces, if the list has kept its length. Otherwise it counts as new.
+ */
+function mergeLists(stored: readonly Value[], known: readonly Input[], next: readonly Input[]): Input {
+  if (stored.length !== known.length) return next
+  const [before, after] = [known.map(fingerprint), next.map(fingerprint)]
+  const isInPlace = (index: number) => known.length === next.length && before[index] === after[index]
+  // The indexes of the old elements that are not matched yet. They descend, so that `pop` matches equal elements in order.
+  const unmatched = new Map<string, number[]>()
+  for (const [index, print] of [...before.entries()].reverse()) {
+    const indexes = unmatched.get(print) ?? []
+    unmatched.set(print, indexes)
+    if (!isInPlace(index)) indexes.push(index)
+  }
+  const origins = after.map((print, index) => (isInPlace(index) ? index : unmatched.get(print)?.pop()))
+  const matched = new Set(origins)
+  return next.map((element, index) => {
+    const origin = origins[index] ?? (known.length === next.length && !matched.has(index) ? index : undefined)
+    return origin === undefined ? element : withUnknownFields(stored[origin], known[origin], element)
+  })
+}
+
+/** Equal for values that are stored alike. */
+function fingerprint(value: Input): string {
+  return Buffer.from(encodeValue(value, '$value')).toString('latin1')
+}
+
+function isMap(value: unknown): value is { readonly [name: string]: Input } {
+  return typeof value === 'object' && value !== null && isPlain(value)
+}
+
+/** As in the store, a member that is undefined does not exist. */
+function fieldsOf<T>(map: { readonly [name: string]: T }): ReadonlyMap<string, T> {
+  return new Map(Object.entries(map).filter(([, value]) => value !== undefined))
+}

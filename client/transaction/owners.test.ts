@@ -1,0 +1,114 @@
+import fc from 'fast-check'
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
+import type { Database } from '../database.ts'
+import { openLocal } from '../local.ts'
+import { closeAll, join, serve } from '../testing/connections.ts'
+import { failed } from '../testing/fake-server.ts'
+import { Store } from '../testing/store.ts'
+import type { Transaction } from './attempt.ts'
+
+let db: Database
+beforeAll(async () => {
+  db = await openLocal()
+})
+afterEach(closeAll)
+afterAll(() => db.close())
+
+/** `o` owns `a` and `b`, and `p` owns `c`. */
+const fill = () =>
+  db.run('delete scan ""; put "o" 0; put "p" 0; put "a" 0 ttl "o"; put "b" 0 ttl "o"; put "c" 0 ttl "p"; put "d" 0;')
+
+async function state() {
+  const text = `all = [];
+    for key, value in scan "" { all += [[key, value, entry(key).owner, expires key != null]]; }
+    return all;`
+  return (await db.run(text)).value
+}
+
+/** One operation, as a statement of a program and as a call in a transaction. Both append what they read to `seen`. */
+interface Step {
+  readonly text: string
+  readonly call: (tx: Transaction, seen: unknown[]) => unknown
+}
+
+const remove = (key: string): Step => ({ text: `delete "${key}";`, call: (tx) => tx.delete(key) })
+const put = (key: string, value: number, ttlMs?: number | null): Step => ({
+  text: `put "${key}" ${value} ttl ${ttlMs === undefined ? 'keep' : ttlMs};`,
+  call: (tx) => tx.put(key, value, { ttlMs }),
+})
+const get = (key: string): Step => ({
+  text: `seen = append(seen, get "${key}");`,
+  call: async (tx, seen) => seen.push(await tx.get(key)),
+})
+const scan = (limit: number, reverse: boolean): Step => ({
+  text: `seen = append(seen, scan "" ${reverse ? 'reverse' : ''} limit ${limit});`,
+  call: async (tx, seen) => {
+    const entries: unknown[] = []
+    for await (const { key, value } of tx.scan('', { limit, reverse })) entries.push([key, value])
+    seen.push(entries)
+  },
+})
+
+test('a transaction reads and leaves what a program with the same steps does', async () => {
+  const key = fc.constantFrom('a', 'b', 'c', 'd', 'o', 'p')
+  const step = fc.oneof(
+    fc.constantFrom('o', 'p').map(remove),
+    key.map(remove),
+    key.map(get),
+    fc.tuple(key, fc.nat(9), fc.constantFrom(undefined, undefined, null, 600_000)).map((given) => put(...given)),
+    fc.tuple(fc.integer({ min: 1, max: 7 }), fc.boolean()).map((given) => scan(...given)),
+  )
+  const examples: [Step[]][] = [
+    [[remove('o'), get('a'), put('o', 1)]],
+    [[get('a'), put('b', 1), remove('o'), get('a'), get('b'), scan(7, false)]],
+    [[remove('o'), put('a', 1), remove('o'), get('a')]],
+    [[put('a', 1, 600_000), put('b', 1, null), remove('o'), get('a'), get('b')]],
+    [[remove('o'), remove('p'), scan(1, false)]],
+  ]
+  const property = fc.asyncProperty(fc.array(step, { maxLength: 10, size: 'max' }), async (steps) => {
+    await fill()
+    const { value } = await db.run(`seen = []; ${steps.map(({ text }) => text).join(' ')} return seen;`)
+    const expected = [value, await state()]
+    await fill()
+    const seen: unknown[] = []
+    await db.transact(async (tx) => {
+      for (const { call } of steps) await call(tx, seen)
+    })
+    expect([seen, await state()]).toEqual(expected)
+  })
+  await fc.assert(property, { examples, numRuns: 50 })
+})
+
+test('a transaction runs again if a key gets another owner between two of its reads', async () => {
+  await fill()
+  const seen: unknown[] = []
+  await db.transact(async (tx) => {
+    const before = await tx.get('d')
+    if (before === 0) await db.put('d', 1, { owner: 'o' })
+    tx.delete('o')
+    seen.push([before, await tx.get('d')])
+  })
+  expect(seen).toEqual([[1, null]])
+})
+
+test('a transaction reads after a delete on servers that have no owners', async () => {
+  const store = new Store()
+  const server = await serve((met) => {
+    const { kind } = met.request
+    const isNew = kind?.$case === 'program' && kind.value.text.includes('entry(')
+    met.reply(isNew ? failed('unknown_name', 'no function entry') : store.execute(met))
+  })
+  store.put('a', 1n)
+  const read = (await join(server)).transact((tx) => {
+    tx.delete('o')
+    return tx.get('a')
+  })
+  expect(await read).toBe(1)
+})
+
+test.each([undefined, 600_000])('changes that share a write delete the keys of an owner (ttlMs %s)', async (ttlMs) => {
+  await fill()
+  // The first call has a write to itself, and the other two share the next one.
+  await Promise.all([db.change('o', () => 1), db.change('o', () => null), db.change('o', () => 2, { ttlMs })])
+  expect(await db.getMany(['o', 'a', 'b'])).toEqual(new Map([['o', 2]]))
+})

@@ -1,0 +1,40 @@
+import { DecreeError } from '../errors.ts'
+import { listOf, programOf, type Request, unexpected } from '../program/requests.ts'
+import { encodeValue } from '../value.ts'
+import { asInt, asString } from '../wire/parts.ts'
+
+/** The owner of a stored key. */
+export interface Ownership {
+  /** The revision of the key's last write; 0 if the key does not exist. Only a write changes the owner. */
+  readonly revision: bigint
+  readonly owner: string | undefined
+}
+
+const OWNERS = `
+found = [];
+for key in $keys {
+  stored = entry(key) ?? {revision: 0};
+  found = append(found, [stored.revision, stored.owner]);
+}
+return found;
+`
+
+/** Returns the owner of each key, in the order of the keys. The list is empty if the servers are too old to have owners. */
+export async function readOwners(request: Request, keys: readonly string[]): Promise<readonly Ownership[]> {
+  try {
+    const answer = await request(programOf(OWNERS, { keys: encodeValue(keys, 'keys') }))
+    return listOf(answer.value.value).map((pair) => {
+      const [first, owner] = listOf(pair)
+      const revision = asInt(first)
+      if (revision === undefined) throw unexpected('a read')
+      return { revision, owner: asString(owner) }
+    })
+  } catch (error) {
+    if (!(error instanceof DecreeError)) throw error
+    if (error.code === 'unknown_name' || error.code === 'syntax_error') return []
+    if (error.code !== 'limit_exceeded' || keys.length === 1) throw error
+    // The cost of `entry` grows with the size of the value.
+    const half = Math.ceil(keys.length / 2)
+    return [...(await readOwners(request, keys.slice(0, half))), ...(await readOwners(request, keys.slice(half)))]
+  }
+}

@@ -1,0 +1,55 @@
+import type { WireValue } from '../../proto/wire/wire-value.ts'
+import { nextTtl, type Ttl } from '../program/ttl.ts'
+import { isNull } from '../wire/parts.ts'
+
+/** A buffered write of a transaction. A null value deletes the key. */
+export interface Write {
+  readonly key: string
+  readonly value: WireValue
+  readonly ttlMs: Ttl
+  /** How many different keys the transaction had deleted before this write. */
+  readonly deletesBefore: number
+}
+
+/**
+ * The buffered writes of a transaction. A later write replaces an earlier put of the same key. It never replaces a delete,
+ * because a delete also removes the keys that the deleted key owns.
+ */
+export class WriteSet {
+  readonly #ordered = new Set<Write>()
+  readonly #latest = new Map<string, Write>()
+  /** The first delete of each key. A transaction cannot attach keys to an owner, so further deletes remove no other keys. */
+  readonly #deletes = new Map<string, Write>()
+
+  add(key: string, value: WireValue, ttlMs: Ttl): void {
+    const previous = this.#latest.get(key)
+    if (previous !== undefined && !isNull(previous.value)) this.#ordered.delete(previous)
+    let write: Write = { key, value, ttlMs: nextTtl(previous?.ttlMs, value, ttlMs), deletesBefore: this.deleteCount }
+    if (isNull(value)) {
+      write = this.#deletes.get(key) ?? write
+      this.#deletes.set(key, write)
+    }
+    this.#latest.set(key, write)
+    this.#ordered.add(write)
+  }
+
+  /** The writes to commit, in order. A key occurs twice if it was deleted and then put. */
+  get ordered(): readonly Write[] {
+    return [...this.#ordered]
+  }
+
+  /** The last write of each key. */
+  get latest(): ReadonlyMap<string, Write> {
+    return this.#latest
+  }
+
+  /** How many different keys have been deleted so far. */
+  get deleteCount(): number {
+    return this.#deletes.size
+  }
+
+  /** The number of keys that were deleted before this one; undefined if this key was not deleted. */
+  deleteIndex(key: string): number | undefined {
+    return this.#deletes.get(key)?.deletesBefore
+  }
+}
