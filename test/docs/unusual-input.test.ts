@@ -1,0 +1,63 @@
+import { createRequire } from 'node:module'
+import { promisify } from 'node:util'
+import ts from 'typescript'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import type { Database } from '../../client/index.ts'
+import { openLocal } from '../../client/local.ts'
+import { readPage } from './blocks.ts'
+
+// Readers copy the examples, so these tests give them input that the manual does not show.
+
+let db: Database
+beforeAll(async () => {
+  db = await openLocal()
+})
+afterAll(() => db.close())
+
+function blockWith(page: string, part: string): string {
+  const block = readPage(page).blocks.find(({ text }) => text.includes(part))
+  if (block === undefined) throw new Error(`${page} has no block with ${part}`)
+  return block.text
+}
+
+/** Evaluates the definitions of an adapter in the manual, up to the line that connects, and returns the one with this name. */
+function adapter<T>(name: string): T {
+  const [definitions = ''] = blockWith('docs/adapters.md', name).split(/^.* = await connect\(/m)
+  const source = definitions.replace('import.meta.url', JSON.stringify(import.meta.url))
+  const compilerOptions = { module: ts.ModuleKind.CommonJS, target: ts.ScriptTarget.ES2022, esModuleInterop: true }
+  const code = `${ts.transpile(source, compilerOptions)}\nreturn ${name}`
+  return new Function('require', 'exports', code)(createRequire(import.meta.url), {})
+}
+
+it.each([
+  ['README.md', '$amount', { from: 'ann', to: 'ben', amount: -5 }],
+  ['docs/recipes.md', '$from = "ann"', { from: 'ann', to: 'ben', amount: -5 }],
+  ['docs/recipes.md', '$event', { event: 'e', account: 'ann', amount: -5 }],
+  ['docs/recipes.md', '$request', { request: 'r', item: 'apples', count: -5 }],
+])('the program of %s with %s rejects a negative amount', async (page, part, parameters) => {
+  expect((await db.run(blockWith(page, part), parameters)).status).toBe('aborted')
+})
+
+const SECONDS = [600.0001, 30 * 365 * 86_400]
+
+it.each(SECONDS)('the rate limiter blocks for %d seconds', async (blockDuration) => {
+  type Limiter = new (db: Database, options: object) => { consume(key: string): Promise<unknown> }
+  const options = { keyPrefix: `limiter ${blockDuration}`, points: 1, duration: 60, blockDuration }
+  const limiter = new (adapter<Limiter>('DecreeLimiter'))(db, options)
+  await limiter.consume('ann')
+  await expect(limiter.consume('ann')).rejects.toMatchObject({ remainingPoints: 0 })
+})
+
+it.each([0, ...SECONDS])('the driver for unstorage stores an item for %d seconds', async (ttl) => {
+  type Driver = (db: Database) => { setItem(key: string, value: string, options: object): Promise<void> }
+  await adapter<Driver>('decreeDriver')(db).setItem('k', String(ttl), { ttl })
+  expect(await db.get('storage/k')).toBe(String(ttl))
+})
+
+it.each(SECONDS)('the session store keeps a session for %d seconds', async (seconds) => {
+  type Write = (id: string, data: object, done: (error?: unknown) => void) => void
+  const store = new (adapter<new (db: Database) => { set: Write; touch: Write }>('DecreeStore'))(db)
+  const data = { cookie: { originalMaxAge: seconds * 1_000 } }
+  for (const write of [store.set, store.touch]) await promisify(write).call(store, 'id', data)
+  expect(await db.get('session/id')).toBe(JSON.stringify(data))
+})
