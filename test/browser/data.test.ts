@@ -152,6 +152,29 @@ describe('the page Data', () => {
     await stage.leave(page)
   })
 
+  it('asks before it deletes an owner, and undoes nothing that involves its keys', async () => {
+    await stage.db.run(program`put "boss" 1;`)
+    const page = await stage.visit('#/data/?key=boss')
+    await page.getByRole('button', { name: 'Delete' }).click()
+    await page.getByRole('button', { name: 'Undo' }).click()
+    await page.getByText('Restored.').waitFor()
+    await stage.db.run(program`put "staff/1" 1 ttl "boss"; put "staff/2" 1 ttl "boss";`)
+    await page.getByRole('button', { name: 'Undo' }).click()
+    await page.getByText('This key now owns other keys').waitFor()
+
+    await page.getByRole('button', { name: 'Delete' }).click()
+    const dialog = page.getByRole('dialog')
+    await dialog.getByText('owns 2 other keys').waitFor()
+    await dialog.getByText('staff/1, staff/2').waitFor()
+    expect(await barriers(page)).toEqual([])
+    expect(await stage.db.get('staff/1')).toBe(1)
+    await dialog.getByRole('button', { name: 'Delete all' }).click()
+    await page.getByText('Deleted, with the keys that it owned.').waitFor()
+    expect(await page.getByRole('button', { name: 'Undo' }).count()).toBe(0)
+    expect(await stage.db.get('staff/1')).toBeNull()
+    await stage.leave(page)
+  })
+
   it('shows bytes as hexadecimal digits, and offers them as a file', async () => {
     await stage.db.put('logo.png', new Uint8Array([0x89, 0x50, 0x4e, 0x47]))
     const page = await stage.visit('#/data/?key=logo.png')

@@ -57,13 +57,21 @@ export type Outcome = { readonly revision: string } | { readonly theirs: WholeEn
 
 /**
  * Writes a value, given as JSON text, if the key still has the given revision; null: if it does not exist. Otherwise writes nothing.
+ * `current` is the entry with that revision.
  */
 export async function writeEntry(
   key: string,
   json: string,
   revision: string | null,
   { expiresMs, owner }: End = { expiresMs: null, owner: null },
+  current: End | null = null,
 ): Promise<Outcome> {
+  // The key may have an owner that the access token cannot read. A PUT would make such a key permanent.
+  if (revision !== null && expiresMs === null && current?.expiresMs === null && current.owner === owner) {
+    const answer = await run(REPLACE, key, revision, json)
+    if (answer?.get('value') === 'true') return { revision: answer.get('revision') ?? '' }
+    if (answer !== null) return outcomeOfConflict(key, json)
+  }
   const headers = revision === null ? { 'if-none-match': '*' } : { 'if-match': `"${revision}"` }
   const end = new URLSearchParams(
     expiresMs !== null ? { ttlMs: String(Math.max(1, expiresMs - Date.now())) } : owner !== null ? { owner } : {},
@@ -73,14 +81,63 @@ export async function writeEntry(
     return { revision: membersOf(await response.text()).get('revision') ?? '' }
   } catch (error) {
     if (!isConflict(error)) throw error
-    const now = await readEntry(key)
-    // An earlier attempt had its effect, although no response came.
-    return now !== null && isSameValue(now.json, json) ? now : { theirs: now }
+    return outcomeOfConflict(key, json)
+  }
+}
+
+async function outcomeOfConflict(key: string, json: string): Promise<Outcome> {
+  const now = await readEntry(key)
+  // An earlier attempt had its effect, although no response came.
+  return now !== null && isSameValue(now.json, json) ? now : { theirs: now }
+}
+
+const REPLACE = 'if revision $key != $revision { return false; } put $key $value ttl keep; return true;'
+
+const DELETE_UNLESS_OWNER = `
+if revision $key != $revision { return !exists $key; }
+keys = owned($key);
+if len(keys) > 0 { return {count: len(keys), examples: slice(keys, 0, 5)}; }
+delete $key;
+return true;
+`
+
+/** Runs a program that writes one key. Returns the members of the response, or null if the servers are too old to have owners. */
+async function run(
+  program: string,
+  key: string,
+  revision: string,
+  json?: string,
+): Promise<ReadonlyMap<string, string> | null> {
+  const parameters = `"key":${JSON.stringify(key)},"revision":${revision}${json === undefined ? '' : `,"value":${json}`}`
+  const body = `{"program":${JSON.stringify(program)},"parameters":{${parameters}}}`
+  try {
+    return membersOf(await (await ask(`v1/run?timeoutMs=${TIMEOUT_MS}`, { method: 'POST', body })).text())
+  } catch (error) {
+    if (error instanceof Problem && ['unknown_name', 'syntax_error'].includes(error.code)) return null
+    throw error
+  }
+}
+
+/** The keys that would be deleted together with their owner. */
+export interface OwnedKeys {
+  /** Null: too many for a program to count. */
+  readonly count: number | null
+  readonly examples: readonly string[]
+}
+
+/** Like `deleteWithOwnedKeys`, but if the key owns other keys, deletes nothing and describes those keys. */
+export async function deleteEntry(key: string, revision: string): Promise<boolean | OwnedKeys> {
+  try {
+    const answer = await run(DELETE_UNLESS_OWNER, key, revision)
+    return answer === null ? await deleteWithOwnedKeys(key, revision) : JSON.parse(answer.get('value') ?? 'false')
+  } catch (error) {
+    if (error instanceof Problem && error.code === 'limit_exceeded') return { count: null, examples: [] }
+    throw error
   }
 }
 
 /** Deletes the key if it still has the given revision. Returns whether it does not exist any more. */
-export async function deleteEntry(key: string, revision: string): Promise<boolean> {
+export async function deleteWithOwnedKeys(key: string, revision: string): Promise<boolean> {
   try {
     await ask(pathOf(key), { method: 'DELETE', headers: { 'if-match': `"${revision}"` } })
     return true

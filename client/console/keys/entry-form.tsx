@@ -53,9 +53,9 @@ export function EntryForm({ entry: latest, onSaved }: EntryFormProps) {
   }
   const save = async () => {
     if (!canSave) return
-    const until = { expiresMs, owner: entry.owner }
+    const until = { expiresMs, owner: (base ?? entry).owner }
     await act(async () => {
-      const outcome = await writeEntry(entry.key, toJson(fields), base?.revision ?? null, until)
+      const outcome = await writeEntry(entry.key, toJson(fields), base?.revision ?? null, until, base)
       if ('theirs' in outcome) return change({ theirs: outcome.theirs })
       remember(entry.key, { done: 'Saved', before: base, revision: outcome.revision })
       leave()

@@ -7,8 +7,9 @@ import { useAction } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
 import { Empty, ProblemMessage } from '../ui/message.tsx'
 import { saveFile } from '../ui/save-file.ts'
-import { deleteEntry, readEntry, type WholeEntry } from './entries.ts'
+import { deleteEntry, deleteWithOwnedKeys, type OwnedKeys, readEntry, type WholeEntry } from './entries.ts'
 import { EntryForm, editedOf } from './entry-form.tsx'
+import { OwnerDialog } from './owner-dialog.tsx'
 import { changes, remember, UndoMessage } from './undo.tsx'
 import { loadEditor } from './value-input.tsx'
 
@@ -47,11 +48,21 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
   }, [changeCount])
 
   const removing = useAction()
-  const remove = async (old: WholeEntry) => {
-    const isDeleted = await deleteEntry(name, old.revision)
-    if (isDeleted) remember(name, { done: 'Deleted', before: old, revision: null })
+  /** The owner whose deletion the user must confirm. */
+  const [owner, setOwner] = useState<{ readonly entry: WholeEntry; readonly keys: OwnedKeys } | null>(null)
+  const report = async (isDeleted: boolean, done: string, before: WholeEntry | undefined) => {
+    if (isDeleted) remember(name, { done, before, revision: null })
     await load()
     if (!isDeleted) throw new Error('Somebody has just changed this key, so it was not deleted. This is the new value.')
+  }
+  const remove = async (old: WholeEntry) => {
+    const outcome = await deleteEntry(name, old.revision)
+    if (typeof outcome === 'boolean') await report(outcome, 'Deleted', old)
+    else setOwner({ entry: old, keys: outcome })
+  }
+  const removeOwner = async ({ revision }: WholeEntry) => {
+    setOwner(null)
+    await report(await deleteWithOwnedKeys(name, revision), 'Deleted, with the keys that it owned', undefined)
   }
   // What is being edited stays when somebody else deletes the key.
   const edited = entry === null ? editedOf(name) : entry
@@ -80,6 +91,14 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
         <Empty title="There is no such key">It may have been deleted, or it has expired.</Empty>
       )}
       {edited && <EntryForm entry={edited} onSaved={load} />}
+      {owner !== null && (
+        <OwnerDialog
+          name={name}
+          keys={owner.keys}
+          onDelete={() => removing.act(() => removeOwner(owner.entry))}
+          onClose={() => setOwner(null)}
+        />
+      )}
     </section>
   )
 }

@@ -9,8 +9,8 @@ import { deleteEntry, type WholeEntry, writeEntry } from './entries.ts'
 interface Change {
   /** Such as `Saved`. */
   readonly done: string
-  /** Null: the key did not exist. */
-  readonly before: WholeEntry | null
+  /** Null: the key did not exist. Undefined: the change cannot be undone. */
+  readonly before: WholeEntry | null | undefined
   /** Of the key after the change; null: it does not exist any more. */
   readonly revision: string | null
 }
@@ -26,13 +26,21 @@ export function remember(key: string, change: Change): void {
  * Restores value and expiry, which can be undone, too. `now` is the present entry. Returns false if somebody has written the key
  * since, and leaves it as it is.
  */
-async function undo(key: string, { before, revision }: Change, now: WholeEntry | null): Promise<boolean> {
+async function undo(
+  key: string,
+  before: WholeEntry | null,
+  revision: string | null,
+  now: WholeEntry | null,
+): Promise<boolean> {
   if (before === null) {
-    if (revision !== null && !(await deleteEntry(key, revision))) return false
+    const outcome = revision === null || (await deleteEntry(key, revision))
+    if (outcome === false) return false
+    if (outcome !== true)
+      throw new Error('This key now owns other keys, which would be deleted with it. It was not deleted.')
     remember(key, { done: 'Deleted', before: now, revision: null })
     return true
   }
-  const outcome = await writeEntry(key, before.json, revision, before)
+  const outcome = await writeEntry(key, before.json, revision, before, now)
   if ('theirs' in outcome) return false
   remember(key, { done: 'Restored', before: now, revision: outcome.revision })
   return true
@@ -53,18 +61,21 @@ export function UndoMessage({ name, change, entry, onDone }: UndoMessageProps) {
     // The button that was pressed is gone. The keyboard goes on here.
     if (document.activeElement === document.body) place.current?.querySelector('button')?.focus()
   }, [])
-  const back = async () => {
-    const isUndone = await undo(name, change, entry)
+  const { done, before, revision } = change
+  const back = async (to: WholeEntry | null) => {
+    const isUndone = await undo(name, to, revision, entry)
     onDone()
     if (!isUndone) throw new Error('Somebody has written this key since, so it stays as it is.')
   }
   return (
     <>
       <p ref={place} class="message" role="status">
-        {`${change.done}.`}
-        <Button kind="quiet" onClick={() => act(back)}>
-          Undo
-        </Button>
+        {`${done}.`}
+        {before !== undefined && (
+          <Button kind="quiet" onClick={() => act(() => back(before))}>
+            Undo
+          </Button>
+        )}
       </p>
       {problem !== null && <ProblemMessage error={problem} />}
     </>
