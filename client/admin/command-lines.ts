@@ -12,7 +12,15 @@ export function clientLine(servers: readonly string[], words: string): string {
   return `${programs.client} ${list}${words}`
 }
 
-/** A command line that starts a node. `nodeIps`: in any order, possibly with duplicates. */
+/** Quotes a path for a POSIX shell, if it needs that. */
+export function shellWord(path: string): string {
+  return /^[\w@%+=:,./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`
+}
+
+/**
+ * A command line that starts a new node. Never suggest it for a node that may have run before: it lacks the node's `--data-dir`
+ * or `--store`, which no other node knows, so it would start without its data. `nodeIps`: in any order, possibly with duplicates.
+ */
 export function serverLine(address: string, nodeIps: readonly string[], ...options: readonly string[]): string {
   const list = [...new Set(nodeIps)].sort().join(' ')
   return [programs.server, '--my-ip', address, '--node-ips', list, ...options].join(' ')

@@ -5,8 +5,9 @@ import { DecreeError } from '../../errors.ts'
 import type { ClusterAccess } from '../ask.ts'
 import { systemReason } from '../words.ts'
 import { type Backup, backUp, type SavingOptions } from './backup.ts'
+import { LossDetector } from './loss.ts'
 import { openBackup } from './reader.ts'
-import { backupName, backupTimes, outdated, removePartial, writeStatus } from './series.ts'
+import { backupName, backupTimes, isInFuture, outdated, removePartial, writeStatus } from './series.ts'
 
 /** Pause after a failed backup, in ms, unless the next one is due earlier. */
 const AGAIN_MS = 60_000
@@ -18,6 +19,14 @@ interface RegularOptions extends Pick<SavingOptions, 'guard'> {
   readonly keep: number
 }
 
+interface RegularBackup extends Backup {
+  readonly file: string
+  /** The number of old backups that were deleted. */
+  readonly deleted: number
+  /** Set if the cluster seems to have lost data since the previous backup. */
+  readonly warning: string | undefined
+}
+
 /**
  * Makes a backup in the directory whenever one is due, for ever, reads it back, and deletes old ones. After a failure it tries
  * again, and reports the same failure once. `access` is called for each backup, because tokens are replaced. Throws a
@@ -27,10 +36,11 @@ export async function* backUpRegularly(
   access: () => Promise<ClusterAccess>,
   directory: string,
   options: RegularOptions,
-): AsyncGenerator<(Backup & { readonly file: string; readonly deleted: number }) | DecreeError, never, undefined> {
-  const { everyMs } = options
+): AsyncGenerator<RegularBackup | DecreeError, never, undefined> {
+  const { everyMs, keep } = options
   removePartial(directory)
-  let [latestMs = Number.NEGATIVE_INFINITY] = backupTimes(directory)
+  const losses = new LossDetector(directory)
+  let latestMs = backupTimes(directory).find((ms) => !isInFuture(ms, Date.now())) ?? Number.NEGATIVE_INFINITY
   let trouble = ''
   for (;;) {
     // The clock may have been set back.
@@ -46,7 +56,13 @@ export async function* backUpRegularly(
       })
       await close()
       latestMs = beganMs
-      yield { ...made, file, deleted: tidy(directory, options, beganMs) }
+      const times = backupTimes(directory)
+      const namedMs = Math.floor(beganMs / 1_000) * 1_000
+      const previousMs = times.find((ms) => ms < namedMs)
+      const warning = await losses.add(namedMs, made, previousMs)
+      const old = await losses.replaceable(times, outdated(times, keep, beganMs, made.time.getTime()))
+      tidy(directory, old, beganMs, everyMs)
+      yield { ...made, file, deleted: old.length, warning }
       trouble = ''
     } catch (error) {
       if (!(error instanceof DecreeError)) throw error
@@ -57,9 +73,8 @@ export async function* backUpRegularly(
   }
 }
 
-/** Deletes old backups, and writes down when the latest one was made. Returns how many were deleted. */
-function tidy(directory: string, { everyMs, keep }: RegularOptions, latestMs: number): number {
-  const old = outdated(backupTimes(directory), keep, latestMs)
+/** Deletes old backups, and writes down when the latest one was made. */
+function tidy(directory: string, old: readonly number[], latestMs: number, everyMs: number): void {
   try {
     for (const ms of old) rmSync(join(directory, backupName(ms)))
     writeStatus(directory, latestMs, everyMs)
@@ -68,5 +83,4 @@ function tidy(directory: string, { everyMs, keep }: RegularOptions, latestMs: nu
       cause: error,
     })
   }
-  return old.length
 }

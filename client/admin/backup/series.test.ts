@@ -30,3 +30,15 @@ test('the backup just made remains, also if the clock was set back', () => {
   const later = [12, 11, 10].map((hours) => madeMs + hours * HOUR_MS)
   expect(outdated([...later, madeMs], 3, nowMs)).toEqual([])
 })
+
+test('backups dated in the future are kept, and do not count among the latest ones', () => {
+  const nowMs = Date.parse('2025-01-01T12:00:00Z')
+  const times = [400 * 24, 400 * 24 - 1, 0, -1, -2].map((hours) => nowMs + hours * HOUR_MS)
+  expect(outdated(times, 2, nowMs)).toEqual([nowMs - 2 * HOUR_MS])
+})
+
+test('a clock that is ahead of the cluster does not make the daily backups look old', () => {
+  const clusterMs = Date.parse('2025-01-01T12:00:00Z')
+  const nowMs = clusterMs + 400 * DAY_MS
+  expect(outdated([nowMs, clusterMs - DAY_MS, clusterMs - 2 * DAY_MS], 1, nowMs, clusterMs)).toEqual([])
+})

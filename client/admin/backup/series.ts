@@ -6,6 +6,8 @@ import { systemReason } from '../words.ts'
 // A directory of backups that are made regularly: one file for each, named after its time, and a file for node_exporter.
 
 const DAY_MS = 86_400_000
+/** By how much the clocks of machines that share the directory may differ. */
+const CLOCK_TOLERANCE_MS = 60_000
 
 /** Of each of these periods, the last backup is kept for this time. Weeks begin on Monday, in UTC. */
 const THINNED = [
@@ -21,8 +23,10 @@ const STATUS = 'decree-backup.prom'
 
 export interface Series {
   readonly directory: string
-  /** When the latest backup was made, in ms since 1970; null: there is none. */
+  /** When the latest backup was made, in ms since 1970; null: there is none. Backups dated in the future do not count. */
   readonly latestMs: number | null
+  /** The number of backups that are dated in the future. */
+  readonly future: number
   /** The time between two backups; null: none was made regularly. */
   readonly everyMs: number | null
 }
@@ -43,19 +47,29 @@ export function backupTimes(directory: string): readonly number[] {
   return times.sort((a, b) => b - a)
 }
 
+/** Whether a backup was named by a clock that was ahead. Its true age is unknown. */
+export function isInFuture(ms: number, nowMs: number): boolean {
+  return ms > nowMs + CLOCK_TOLERANCE_MS
+}
+
 export function removePartial(directory: string): void {
   for (const name of filesOf(directory)) if (PARTIAL.test(name)) rmSync(join(directory, name), { force: true })
 }
 
-/** Which of these backups are deleted: all but the `keep` latest ones, and those that `THINNED` keeps. `times`: latest first. */
-export function outdated(times: readonly number[], keep: number, nowMs: number): readonly number[] {
-  // If the clock was set back, the backup just made is not the latest by its name, which has whole seconds.
+/**
+ * The backups that are due for deletion: all but the `keep` latest ones, those that `THINNED` keeps, and those dated in the future.
+ * `all`: latest first. `clusterMs`: the time of the cluster. Ages are measured by the earlier of the two clocks, so that one clock
+ * that is ahead cannot make all backups look old.
+ */
+export function outdated(all: readonly number[], keep: number, nowMs: number, clusterMs = nowMs): readonly number[] {
+  const times = all.filter((ms) => !isInFuture(ms, nowMs))
+  // If the clock was set back a little, the backup just made is not the latest by its name, which has whole seconds.
   const kept = new Set([...times.slice(0, keep), Math.floor(nowMs / 1_000) * 1_000])
   for (const { periodMs, offsetMs, keptMs } of THINNED) {
     const periods = new Set<number>()
     for (const ms of times) {
       const period = Math.floor((ms + offsetMs) / periodMs)
-      if (nowMs - ms <= keptMs && !periods.has(period)) kept.add(ms)
+      if (Math.min(nowMs, clusterMs) - ms <= keptMs && !periods.has(period)) kept.add(ms)
       periods.add(period)
     }
   }
@@ -85,10 +99,17 @@ export function writeStatus(directory: string, latestMs: number, everyMs: number
 
 /** Throws a DecreeError if the directory cannot be read. */
 export function readSeries(directory: string): Series {
-  const [latestMs = null] = backupTimes(directory)
+  const times = backupTimes(directory)
+  const past = times.filter((ms) => !isInFuture(ms, Date.now()))
+  const [latestMs = null] = past
   const status = filesOf(directory).includes(STATUS) ? readFileSync(join(directory, STATUS), 'utf8') : ''
   const seconds = /^decree_backup_interval_seconds.* (\d+)$/m.exec(status)?.[1]
-  return { directory, latestMs, everyMs: seconds === undefined ? null : Number(seconds) * 1_000 }
+  return {
+    directory,
+    latestMs,
+    future: times.length - past.length,
+    everyMs: seconds === undefined ? null : Number(seconds) * 1_000,
+  }
 }
 
 /** The names of the files in a directory. Throws a DecreeError. */

@@ -1,6 +1,6 @@
-import { clientLine } from '../command-lines.ts'
+import { clientLine, shellWord } from '../command-lines.ts'
 import { faultRemarks } from '../remarks.ts'
-import { durationText } from '../words.ts'
+import { countText, durationText } from '../words.ts'
 import { addressesOf, type Draft, membersOf, type Rule, running, type View } from './view.ts'
 
 /** What the nodes have found by comparing their data. */
@@ -39,29 +39,30 @@ function different(nodes: readonly string[], text: string): Draft {
   }
 }
 
-const MINUTE_MS = 60_000
-const HOUR_MS = 60 * MINUTE_MS
-
 /** So many intervals without a backup are too many: one of them may be late. */
 const INTERVALS_MAX = 2
 
 export const oldBackups: Rule = (view) => {
   const { backups } = view
   if (backups === undefined) return []
-  const { directory, latestMs, everyMs } = backups
+  const { directory, latestMs, everyMs, future } = backups
   const ageMs = latestMs === null ? null : Date.now() - latestMs
   if (ageMs !== null && everyMs !== null && ageMs <= INTERVALS_MAX * everyMs) return []
   const made = everyMs === null ? 'none was made there regularly' : `one should be made every ${durationText(everyMs)}`
-  const servers = addressesOf(view)
+  const ignored = future === 0 ? '' : ` This ignores ${countText(future, 'file')} with a date in the future.`
+  // The original --keep is unknown, and a command with the default could delete backups.
+  const isEmpty = latestMs === null && future === 0
   return {
     code: 'backup-old',
     nodes: [],
     observed:
       ageMs === null
-        ? `There is no backup in ${directory}.`
-        : `The latest backup in ${directory} is ${durationText(ageMs)} old, but ${made}.`,
+        ? `There is no backup in ${directory}.${ignored}`
+        : `The latest backup in ${directory} is ${durationText(ageMs)} old, but ${made}.${ignored}`,
     effect: 'What is deleted by mistake, or lost with a majority of the disks, cannot be restored as it was lately.',
-    remedy: 'Look at the output of the service that makes the backups, and start it again. It is this command:',
-    commands: [clientLine(servers, `backup --every ${(everyMs ?? HOUR_MS) / MINUTE_MS}m ${directory}`)],
+    remedy: isEmpty
+      ? 'Check the output of the service that makes the backups. If there is no such service, run this command as one:'
+      : 'Check the output of the service that runs `backup --every`, and start it again with its original options.',
+    commands: isEmpty ? [clientLine(addressesOf(view), `backup --every 1h ${shellWord(directory)}`)] : [],
   }
 }

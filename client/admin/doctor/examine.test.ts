@@ -35,6 +35,14 @@ it.each(Object.entries(CASES).flatMap(([code, cases]) => cases.map((each, index)
   },
 )
 
+it('no command is suggested that would start a node without its data, or delete backups', () => {
+  const cases = [...CASES['node-down'], ...CASES['no-cluster'], ...CASES['change-stuck'], ...CASES['backup-old']]
+  const suggested = cases.flatMap(({ servers, before = servers, backups }) =>
+    findingsOf({ servers, before, backups }).flatMap(({ commands }) => commands),
+  )
+  expect(suggested.filter((line) => /^decree-server --my-ip (?!NEW)|--every .* \/backups$/.test(line))).toEqual([])
+})
+
 it('nothing is found in a healthy cluster, also while it is busy', () => {
   const before = healthy({ [C]: { complete: 990 } })
   const servers = healthy({ [A]: { applied: 5_000, complete: 5_000 }, [C]: { complete: 4_990 } })

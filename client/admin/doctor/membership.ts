@@ -19,7 +19,7 @@ export const stuckChange: Rule = (view) => {
   const members = membersOf(view).map((member) => member.address)
   const isDown = add !== undefined && nodeOf(view.servers, add)?.reached !== true
   const remedyOfAddition = isDown
-    ? 'Start the new node, or cancel the change:'
+    ? 'Start the new node again with its original command, including its --data-dir. Or cancel the change:'
     : 'Look for the reason in the log of the new node. To cancel the change:'
   return {
     code: 'change-stuck',
@@ -29,10 +29,7 @@ export const stuckChange: Rule = (view) => {
       `It was requested ${durationText(sinceMs)} ago.`,
     effect: 'The cluster works with its present members. No other change of the members is possible meanwhile.',
     remedy: add === undefined ? 'Watch it with the same command:' : remedyOfAddition,
-    commands: [
-      ...(isDown ? [serverLine(address, [...members, address], '--join')] : []),
-      clientLine(members, `member remove ${address}`),
-    ],
+    commands: [clientLine(members, `member remove ${address}`)],
   }
 }
 
@@ -56,8 +53,8 @@ export const unsuitableSize: Rule = (view) => {
       ? 'When it fails, nobody can read or write. When its disk is lost, all data is lost.'
       : effectOfEven,
     remedy: isAlone
-      ? 'Add two nodes on other machines, one after the other. NEW is the address of the new node:'
-      : 'Add a node on another machine, or remove one. To add one, where NEW is its address:',
+      ? 'Add two nodes on other machines, one after the other. NEW is the address of the new node; add its --data-dir and TLS options:'
+      : 'Add a node on another machine, or remove one. To add one, replace NEW by its address, and add its --data-dir and TLS options:',
     commands: [serverLine('NEW', [...members, 'NEW'], '--join')],
   }
 }

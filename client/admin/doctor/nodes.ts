@@ -1,5 +1,5 @@
 import type { NoStatus } from '../ask.ts'
-import { clientLine, serverLine } from '../command-lines.ts'
+import { clientLine } from '../command-lines.ts'
 import { highestApplied } from '../health.ts'
 import { changeOf, spares, toleranceText } from '../member-list.ts'
 import { isGone, isHeard, isReached, nodeOf, silenceOf } from '../presence.ts'
@@ -10,7 +10,6 @@ import { type Draft, earlier, isSilent, membersOf, type Rule, running, type View
 export const missingNodes: Rule = (view) => {
   const { servers } = view
   const members = membersOf(view)
-  const addresses = members.map(({ address }) => address)
   return members.flatMap((member) => {
     if (isReached(servers, member)) return []
     const { address } = member
@@ -26,9 +25,9 @@ export const missingNodes: Rule = (view) => {
       observed: `${address} ${isGone(servers, member) || spares(servers, members) >= 0 ? 'is down' : 'does not answer'}: ${node.why}.${since}`,
       effect: toleranceOf(view),
       remedy:
-        'Start it again with its usual options; it catches up by itself. The last line of its log says why it ended. If ' +
-        'the process still runs, it hangs, or its network is down.',
-      commands: [serverLine(address, addresses)],
+        'Start it again with its original command, so that it finds its data: the same --data-dir or --store, in the same ' +
+        'working directory. It catches up by itself. The last line of its log says why it exited. If the process still ' +
+        'runs, it hangs, or its network is down.',
     }
   })
 }

@@ -66,8 +66,8 @@ export const volatileNodes: Rule = (view) => {
     observed: `${listText(addresses)} ${nodes.length === 1 ? 'keeps its' : 'keep their'} data in memory only (--memory).`,
     effect: 'A node that stops loses its copy, and its vote. If no majority is left then, all data is lost.',
     remedy: isAlone
-      ? 'Use this for tests only. Otherwise add a node that stores its data (NEW is its address), then remove this one:'
-      : 'Use this for tests only. Otherwise remove each of these nodes, and start it again without --memory before the next:',
+      ? 'Use this for tests only. Otherwise add a node that stores its data (NEW is its address; add its --data-dir and TLS options), then remove this one:'
+      : 'Use this for tests only. Otherwise remove each of these nodes, and start it again before the next, with --data-dir instead of --memory and with its other options:',
     // Such a node leaves before it stops: without a majority that has the data, nobody could join.
     commands: isAlone
       ? [serverLine('NEW', [...members, 'NEW'], '--join'), ...addresses.map(remove)]

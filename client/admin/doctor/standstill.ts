@@ -1,5 +1,5 @@
 import type { ServerStatus } from '../ask.ts'
-import { clientLine, serverLine } from '../command-lines.ts'
+import { clientLine } from '../command-lines.ts'
 import { judge, type Standstill } from '../health.ts'
 import { spares } from '../member-list.ts'
 import { isGone, isUp, nodeOf } from '../presence.ts'
@@ -88,13 +88,14 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
         remedy: 'Restart the nodes with the same --node-ips, which name all of them.',
       }
     }
-    const all = servers.map(({ address }) => address)
     if (missing.length > 0) {
+      const all = servers.map(({ address }) => address).sort()
       return {
         ...finding,
         observed: `${listText(finding.nodes)} cannot form a cluster without ${listText(missing)}.`,
-        remedy: `Start ${listText(missing)}.`,
-        commands: missing.map((address) => serverLine(address, all)),
+        remedy:
+          `Start ${listText(missing)}. A node that has run before needs its original --data-dir or --store. A new node ` +
+          `needs --node-ips ${all.join(' ')}`,
       }
     }
     return {
@@ -126,7 +127,7 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
         remedy:
           'If that data still exists, for example on disks that are not mounted, restart these nodes on it. If it is lost, ' +
           'this cluster cannot run again: save what the others have with the command below, and restore it in a new cluster.',
-        commands: [clientLine(up, 'backup --survivors decree.gz')],
+        commands: [clientLine(up, 'backup --survivors survivors.gz')],
       }
     }
     const silent = members.filter((member) => !up.includes(member.address) && !isGone(view.servers, member))

@@ -51,9 +51,8 @@ export const CLUSTER_CASES = {
   'no-cluster': [
     {
       servers: healthy({ [A]: { cluster: '', members: [] }, [B]: { cluster: '', members: [] }, [C]: DOWN }),
-      says: [`${A} and ${B} cannot form a cluster without ${C}.`, `Start ${C}.`],
+      says: [`${A} and ${B} cannot form a cluster without ${C}.`, `Start ${C}.`, 'original --data-dir'],
       nodes: [A, B],
-      commands: [`decree-server --my-ip ${C} --node-ips ${A} ${B} ${C}`],
     },
     {
       servers: healthy(
@@ -83,7 +82,7 @@ export const CLUSTER_CASES = {
       servers: healthy({ [A]: EMPTY, [B]: EMPTY, [C]: { peers: silent(A, B) } }),
       says: [`${A} and ${B} run without their data`, 'If it is lost, this cluster cannot run again'],
       nodes: [C],
-      commands: [`decree-client --server-ip ${C} backup --survivors decree.gz`],
+      commands: [`decree-client --server-ip ${C} backup --survivors survivors.gz`],
       also: ['node-without-data', 'node-without-data'],
     },
     {
@@ -118,9 +117,9 @@ export const CLUSTER_CASES = {
       says: [
         `${C} is down: nothing listens there. The other nodes have heard nothing from it for 2 minutes.`,
         'enough for the cluster to work, but it stops when one more node fails.',
+        'the same --data-dir or --store',
       ],
       nodes: [C],
-      commands: [`decree-server --my-ip ${C} --node-ips ${A} ${B} ${C}`],
     },
     {
       servers: healthy({ [A]: { peers: silent(C) }, [B]: { peers: silent(C) }, [C]: EXPIRED }),
@@ -180,7 +179,7 @@ export const CLUSTER_CASES = {
       servers: healthy({ [A]: added(180_000), [D]: DOWN }),
       says: [`${D} is being added, but that makes no progress (unreachable: nothing listens there)`, '3 minutes ago'],
       nodes: [D],
-      commands: [/^decree-server --my-ip 10.0.0.4:50051 .* --join$/, /member remove 10.0.0.4:50051$/],
+      commands: [/member remove 10.0.0.4:50051$/],
     },
     {
       servers: healthy({ [A]: added(180_000), [D]: { cluster: 'c', complete: 0, held: HELD } }),

@@ -8,16 +8,19 @@ export const MACHINE_CASES = {
   'backup-old': [
     {
       servers: healthy(),
-      backups: { directory: '/backups', latestMs: Date.now() - 5 * HOUR_MS, everyMs: 2 * HOUR_MS },
-      says: ['The latest backup in /backups is 5 hours old, but one should be made every 2 hours.'],
+      backups: { directory: '/backups', latestMs: Date.now() - 5 * HOUR_MS, everyMs: 2 * HOUR_MS, future: 1 },
+      says: [
+        'The latest backup in /backups is 5 hours old, but one should be made every 2 hours.',
+        'ignores 1 file with a date in the future',
+      ],
       nodes: [],
-      commands: [/ backup --every 120m \/backups$/],
     },
     {
       servers: healthy(),
-      backups: { directory: '/backups', latestMs: null, everyMs: null },
-      says: ['There is no backup in /backups.'],
+      backups: { directory: "/ann's backups", latestMs: null, everyMs: null, future: 0 },
+      says: ["There is no backup in /ann's backups."],
       nodes: [],
+      commands: [`decree-client --server-ip ${A},${B},${C} backup --every 1h '/ann'\\''s backups'`],
     },
   ],
   'disk-full': [

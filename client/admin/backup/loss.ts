@@ -1,0 +1,70 @@
+import { join } from 'node:path'
+import { DecreeError } from '../../errors.ts'
+import { entriesText } from '../words.ts'
+import type { Backup } from './backup.ts'
+import { openBackup } from './reader.ts'
+import { backupName } from './series.ts'
+
+type Summary = Pick<Backup, 'cluster' | 'entries'>
+
+/** Why a later backup cannot replace an earlier one, as a clause about the later one. Undefined: it can. */
+function describeLoss(earlier: Summary, later: Summary): string | undefined {
+  if (later.cluster !== earlier.cluster) return 'is of another cluster'
+  return 2 * later.entries < earlier.entries ? 'has fewer than half as many entries' : undefined
+}
+
+/** Recognizes the last backup before a loss of data in a directory of regular backups. Backups are identified by their times. */
+export class LossDetector {
+  readonly #directory: string
+  /** Saves reading a whole file again for its number of entries. */
+  readonly #summaries = new Map<number, Summary>()
+
+  constructor(directory: string) {
+    this.#directory = directory
+  }
+
+  /** Records a new backup. Returns a warning if the cluster seems to have lost data since the previous backup. */
+  async add(ms: number, made: Summary, previousMs: number | undefined): Promise<string | undefined> {
+    this.#summaries.set(ms, made)
+    if (previousMs === undefined) return undefined
+    const previous = await this.#summaryOf(previousMs)
+    const loss = previous && describeLoss(previous, made)
+    if (previous === undefined || loss === undefined) return undefined
+    const name = `${backupName(previousMs)} (${entriesText(previous.entries)})`
+    return `data may have been lost: compared with ${name}, the new backup ${loss}; the earlier backup is kept`
+  }
+
+  /** The outdated backups that the next remaining backup can replace. Both lists begin with the latest backup. */
+  async replaceable(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
+    const due = new Set(outdated)
+    const remaining: number[] = []
+    const found: number[] = []
+    for (const ms of times) (due.has(ms) && (await this.#isReplaced(ms, remaining)) ? found : remaining).push(ms)
+    const known = new Set(remaining)
+    for (const ms of this.#summaries.keys()) if (!known.has(ms)) this.#summaries.delete(ms)
+    return found
+  }
+
+  async #isReplaced(ms: number, laterTimes: readonly number[]): Promise<boolean> {
+    const earlier = await this.#summaryOf(ms)
+    if (earlier === undefined) return true
+    for (const laterMs of laterTimes.toReversed()) {
+      const later = await this.#summaryOf(laterMs)
+      if (later !== undefined) return describeLoss(earlier, later) === undefined
+    }
+    return false
+  }
+
+  /** Undefined if the file cannot be restored. Such a file is not worth keeping, and replaces no other backup. */
+  async #summaryOf(ms: number): Promise<Summary | undefined> {
+    if (this.#summaries.has(ms)) return this.#summaries.get(ms)
+    try {
+      const { head, trailer, close } = await openBackup(join(this.#directory, backupName(ms)))
+      await close()
+      this.#summaries.set(ms, { cluster: head.cluster, entries: trailer.entries })
+    } catch (error) {
+      if (!(error instanceof DecreeError)) throw error
+    }
+    return this.#summaries.get(ms)
+  }
+}
