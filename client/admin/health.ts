@@ -113,6 +113,12 @@ export function latest(servers: readonly ServerStatus[]): StatusResponse | undef
   return first(formed.filter(({ role }) => role === 'leader')) ?? first(formed)
 }
 
+/** Whether the servers keep their data in PostgreSQL. Such a server reports that it leads, but it has never had a ballot. */
+export function usesPostgres(servers: readonly ServerStatus[]): boolean {
+  const status = latest(servers)
+  return status?.role === 'leader' && status.ballot === 0
+}
+
 /** The node with the highest ballot. A former leader may not know of its successor yet. */
 function first(nodes: readonly StatusResponse[]): StatusResponse | undefined {
   return [...nodes].sort((a, b) => b.ballot - a.ballot)[0]

@@ -128,6 +128,13 @@ async function restoreAsTenant(admin: Admin, token: string, file: string): Promi
   expect(await tenant.restorePrefix(file, 'a/', { check: true })).toMatchObject({ ...found, written: 0 })
   expect(await tenant.restorePrefix(file, 'a/')).toMatchObject({ ...found, written: 1, time: expect.any(Date) })
   expect(await db.get('a/5')).toBe(5)
+  // The token may not use the owner of the first key.
+  await db.run('put "z" 1; put "a/x" 1 ttl "z"; put "a/y" 1 ttl "a/5";')
+  const withOwners = `${file}.owners`
+  await admin.backup(withOwners)
+  await db.run('delete "a/x"; delete "a/y"; put "a/new" 1;')
+  expect(await tenant.restorePrefix(withOwners, 'a/')).toMatchObject({ missing: 1, owned: 1, written: 1 })
+  await expect(tenant.restorePrefix(file, 'a/new', { exact: true })).rejects.toThrow(/backup contains no entries/)
   await db.close()
   await expect(tenant.restorePrefix(file, 'b/')).rejects.toMatchObject({ code: 'not_allowed' })
   expect(await admin.readyToStop(servers[0] ?? '')).toMatchObject({

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { backUpRegularly } from '../../client/admin/backup/regular.ts'
+import { backupName, readSeries } from '../../client/admin/backup/series.ts'
 import { countPrefix, deletePrefix } from '../../client/admin/prefix/delete.ts'
 import { administer } from '../../client/admin.ts'
 import { connectSession } from '../../client/connect.ts'
@@ -15,6 +16,7 @@ import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 
 /** Every second, because backups are named by the second. */
 const EVERY_MS = 1_000
+const HOUR_MS = 3_600_000
 
 it('regular backups replace each other, go on after a failure, and doctor knows their age', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-backups-'))
@@ -56,6 +58,39 @@ it('regular backups replace each other, go on after a failure, and doctor knows 
     let later = await next()
     while (later instanceof DecreeError) later = await next()
     expect(later).toMatchObject({ entries: 1 })
+  } finally {
+    await server.stop()
+    rmSync(directory, { recursive: true })
+  }
+})
+
+it('the last backup before a loss of data is kept, and a backup dated in the future delays no other', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'decree-backups-'))
+  const [address = ''] = await freeAddresses(1)
+  const start = () => startServer({ myIp: address, nodeIps: [address], memory: true, logLevel: 'silent' })
+  const access = { servers: [address], credentials: PLAIN_CREDENTIALS }
+  const nowMs = Date.now()
+  // Backups of this age are all due for deletion.
+  const nameOf = (hour: number) => backupName(nowMs - 400 * 24 * HOUR_MS + hour * HOUR_MS)
+  const future = backupName(nowMs + 400 * 24 * HOUR_MS)
+  const save = async (name: string, program: string) => {
+    await using db = await connect(address)
+    await db.run(program)
+    await administer(address).backup(join(directory, name))
+  }
+  let server = await start()
+  try {
+    await save(nameOf(0), 'put "a" 1;')
+    await save(nameOf(1), 'put "b" 1;')
+    await server.stop()
+    server = await start()
+    await save(nameOf(2), 'put "a" 1; put "b" 1;')
+    await save(nameOf(3), 'put "c" 1;')
+    await save(future, 'delete "b"; delete "c";')
+    expect(readSeries(directory)).toMatchObject({ latestMs: expect.toSatisfy((ms: number) => ms < nowMs), future: 1 })
+    const { value } = await backUpRegularly(async () => access, directory, { everyMs: HOUR_MS, keep: 1 }).next()
+    expect(value).toMatchObject({ deleted: 2, warning: expect.stringContaining(`${nameOf(3)} (3 entries)`) })
+    expect(readdirSync(directory)).toEqual(expect.arrayContaining([nameOf(1), nameOf(3), future]))
   } finally {
     await server.stop()
     rmSync(directory, { recursive: true })
@@ -111,12 +146,65 @@ describe('with many entries', () => {
     const request: Request = (program) => ask(program, {})
     const count = await countPrefix(request, 'u/')
     await db.put('u/699', 'new')
-    expect(await deletePrefix(request, 'u/', count)).toBe(699)
+    expect(await deletePrefix(request, 'u/', count)).toMatchObject({ entries: 699 })
     session.close()
     expect(await client('delete', 'u/', '--yes', '--json')).toMatchObject({ stdout: '{"status":"done","deleted":1}\n' })
     expect((await db.run('return scan "";')).value).toEqual([['v', 1]])
     await expect(client('delete', '', '--yes')).rejects.toThrow(/unset variable/)
     const { status, stderr } = await client('ready-to-stop', address)
     expect({ status, stderr }).toEqual({ status: 1, stderr: `error: ${address} is the only member\n` })
+  })
+
+  const keysOf = async (prefix: string) =>
+    (await db.run('keys = []; for key, value in scan $prefix { keys = append(keys, key); } return keys;', { prefix }))
+      .value
+  const withRequest = async (act: (request: Request) => Promise<void>) => {
+    const session = await connectSession(address)
+    await act((program) => asking(session)(program, {})).finally(() => session.close())
+  }
+
+  it('a deletion counts the keys that are deleted with their owners', async () => {
+    await db.run('put "s/1" 1; put "s/0" 1 ttl "s/1"; put "s/2" 1 ttl "s/1"; put "o/1" 1 ttl "s/1";')
+    const owned = ', and 1 owned key outside the prefix, such as "o/1"'
+    expect((await client('delete', 's/')).stderr).toContain(`This deletes 3 entries of "s/"${owned}.`)
+    expect((await client('delete', 's/', '--yes')).stdout).toBe(`3 entries of "s/" deleted${owned}\n`)
+    expect(await keysOf('o/')).toEqual([])
+  })
+
+  it('an owner is not deleted if it has got a key since the count', () =>
+    withRequest(async (request) => {
+      await db.run('put "late/1" 1; put "late/2" 1;')
+      const count = await countPrefix(request, 'late/')
+      await db.put('new', 1, { owner: 'late/1' })
+      await deletePrefix(request, 'late/', count)
+      expect([await keysOf('late/'), await db.get('new')]).toEqual([['late/1'], 1])
+    }))
+
+  it('an owner of very many keys is named by delete, and kept by an exact restore', async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'decree-backups-'))
+    const file = join(directory, 'b.gz')
+    await db.put('big/0', 1)
+    await client('backup', file)
+    const give = (owner: string, from: number) =>
+      db.run('for n in range($from, $from + 1200) { put ("of/" + str(n)) 1 ttl $owner; }', { owner, from })
+    await db.run('put "big/1" 1; put "big/2" 1;')
+    for (const from of [0, 1_200, 2_400, 3_600]) await give('big/1', from)
+    await give('big/2', 4_800)
+    const restored = await administer(address).restorePrefix(file, 'big/', { exact: true })
+    rmSync(directory, { recursive: true })
+    expect(restored).toMatchObject({ added: 2, written: 0, kept: 2 })
+    expect((await client('delete', 'big/')).stderr).toMatch(/1,000 keys that "big\/1" owns, .* that "big\/2" owns\./)
+    expect(JSON.parse((await client('delete', 'big/2', '--yes', '--json')).stdout)).toMatchObject({
+      ...{ deleted: 1, largeOwners: ['big/2'] },
+    })
+    expect(await db.get('of/4800')).toBeNull()
+  })
+
+  it('an export warns that it does not record owners', async () => {
+    await db.run('put "e/1" 1; put "e/2" 1 ttl "e/1";')
+    expect(await client('export', 'e/')).toMatchObject({
+      status: 0,
+      stderr: expect.stringMatching(/^warning: the export contains 1 owned key,/),
+    })
   })
 })

@@ -1,7 +1,11 @@
 import { spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { connect, type Database } from '../../client/index.ts'
+import { runClient } from '../../client/testing/run-client.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster, withCluster } from '../support/cluster.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
@@ -34,6 +38,26 @@ async function contentOf(db: Database): Promise<readonly unknown[]> {
   return entries
 }
 
+/** The rejected commands must write nothing, or the copy that follows them would fail. */
+async function expectOwnersRejected(db: Database, from: string, gateway: string, url: string): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), 'decree-copy-'))
+  const file = join(directory, 'b.gz')
+  await db.put('z', 1, { owner: 'lease' })
+  await runClient(['--server-ip', from, 'backup', file])
+  for (const args of [
+    ['copy', from, url],
+    ['copy', from, gateway],
+    ['--server-ip', gateway, 'restore', file],
+  ]) {
+    expect(await runClient(args)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('"z" is owned by "lease"'),
+    })
+  }
+  await db.delete('z')
+  rmSync(directory, { recursive: true })
+}
+
 test('all data moves from a cluster to PostgreSQL, on to another database, and back to a cluster', async () => {
   await using server = await PostgresServer.start()
   server.query('CREATE DATABASE other')
@@ -50,6 +74,7 @@ test('all data moves from a cluster to PostgreSQL, on to another database, and b
       // The cluster goes on after the copy.
       const known = 1_000_000_000n
       const before = watched(connected, known)
+      await expectOwnersRejected(db, cluster.addresses[0] ?? '', one, server.url())
       copy(cluster.addresses[0], one)
       expect(await contentOf(connected)).toEqual(await contentOf(db))
       const keys = (await contentOf(db)).map((entry) => (entry as { key: string }).key)

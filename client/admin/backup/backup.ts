@@ -5,12 +5,13 @@ import { createGzip } from 'node:zlib'
 import type { BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../../errors.ts'
 import { askStatus, type ClusterAccess } from '../ask.ts'
+import { usesPostgres } from '../health.ts'
 import { withLeader } from '../leader-client.ts'
 import { timeAheadMs } from '../remarks.ts'
 import { systemReason } from '../words.ts'
 import { formatEntry, formatHead, formatTrailer } from './format.ts'
 import { openBackup } from './reader.ts'
-import { type OnEntries, restoreBackup, type SendPiece, sendingTo } from './restore.ts'
+import { checkFitsPostgres, type OnEntries, restoreBackup, type SendPiece, sendingTo } from './restore.ts'
 import { findSources, findSurvivors, firstReachable, receiveBackup } from './source.ts'
 import { writeWholeFile } from './whole-file.ts'
 
@@ -80,19 +81,27 @@ export async function restoreInto(
   path: string,
   { timeoutMs, onProgress }: { readonly timeoutMs?: number | undefined } & Pick<SavingOptions, 'onProgress'> = {},
 ): Promise<number> {
-  const aheadMs = timeAheadMs(await askStatus(access))
-  return withLeader(access, (leader) => restoreFile(path, sendingTo(leader, timeoutMs), onProgress, aheadMs))
+  const servers = await askStatus(access)
+  return withLeader(access, (leader) =>
+    restoreFile(path, sendingTo(leader, timeoutMs), onProgress, timeAheadMs(servers), usesPostgres(servers)),
+  )
 }
 
-/** See `restoreBackup`. */
+/** See `restoreBackup`. `isPostgres`: whether the target keeps its data in PostgreSQL. */
 export async function restoreFile(
   path: string,
   send: SendPiece,
   onProgress: OnEntries = () => {},
   aheadMs = 0,
+  isPostgres = false,
 ): Promise<number> {
   const backup = await openBackup(path)
-  await restoreBackup(backup, send, onProgress, aheadMs).finally(backup.close)
+  try {
+    if (isPostgres && backup.head.tracked) await checkFitsPostgres(backup.read())
+    await restoreBackup(backup, send, onProgress, aheadMs)
+  } finally {
+    await backup.close()
+  }
   return backup.trailer.entries
 }
 

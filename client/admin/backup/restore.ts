@@ -1,3 +1,4 @@
+import { quoted } from '../../../lang/tools/visible.ts'
 import { Patch, type PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { RestoreRequest, RestoreResponse } from '../../../proto/gen/decree/v1/store.ts'
 import { formatFor } from '../../../proto/wire/entries-format.ts'
@@ -93,6 +94,21 @@ function perhapsDone(error: unknown, restored: number): unknown {
   const guess = 'If it needed none before, the backup has probably been restored, and its access tokens apply'
   const message = `${error.message} ${guess}: repeat the command with one of them to make sure.`
   return new DecreeError(error.code, message, { outcome: 'unknown', cause: error })
+}
+
+/**
+ * Throws a DecreeError if one of the entries has an owner. PostgreSQL would reject such an entry in the middle of a restore, and
+ * would then run no programs until the restore is undone.
+ */
+export async function checkFitsPostgres(entries: AsyncIterable<readonly PatchEntry[]>): Promise<void> {
+  for await (const page of entries) {
+    const owned = page.find(({ owner }) => owner !== '')
+    if (owned === undefined) continue
+    const remedy = 'delete the owned keys in the source, or write them again without an owner'
+    throw invalid(
+      `${quoted(owned.key)} is owned by ${quoted(owned.owner)}, but PostgreSQL cannot store owners, so nothing was written; ${remedy}`,
+    )
+  }
 }
 
 /** Undoes an unfinished restore. Throws a DecreeError. */

@@ -1,44 +1,126 @@
-import type { Request } from '../../program/requests.ts'
+import { listOf, programOf, type Request } from '../../program/requests.ts'
 import { scanPages } from '../../program/scan.ts'
-import { decodeValue } from '../../value.ts'
+import { decodeValue, encodeValue } from '../../value.ts'
+import { asInt, asList, asString } from '../../wire/parts.ts'
+import { isTooLarge, knowsOwners } from './owners.ts'
 
-/** Deletes the entries of a page that were last written up to this revision. Each comes with the number of deleted ones: 0 or 1. */
-const deleting = (revision: bigint) => `
+/** One program can check and delete an owner with this many keys within the cost limit. */
+export const OWNED_KEYS_MAX = 1_000
+
+/** What a deletion of a prefix affects. */
+export interface PrefixExtent {
+  /** The number of entries whose keys start with the prefix. */
+  readonly entries: number
+  /** The number of entries outside the prefix that are deleted with their owners, except for those of `largeOwners`. */
+  readonly outside: number
+  /** The keys with the prefix that own more than `OWNED_KEYS_MAX` keys. */
+  readonly largeOwners: readonly string[]
+}
+
+/** What a deletion of a prefix would affect. */
+export interface PrefixCount extends PrefixExtent {
+  /** The key of one of the entries outside the prefix. */
+  readonly example: string | undefined
+  /** The revision of the cluster when the count began. */
+  readonly revision: bigint
+}
+
+/** A page of a scan in which each key is paired with `result`, which the statements assign. */
+const pageOf = (statements: string) => `
 found = [];
 revisions = [];
 for key, value in scan $prefix after $after limit $limit {
-  count = 0;
-  if revision key <= ${revision} { count = 1; delete key; }
-  found = append(found, [key, count]);
+  ${statements}
+  found = append(found, [key, result]);
   revisions = append(revisions, 0);
 }
 return [found, revisions];
 `
 
-/** Counts the entries with a prefix. `revision`: that of the cluster when this began. */
-export async function countPrefix(request: Request, prefix: string) {
-  let [entries, revision] = [0, 0n]
-  for await (const page of scanPages(request, prefix, { keysOnly: true })) {
+/** Counts the entries with a prefix, and the entries that they own. Throws a DecreeError. */
+export async function countPrefix(request: Request, prefix: string): Promise<PrefixCount> {
+  let [entries, outside, revision] = [0, 0, 0n]
+  let example: string | undefined
+  const largeOwners: string[] = []
+  const text = pageOf((await knowsOwners(request)) ? 'result = owned(key);' : 'result = [];')
+  // A page of a single key is too large only if that key owns thousands of others.
+  const passingLargeOwners: Request = (program) =>
+    request(program).catch((error: unknown) => {
+      const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)
+      if (limit !== 1n || !isTooLarge(error)) throw error
+      return request({ ...program, text: pageOf('result = null;') })
+    })
+  for await (const page of scanPages(passingLargeOwners, prefix, {}, text)) {
     if (page.after === null) revision = page.at
     entries += page.entries.length
+    for (const { key, value } of page.entries) {
+      const owned = asList(value)
+      if (owned === undefined || owned.length > OWNED_KEYS_MAX) {
+        largeOwners.push(key)
+        continue
+      }
+      const others = owned.map(asString).filter((each) => !each?.startsWith(prefix))
+      outside += others.length
+      example ??= others[0]
+    }
   }
-  return { entries, revision }
+  return { entries, outside, largeOwners, example, revision }
 }
 
+// These programs delete a key unless it was written after `$revision`. They count `[deleted inside the prefix, deleted outside]`.
+
+const DELETE = pageOf(`
+  result = [0, 0];
+  if revision key <= $revision { result = [1, 0]; delete key; }
+`)
+
+/** An owner is kept if one of its keys was written after the count. The page may still list keys that were deleted with their owner. */
+const DELETE_WITH_OWNED = pageOf(`
+  result = [0, 0];
+  at = revision key;
+  if at > 0 && at <= $revision && !contains($skipped, key) {
+    keys = owned(key);
+    outside = 0;
+    for each in keys {
+      at = max(at, revision each);
+      if !starts(each, $prefix) { outside = outside + 1; }
+    }
+    if at <= $revision { result = [1 + len(keys) - outside, outside]; delete key; }
+  }
+`)
+
+const DELETE_LARGE_OWNER =
+  'at = revision $key; if at == 0 || at > $revision { return false; } delete $key; return true;'
+
 /**
- * Deletes the entries with a prefix that have not been written since they were counted. May be interrupted and repeated. Returns
- * how many were deleted. Throws a DecreeError.
+ * Deletes the counted entries that have not been written since the count. The keys of a large owner cannot be checked, so they
+ * are deleted with their owner in any case. May be interrupted and repeated. Returns what was deleted. Throws a DecreeError.
  */
 export async function deletePrefix(
   request: Request,
   prefix: string,
-  { revision }: { readonly revision: bigint },
+  count: PrefixCount,
   onProgress: (deleted: number) => void = () => {},
-): Promise<number> {
-  let deleted = 0
-  for await (const { entries } of scanPages(request, prefix, {}, deleting(revision))) {
-    for (const { value } of entries) deleted += Number(decodeValue(value))
-    onProgress(deleted)
+): Promise<PrefixExtent> {
+  let [entries, outside] = [0, 0]
+  const revision = encodeValue(count.revision, 'revision')
+  const hasOwners = await knowsOwners(request)
+  const more = [{ name: 'revision', value: revision }]
+  if (hasOwners) more.push({ name: 'skipped', value: encodeValue(count.largeOwners, 'skipped') })
+  const withCount: Request = (program) => request({ ...program, parameters: [...program.parameters, ...more] })
+  for await (const page of scanPages(withCount, prefix, {}, hasOwners ? DELETE_WITH_OWNED : DELETE)) {
+    for (const { value } of page.entries) {
+      const [inside, others] = listOf(value).map(asInt)
+      entries += Number(inside)
+      outside += Number(others)
+    }
+    onProgress(entries + outside)
   }
-  return deleted
+  // Large owners come last, so that their keys inside the prefix have been counted above.
+  const largeOwners: string[] = []
+  for (const key of count.largeOwners) {
+    const { value } = await request(programOf(DELETE_LARGE_OWNER, { key: encodeValue(key, 'key'), revision }))
+    if (decodeValue(value.value) === true) largeOwners.push(key)
+  }
+  return { entries: entries + largeOwners.length, outside, largeOwners }
 }

@@ -4,6 +4,7 @@ import type { CallOptions } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
 import { askStatus, type ClusterAccess } from '../ask.ts'
 import { withCluster } from '../diagnosis.ts'
+import { latest } from '../health.ts'
 import { timeAheadMs } from '../remarks.ts'
 
 /** How long one program may take by default, in ms. A cluster without a leader may need some time. */
@@ -16,6 +17,8 @@ export interface Programs {
   readonly request: Request
   /** By how much the time of the cluster, by which entries expire, is ahead of the clocks. */
   readonly aheadMs: number
+  /** The id of the cluster, if it is known. */
+  readonly cluster?: string | undefined
 }
 
 /** Connects to a cluster, and calls `act`. Throws a DecreeError. */
@@ -25,8 +28,9 @@ export function withPrograms<T>(
   act: (programs: Programs) => Promise<T>,
 ): Promise<T> {
   return withCluster(access, timeoutMs, async (session, all) => {
-    const aheadMs = timeAheadMs(await askStatus(all))
-    return act({ request: gently(session, { timeoutMs, signal: access.signal }), aheadMs })
+    const servers = await askStatus(all)
+    const request = gently(session, { timeoutMs, signal: access.signal })
+    return act({ request, aheadMs: timeAheadMs(servers), cluster: latest(servers)?.cluster })
   })
 }
 

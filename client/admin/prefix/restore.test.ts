@@ -88,16 +88,72 @@ test('a prefix is brought back, with its expiry times, while all else stays as i
   expect((await entries()).at(-1)).toEqual(['v', 'changed', null])
 })
 
-test('keys that ended with another one are counted, and not restored', async () => {
-  await change((db) => db.run('put "s" 1; put "s/cart" 1 ttl "s"; put "s/seat" 1 ttl "s";'))
-  await client('backup', join(place, 'owned.gz'))
-  await change((db) => db.delete('s'))
-  const told = '2 entries that ended with other keys, and not restored'
-  expect(await client('restore', join(place, 'owned.gz'), 's', '--check')).toContain(`1 entry missing, `)
-  expect(await client('restore', join(place, 'owned.gz'), 's')).toMatch(
-    new RegExp(`^1 entry of "s" restored .*; ${told}$`, 'm'),
+/** The owner of each key with the prefix. */
+async function owners(prefix: string): Promise<unknown> {
+  await using db = await openLocal({ directory })
+  const text = 'found = {}; for key, value in scan $prefix { found[key] = entry(key).owner; } return found;'
+  return (await db.run(text, { prefix })).value
+}
+
+test('owned keys are restored with their owners, unless the owner is missing', async () => {
+  // One owner sorts after its key, and two are outside the prefix.
+  await change((db) =>
+    db.run(`
+      put "s/z" 1; put "kept" 1; put "lost" 1;
+      put "s/a" 1 ttl "s/z"; put "s/b" 1 ttl "kept"; put "s/c" 1 ttl "lost";`),
   )
-  expect(await entries('s')).toEqual([['s', 1, null]])
+  await client('backup', file)
+  await change((db) => db.run('delete scan "s/"; delete "lost";'))
+  const counts = { saved: 4, missing: 3, owned: 1 }
+  expect(JSON.parse(await client('restore', file, 's/', '--check', '--json'))).toMatchObject({ ...counts, written: 0 })
+  expect(await owners('s/')).toEqual({})
+  expect(await client('restore', file, 's/')).toMatch(
+    /^3 entries of "s\/" restored [^;]*; 1 owned key cannot be restored/,
+  )
+  expect(await owners('s/')).toEqual({ 's/a': 's/z', 's/b': 'kept', 's/z': null })
+})
+
+test('an exact restore corrects owners, and deletes no key together with its owner', async () => {
+  await change((db) => db.run('put "p/a" 1; put "p/b" 1 ttl "p/a"; put "p/c" 1;'))
+  await client('backup', file)
+  await change((db) =>
+    db.run(`
+      put "p/0" 1; put "p/b" 1 ttl "p/0"; put "p/c" 1 ttl "p/0"; put "p/d" 1 ttl "p/0";
+      put "p/new" 1; put "q" 1 ttl "p/new";`),
+  )
+  expect(JSON.parse(await client('restore', file, 'p/', '--exact', '--json'))).toMatchObject({
+    ...{ different: 2, added: 3, written: 4, kept: 1 },
+  })
+  expect(await owners('p/')).toEqual({ 'p/a': null, 'p/b': 'p/a', 'p/c': null, 'p/new': null })
+  expect(await owners('q')).toEqual({ q: 'p/new' })
+})
+
+test('an exact restore asks before it destroys entries because of a doubtful backup', async () => {
+  const other = join(place, 'other')
+  const restore = (...args: readonly string[]) => runClient(['restore', file, ...args, '--directory', other])
+  {
+    await using db = await openLocal({ directory: other })
+    await db.run('put "t" "theirs"; put "t2" 1; put "w/1" 1;')
+  }
+  expect(await restore('t', '--exact')).toMatchObject({
+    status: 1,
+    stderr: expect.stringMatching(
+      /deletes 1 entry of "t" and replaces 1 entry, but the backup is of another cl.*--yes/,
+    ),
+  })
+  expect((await restore('t', '--check')).stdout).toContain('1 entry different, 1 entry added')
+  expect(await restore('v', '--exact'), 'nothing is destroyed').toMatchObject({ status: 0 })
+  expect((await restore('t', '--exact', '--yes')).stdout).toMatch(/^2 entries of "t" restored, replaced or deleted/)
+
+  await change((db) => db.put('w/1', 1))
+  const { stderr } = await runClient(['restore', file, 'w/', '--exact', '--directory', directory])
+  expect(stderr).toContain('but the backup contains no entries with this prefix.')
+  expect(await entries('w/')).toHaveLength(1)
+})
+
+test('a prefix that the backup lacks is reported', async () => {
+  expect(await client('restore', file, 'users/')).toMatch(/^nothing to restore: .* no entries of "users\/"/)
+  expect(JSON.parse(await client('restore', file, 'users/', '--check', '--json'))).toMatchObject({ saved: 0 })
 })
 
 test('what others write meanwhile is never replaced', async () => {
@@ -117,7 +173,15 @@ test('what others write meanwhile is never replaced', async () => {
   await backup.close()
   session.close()
   await data.close()
-  expect(found).toEqual({ missing: 2, different: 1, added: 1, owned: 0, written: 1 })
+  expect(found).toEqual({
+    saved: expect.any(Number),
+    missing: 2,
+    different: 1,
+    added: 1,
+    owned: 0,
+    written: 1,
+    kept: 0,
+  })
   const values = new Map((await entries('u/')).map(([key, value]) => [key, value]))
   expect(['u/0001', 'u/0002', 'u/0003', 'u/new'].map((key) => values.get(key))).toEqual([
     ...['theirs', { n: 2 }, 'theirs', 'theirs'],

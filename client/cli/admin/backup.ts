@@ -54,7 +54,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       checkPlace(given)
       return tellDone(given, streams, async (progress) => {
         if (prefix !== undefined && given.undo) throw new UsageError('--undo takes neither a file nor a prefix.')
-        if (file !== undefined && prefix !== undefined) return restorePrefix(given, file, prefix, progress)
+        if (file !== undefined && prefix !== undefined) return restorePrefix(given, file, prefix, progress, streams)
         if (given.check || given.exact) throw new UsageError('--check and --exact need a file and a prefix.')
         return restore(given, file, progress)
       })
@@ -64,6 +64,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
     .argument('[prefix]', 'only the entries whose keys start with this')
     .option('--check', 'of a prefix: only count the entries that are missing, different, or added since')
     .option('--exact', 'of a prefix: also replace what is different, and delete what was added since')
+    .option('--yes', 'with --exact: do not ask, even if the backup is of another cluster or lacks the prefix')
     .option('--undo', 'delete what an unfinished restore has written')
     .option('--directory <path>', 'into a data directory of openLocal, instead of a cluster')
 }
@@ -120,9 +121,10 @@ async function backUpOften(given: BackupGiven, directory: string, { stdout, stde
       if (made instanceof DecreeError) fail(made)
       else if (json) stdout.write(`${JSON.stringify({ status: 'done', ...made })}\n`)
       else {
-        const { file, entries, time, deleted } = made
+        const { file, entries, time, deleted, warning } = made
         const old = deleted === 0 ? '' : `; ${deleted} old backup${deleted === 1 ? '' : 's'} deleted`
         stdout.write(`${file} has ${entriesText(entries)} as of ${time.toISOString()}${old}\n`)
+        if (warning !== undefined) stderr.write(`warning: ${warning}\n`)
       }
     }
   } catch (error) {
@@ -154,7 +156,13 @@ async function restore(given: RestoreGiven, file: string | undefined, progress: 
       return { text: 'the restore is undone, and the cluster has no entries', fields: { entries: 0 } }
     }
     const onProgress = showing(progress, 'restored')
-    const entries = await restoreFile(file, target.write, onProgress, await target.timeAheadMs?.())
+    const entries = await restoreFile(
+      file,
+      target.write,
+      onProgress,
+      await target.timeAheadMs?.(),
+      await target.isPostgres?.(),
+    )
     return { text: `${entriesText(entries)} restored from ${file}`, fields: { entries } }
   }
   return act().finally(target.close)

@@ -1,8 +1,9 @@
 import { quoted } from '../../../lang/tools/visible.ts'
-import { countPrefix, deletePrefix } from '../../admin/prefix/delete.ts'
+import { countPrefix, deletePrefix, OWNED_KEYS_MAX, type PrefixExtent } from '../../admin/prefix/delete.ts'
 import { gently, withPrograms } from '../../admin/prefix/programs.ts'
 import { type PrefixMode, type PrefixRestored, restorePrefixFrom } from '../../admin/prefix/restore.ts'
-import { entriesText } from '../../admin/words.ts'
+import { countText, entriesText } from '../../admin/words.ts'
+import type { LocalData } from '../../local-data.ts'
 import { confirm, type Done, type Progress, tellDone } from '../done.ts'
 import { clusterOf, type Define, patienceOf, type SharedOptions, type Streams } from '../given.ts'
 import { checkArgument } from '../text-input.ts'
@@ -15,6 +16,7 @@ export interface RestoreGiven extends SharedOptions {
   readonly check?: boolean
   readonly exact?: boolean
   readonly undo?: boolean
+  readonly yes?: boolean
 }
 
 /** `restore FILE PREFIX`. */
@@ -23,6 +25,7 @@ export async function restorePrefix(
   file: string,
   text: string,
   progress: Progress,
+  streams: Streams,
 ): Promise<Done> {
   const { directory, check = false, exact = false } = given
   if (check && exact) throw new UsageError('--check and --exact exclude each other.')
@@ -30,15 +33,25 @@ export async function restorePrefix(
   const timeoutMs = patienceOf(given)
   progress.show(`checking ${file}`)
   const onProgress = (compared: number) => progress.show(`${entriesText(compared)} compared`)
-  const found = await restorePrefixFrom(file, prefix, { check, exact, onProgress }, async (act) =>
+  const ask = (warning: string) => {
+    progress.clear()
+    return given.yes ?? confirm(warning, 'restore it', given.json ?? false, streams)
+  }
+  const found = await restorePrefixFrom(file, prefix, { check, exact, onProgress, confirm: ask }, async (act) =>
     directory === undefined
       ? withPrograms(clusterOf(given), timeoutMs, act)
       : withStoredData(directory, async (data) => {
+          const cluster = await clusterIdOf(data)
           const session = await data.connect()
-          return act({ request: gently(session, { timeoutMs }), aheadMs: 0 }).finally(() => session.close())
+          return act({ request: gently(session, { timeoutMs }), aheadMs: 0, cluster }).finally(() => session.close())
         }),
   )
   return { text: sentenceOf(found, prefix, { check, exact }), fields: found }
+}
+
+async function clusterIdOf(data: LocalData): Promise<string | undefined> {
+  for await (const { state } of data.backup()) return state?.cluster
+  return undefined
 }
 
 export function addDeleteCommand(define: Define, streams: Streams): void {
@@ -53,41 +66,66 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
     return tellDone(given, streams, (progress) =>
       withPrograms(clusterOf(given), patienceOf(given), async ({ request }) => {
         const count = await countPrefix(request, prefix)
-        const { entries } = count
-        const name = `${entriesText(entries)} of ${quoted(prefix)}`
-        if (entries > 0 && !given.yes) {
+        if (count.entries > 0 && !given.yes) {
           progress.clear()
-          await confirm(`This deletes ${name}.`, 'delete them', given.json ?? false, streams)
+          const warning = `This deletes ${entriesText(count.entries)} of ${quoted(prefix)}${ownedText(count)}.`
+          await confirm(warning, 'delete them', given.json ?? false, streams)
         }
-        const deleted = await deletePrefix(request, prefix, count, (now) =>
+        const { entries, ...owned } = await deletePrefix(request, prefix, count, (now) =>
           progress.show(`${entriesText(now)} deleted`),
         )
-        const left = entries - deleted
-        const rest = left > 0 ? `; ${entriesText(left)} written or deleted by others meanwhile` : ''
-        return { text: `${entriesText(deleted)} of ${quoted(prefix)} deleted${rest}`, fields: { deleted } }
+        const left = count.entries - entries
+        const rest = left > 0 ? `; ${entriesText(left)} written, deleted or given new keys by others meanwhile` : ''
+        const more = ownedText({ ...owned, example: owned.outside === count.outside ? count.example : undefined })
+        return {
+          text: `${entriesText(entries)} of ${quoted(prefix)} deleted${more}${rest}`,
+          fields: { deleted: entries, ...(more !== '' && owned) },
+        }
       }),
     )
   }).option('--yes', 'do not ask')
 }
 
+/** Describes the keys that are deleted because their owners are, to continue a sentence. Empty if there are none. */
+function ownedText({
+  outside,
+  largeOwners,
+  example,
+}: Omit<PrefixExtent, 'entries'> & { readonly example: string | undefined }): string {
+  const sample = example === undefined ? '' : `, such as ${quoted(example)}`
+  const parts = [
+    ...(outside > 0 ? [`${countText(outside, 'owned key')} outside the prefix${sample}`] : []),
+    ...largeOwners.map((key) => `the more than ${countText(OWNED_KEYS_MAX, 'key')} that ${quoted(key)} owns`),
+  ]
+  return parts.map((part) => `, and ${part}`).join('')
+}
+
 function sentenceOf(
-  { missing, different, added, owned, written, time }: PrefixRestored,
+  { saved, missing, different, added, owned, written, kept, time }: PrefixRestored,
   prefix: string,
   { check, exact }: PrefixMode,
 ): string {
   const [name, since] = [quoted(prefix), time.toISOString()]
+  if (saved === 0 && written + kept === 0) {
+    const present = `the cluster contains ${entriesText(added)} with this prefix`
+    return `nothing to restore: the backup of ${since} contains no entries of ${name}, and ${present}; check the prefix and the file`
+  }
   const others = `${entriesText(different)} different, ${entriesText(added)} added since`
-  const ended = owned > 0 ? [`${entriesText(owned)} that ended with other keys, and not restored`] : []
+  const ownerless =
+    owned > 0
+      ? [`${countText(owned, 'owned key')} cannot be restored, because the owner is missing or cannot be used`]
+      : []
   if (check) {
     const compared = `${name}, compared with the backup of ${since}: ${entriesText(missing)} missing, ${others}`
-    return [compared, ...ended].join('; ')
+    return [compared, ...ownerless].join('; ')
   }
-  const left = missing + (exact ? different + added : 0) - written
+  const left = missing + (exact ? different + added : 0) - written - kept
   const parts = [
     `${entriesText(written)} of ${name} ${exact ? 'restored, replaced or deleted' : 'restored'} as of ${since}`,
     ...(left > 0 ? [`${entriesText(left)} written by others meanwhile, and left as they are`] : []),
+    ...(kept > 0 ? [`${entriesText(kept)} left unchanged because of owned keys or a missing owner`] : []),
     ...(exact || different + added === 0 ? [] : [`${others}, and left as they are; --exact replaces and deletes them`]),
-    ...ended,
+    ...ownerless,
   ]
   return parts.join('; ')
 }

@@ -1,8 +1,14 @@
 import { createHash } from 'node:crypto'
-import type { BackupEntry, BackupState } from '../../../proto/gen/decree/v1/store.ts'
+import type { BackupEntry, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
 import { pairs, single } from '../../admin/backup/entries.ts'
 import { formatEntry } from '../../admin/backup/format.ts'
-import { type OnEntries, PATIENCE_MS, restoreBackup, undoRestore } from '../../admin/backup/restore.ts'
+import {
+  checkFitsPostgres,
+  type OnEntries,
+  PATIENCE_MS,
+  restoreBackup,
+  undoRestore,
+} from '../../admin/backup/restore.ts'
 import { entriesText } from '../../admin/words.ts'
 import { VARIABLES, variable } from '../../environment.ts'
 import { DecreeError } from '../../errors.ts'
@@ -86,15 +92,18 @@ async function contentOf(place: DataSource) {
   return { state, pieces: { [Symbol.asyncIterator]: () => pieces } }
 }
 
+async function* entriesIn(pieces: AsyncIterable<BackupPiece>): AsyncGenerator<readonly BackupEntry[]> {
+  for await (const { entries } of pieces) yield entries
+}
+
 /**
  * Writes all entries of `from` into `to`, which must have none, and returns the state that was copied. If an earlier copy of
  * the same state was interrupted, it is continued. Throws a DecreeError.
  */
 export async function copyEntries(from: DataSource, to: DataEnd, onProgress: OnEntries): Promise<BackupState> {
+  if (await to.isPostgres?.()) await checkFitsPostgres(entriesIn(from.read()))
   const { state, pieces } = await contentOf(from)
-  const read = async function* () {
-    for await (const { entries } of pieces) yield entries
-  }
+  const read = () => entriesIn(pieces)
   // Names the state, so that a copy that was interrupted is not continued with another one.
   const hash = createHash('sha256').update(JSON.stringify([state.cluster, state.revision, state.entries]))
   const backup = { head: state, trailer: { entries: state.entries, sha256: hash.digest('hex') }, read }

@@ -4,6 +4,7 @@ import { BackupPiece } from '../../../proto/gen/decree/v1/store.ts'
 import { askStatus, type ClusterAccess } from '../../admin/ask.ts'
 import { PATIENCE_MS, repeatRestore, type SendPiece, sendingTo } from '../../admin/backup/restore.ts'
 import { findSources, receiveBackup } from '../../admin/backup/source.ts'
+import { usesPostgres } from '../../admin/health.ts'
 import { examined, LeaderClient } from '../../admin/leader-client.ts'
 import { timeAheadMs } from '../../admin/remarks.ts'
 import { addressesIn } from '../given.ts'
@@ -15,6 +16,8 @@ export interface DataEnd extends DataSource {
   readonly write: SendPiece
   /** By how much the time of a cluster is ahead of the clocks: its keys expire by it. Default 0. */
   timeAheadMs?(): Promise<number>
+  /** Whether the data is kept in PostgreSQL, which cannot store owners. Default false. */
+  isPostgres?(): Promise<boolean>
 }
 
 /** Opens a place as `openPlace` does, or the URL of an etcd. */
@@ -82,6 +85,7 @@ async function openPostgres(url: string, patienceMs: number): Promise<DataEnd> {
       for await (const piece of engine.backup()) yield BackupPiece.decode(piece)
     },
     write: (request) => repeatRestore(async () => examined(await engine.restore(request)), patienceMs),
+    isPostgres: async () => true,
     close: () => engine.stop(),
   }
 }
@@ -95,6 +99,7 @@ export function openCluster(access: ClusterAccess, patienceMs: number = PATIENCE
     },
     write: sendingTo(leader, patienceMs),
     timeAheadMs: async () => timeAheadMs(await askStatus(access)),
+    isPostgres: async () => usesPostgres(await askStatus(access)),
     close: async () => leader.close(),
   }
 }

@@ -3,15 +3,15 @@ import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { entriesOf } from '../../admin/backup/entries.ts'
 import { openBackup } from '../../admin/backup/reader.ts'
 import { withConnection } from '../../admin/diagnosis.ts'
+import { type EntryWithOwner, pagesWithOwners } from '../../admin/prefix/owners.ts'
 import { DecreeError } from '../../errors.ts'
-import { expiryPages, hasExpiring } from '../../program/expiry-pages.ts'
+import { hasExpiring } from '../../program/expiry-pages.ts'
 import { asking, type Request } from '../../program/requests.ts'
-import type { FoundEntry } from '../../program/scan.ts'
 import { entriesAtOnce } from '../../watch/moment.ts'
 import type { Connect } from '../connect-aloud.ts'
 
 /** An `expiresMs` of 0 means never, as none does. */
-export interface ExportedEntry extends Pick<FoundEntry, 'key' | 'expiresMs'> {
+export interface ExportedEntry extends Pick<EntryWithOwner, 'key' | 'expiresMs' | 'owner'> {
   readonly value: WireValue | undefined
 }
 
@@ -63,7 +63,7 @@ function inPages(request: Request, prefix: string, why: DecreeError): ExportSour
     hasExpiring: () => hasExpiring(request, prefix),
     entries: async function* (say) {
       say(`The entries are read one after the other, not as they are at one moment: ${why.message}.`)
-      for await (const { entries } of expiryPages(request, prefix, say)) yield entries
+      yield* pagesWithOwners(request, prefix, say)
     },
   }
 }

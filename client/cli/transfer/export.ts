@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { shown } from '../../../lang/diagnostics/shown.ts'
 import { quoted, visible } from '../../../lang/tools/visible.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
-import { entriesText } from '../../admin/words.ts'
+import { countText, entriesText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import type { DecreeError } from '../../errors.ts'
 import { formatValue } from '../../json/value.ts'
@@ -39,6 +39,7 @@ export async function exportEntries(
   }
   let entries = 0
   let untold = 0
+  let owned = 0
   const say = (sentence: string) => {
     progress.clear()
     stderr.write(`${sentence}\n`)
@@ -53,6 +54,7 @@ export async function exportEntries(
         const found = page.filter(({ key }) => !key.startsWith(PROGRESS_PREFIX))
         await print(found.map((entry, index) => textOf(entry, entries + index === 0)).join(''))
         entries += found.length
+        owned += found.filter(({ owner = '' }) => owner !== '').length
         if (isTable(options.format) && !hasExpiry) untold += found.filter(({ expiresMs = 0 }) => expiresMs > 0).length
         const line = pace.tell({ atMs: performance.now(), entries, bytes: 0 })
         // On a terminal the entries themselves show the progress.
@@ -61,6 +63,12 @@ export async function exportEntries(
       await print(end)
     })
     if (untold > 0) say(`${entriesText(untold)} began to expire during the export, which does not tell when.`)
+    if (owned > 0) {
+      say(
+        `warning: the export contains ${countText(owned, 'owned key')}, but does not record owners. An import makes owned keys ` +
+          'permanent. Use backup and restore to keep their owners.',
+      )
+    }
     progress.clear()
     return 0
   } catch (thrown) {

@@ -1,0 +1,76 @@
+import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
+import { formatValue } from '../../json/value.ts'
+import { programOf, type Request, unexpected } from '../../program/requests.ts'
+import type { FoundEntry } from '../../program/scan.ts'
+import { asInt, NULL_VALUE } from '../../wire/parts.ts'
+import { entriesOf, pairs, single } from '../backup/entries.ts'
+import type { BackupFile } from '../backup/reader.ts'
+import { shiftedEntry } from '../backup/source.ts'
+import { type EntryWithOwner, pagesWithOwners } from './owners.ts'
+import type { Programs } from './programs.ts'
+import type { Write } from './writes.ts'
+
+export type Difference = 'missing' | 'different' | 'added'
+
+/** A key that the backup or the cluster contains. */
+export interface ComparedKey {
+  /** Null: both have the same entry. An entry that has expired counts as absent. */
+  readonly difference: Difference | null
+  readonly inBackup: 'absent' | 'expired' | 'valid'
+  /** Gives the key the state that it has in the backup. */
+  readonly write: Write
+}
+
+/** Compares the entries with a prefix in the cluster with those in a backup, in key order. Throws a DecreeError. */
+export async function* comparePrefix(
+  { request, aheadMs }: Programs,
+  backup: Pick<BackupFile, 'read'>,
+  prefix: string,
+): AsyncGenerator<ComparedKey, void, undefined> {
+  const timeMs = await timeOf(request)
+  const hasExpired = ({ expiresMs = 0 }: Pick<FoundEntry, 'expiresMs'>) => expiresMs !== 0 && expiresMs <= timeMs()
+  // With the times at which they expire in this cluster.
+  const savedEntries = single(entriesOf(backup, prefix), (entries) => {
+    return entries.map((entry) => shiftedEntry(entry, aheadMs))
+  })
+  const presentEntries = single(pagesWithOwners(request, prefix), (entries) => entries)
+  for await (const [then, now] of pairs(savedEntries, presentEntries)) {
+    // The cluster deletes an entry some time after it has expired.
+    const [saved, present] = [then && hasExpired(then) ? undefined : then, now && hasExpired(now) ? undefined : now]
+    yield {
+      difference: differenceOf(saved, present, aheadMs),
+      inBackup: then === undefined ? 'absent' : saved === undefined ? 'expired' : 'valid',
+      write: {
+        key: then?.key ?? now?.key ?? '',
+        value: saved?.value ?? NULL_VALUE,
+        expiresMs: saved?.expiresMs ?? 0,
+        owner: saved?.owner ?? '',
+        revision: now?.revision ?? 0n,
+      },
+    }
+  }
+}
+
+/** The time of the cluster, by which entries expire. The clock of this machine may be wrong. */
+async function timeOf(request: Request): Promise<() => number> {
+  const { value } = await request(programOf('return now();', {}))
+  const beganMs = performance.now()
+  const nowMs = asInt(value.value)
+  if (nowMs === undefined) throw unexpected('the time')
+  return () => Number(nowMs) + performance.now() - beganMs
+}
+
+function differenceOf(
+  saved: PatchEntry | undefined,
+  present: EntryWithOwner | undefined,
+  aheadMs: number,
+): Difference | null {
+  if (saved === undefined) return present === undefined ? null : 'added'
+  if (present === undefined) return 'missing'
+  // How far the cluster's time is ahead changes, and times of expiry in backups are corrected by it.
+  const isSame =
+    (present.owner ?? '') === saved.owner &&
+    Math.abs((present.expiresMs ?? 0) - saved.expiresMs) <= aheadMs &&
+    formatValue(present.value, 'compact') === formatValue(saved.value, 'compact')
+  return isSame ? null : 'different'
+}

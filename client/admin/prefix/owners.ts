@@ -1,0 +1,63 @@
+import type { WireValue } from '../../../proto/wire/wire-value.ts'
+import { DecreeError } from '../../errors.ts'
+import { expiryPages } from '../../program/expiry-pages.ts'
+import { listOf, programOf, type Request } from '../../program/requests.ts'
+import { type FoundEntry, scanPages } from '../../program/scan.ts'
+import { asString } from '../../wire/parts.ts'
+
+/** An entry, and the key that owns it. `owner` is empty or absent if there is none, or if the access token may not read it. */
+export interface EntryWithOwner extends FoundEntry {
+  readonly owner?: string
+}
+
+/** Whether the servers have the functions `owned` and `entry`. Servers without these functions store no owned keys. */
+export async function knowsOwners(request: Request): Promise<boolean> {
+  try {
+    await request(programOf('for key in [] { return owned(key); }', {}))
+    return true
+  } catch (error) {
+    if (error instanceof DecreeError && error.code === 'unknown_name') return false
+    throw error
+  }
+}
+
+/** Whether a program has exceeded a limit of the language. A full disk has the same error code, but names no such limit. */
+export function isTooLarge(error: unknown): boolean {
+  return error instanceof DecreeError && error.code === 'limit_exceeded' && /exceeds \w+Max/.test(error.message)
+}
+
+const PAGE = `
+found = scan $prefix after $after limit $limit;
+revisions = [];
+ends = [];
+owners = [];
+for key, value in found {
+  stored = entry(key);
+  revisions = append(revisions, stored.revision);
+  ends = append(ends, stored.expires);
+  owners = append(owners, stored.owner);
+}
+return [found, revisions, ends, owners];
+`
+
+/** The entries with a prefix, page by page, with their expiry times and owners. `say` is as for `expiryPages`. */
+export async function* pagesWithOwners(
+  request: Request,
+  prefix: string,
+  say: (sentence: string) => void = () => {},
+): AsyncGenerator<readonly EntryWithOwner[], void, undefined> {
+  if (!(await knowsOwners(request))) {
+    for await (const { entries } of expiryPages(request, prefix, say)) yield entries
+    return
+  }
+  // `scanPages` decodes only the first three lists of a page.
+  let owners: readonly WireValue[] = []
+  const notingOwners: Request = async (program) => {
+    const answer = await request(program)
+    owners = listOf(listOf(answer.value.value)[3])
+    return answer
+  }
+  for await (const { entries } of scanPages(notingOwners, prefix, {}, PAGE)) {
+    yield entries.map((entry, index) => ({ ...entry, owner: asString(owners[index]) ?? '' }))
+  }
+}

@@ -1,0 +1,133 @@
+import { DecreeError } from '../../errors.ts'
+import { listOf, programOf, type Request } from '../../program/requests.ts'
+import type { FoundEntry } from '../../program/scan.ts'
+import { needingTtl } from '../../program/ttl.ts'
+import { encodeValue } from '../../value.ts'
+import { asInt, listValue } from '../../wire/parts.ts'
+import { countedBytes } from '../../wire/size.ts'
+import { isTooLarge } from './owners.ts'
+
+/** A write that takes effect only if its key still has the given revision (0: does not exist). A null value deletes the key. */
+export interface Write extends FoundEntry {
+  /** 0: never. */
+  readonly expiresMs: number
+  /** Empty: none. */
+  readonly owner: string
+}
+
+/** What a batch of writes has done. */
+export interface Outcome {
+  readonly written: number
+  /** The writes that ownership does not allow. */
+  readonly blocked: readonly Write[]
+}
+
+/** Maximum number of entries that one program writes. Other callers wait for it. */
+const ENTRIES_MAX = 200
+/** A batch is complete when its entries have this size. */
+const BYTES_MAX = 64 * 1024
+
+/** Collects writes, and passes them to `send` in batches that fit into one program. */
+export function batching(send: (writes: readonly Write[]) => Promise<void>) {
+  let writes: Write[] = []
+  let bytes = 0
+  const flush = async () => {
+    if (writes.length > 0) await send(writes)
+    writes = []
+    bytes = 0
+  }
+  const add = async (write: Write) => {
+    writes.push(write)
+    bytes += write.key.length + write.owner.length + countedBytes(write.value)
+    if (writes.length >= ENTRIES_MAX || bytes >= BYTES_MAX) await flush()
+  }
+  return { add, flush }
+}
+
+const forEachUnchanged = (statements: string) => `
+next = 0;
+written = 0;
+blocked = [];
+for key, value in $entries {
+  if revision key == $revisions[next] { ${statements} }
+  next = next + 1;
+}
+return [written, blocked];
+`
+
+const put = (ttl = '') => `put key value ${ttl}; written = written + 1;`
+const BLOCK = 'blocked = append(blocked, next);'
+
+const PLAIN = forEachUnchanged(put())
+/** Older servers do not know `ttl`. */
+const EXPIRING = forEachUnchanged(`
+  end = $ends[next];
+  if end == 0 { ${put()} } else if end > now() { ${put('ttl end - now()')} }
+`)
+const DELETING = forEachUnchanged(`if len(owned(key)) > 0 { ${BLOCK} } else { ${put()} }`)
+const attaching = (statements: string) =>
+  forEachUnchanged(`
+  owner = $owners[next];
+  if !exists owner || entry(owner).owner != null || len(owned(key)) > 0 { ${BLOCK} } else { ${statements} }
+`)
+
+/** Writes entries that have no owner. An entry whose time has passed is not written. */
+export function writeUnowned(request: Request, writes: readonly Write[]): Promise<Outcome> {
+  const expires = writes.some(({ expiresMs }) => expiresMs !== 0)
+  return expires ? needingTtl(run(request, EXPIRING, writes)) : run(request, PLAIN, writes)
+}
+
+/** Deletes entries. Owners are blocked, because their keys would be deleted with them. */
+export async function deleteUnlessOwner(request: Request, writes: readonly Write[]): Promise<Outcome> {
+  try {
+    return await run(request, DELETING, writes)
+  } catch (error) {
+    if (!isTooLarge(error)) throw error
+    return inHalves(writes, (half) => deleteUnlessOwner(request, half))
+  }
+}
+
+/**
+ * Writes entries with their owners. An entry is blocked if its owner does not exist or is owned, if the entry is an owner by now,
+ * if the access token does not allow the owner, or if the store has no owners. `check`: only finds the blocked entries.
+ */
+export async function writeOwned(request: Request, writes: readonly Write[], check: boolean): Promise<Outcome> {
+  try {
+    return await run(request, attaching(check ? '' : put('ttl owner')), writes)
+  } catch (error) {
+    if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
+    const isForbidden = error.code === 'not_allowed'
+    const hasOneOwner = writes.every(({ owner }) => owner === writes[0]?.owner)
+    if ((isForbidden && hasOneOwner) || error.message.includes('keys that own others')) {
+      return { written: 0, blocked: writes }
+    }
+    if (!isForbidden && !isTooLarge(error)) throw error
+    return inHalves(writes, (half) => writeOwned(request, half, check))
+  }
+}
+
+/** Repeats a rejected batch in two halves, to find the writes that caused the rejection. A single write is blocked. */
+async function inHalves(
+  writes: readonly Write[],
+  send: (half: readonly Write[]) => Promise<Outcome>,
+): Promise<Outcome> {
+  if (writes.length === 1) return { written: 0, blocked: writes }
+  const middle = Math.ceil(writes.length / 2)
+  const [first, second] = [await send(writes.slice(0, middle)), await send(writes.slice(middle))]
+  return { written: first.written + second.written, blocked: [...first.blocked, ...second.blocked] }
+}
+
+async function run(request: Request, text: string, writes: readonly Write[]): Promise<Outcome> {
+  const column = (name: keyof Omit<Write, 'value'>) => listValue(writes.map((write) => encodeValue(write[name], name)))
+  const parameters = {
+    entries: listValue(writes.map(({ key, value }) => listValue([encodeValue(key, 'key'), value]))),
+    revisions: column('revision'),
+    ...(text.includes('$ends') && { ends: column('expiresMs') }),
+    ...(text.includes('$owners') && { owners: column('owner') }),
+  }
+  const [written, indexes] = listOf((await request(programOf(text, parameters))).value.value)
+  return {
+    written: Number(asInt(written)),
+    blocked: listOf(indexes).flatMap((index) => writes[Number(asInt(index))] ?? []),
+  }
+}
