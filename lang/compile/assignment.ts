@@ -30,7 +30,8 @@ export function compileAssignment(assignment: Assignment, facts: Facts): (frame:
     if (apply === null) return right
     frame.step(at)
     const result = apply(old, right, at, frame.spend)
-    frame.nullJoins?.record(old, right, result)
+    // Appending to an absent value is the usual way to begin a string.
+    if (old !== null) frame.nullJoins?.added(old, right, result)
     return result
   }
   if (steps.length === 0) {

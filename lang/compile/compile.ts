@@ -1,4 +1,4 @@
-import type { Block, Expression, For, If, Put, Scan, Statement } from '../ast.ts'
+import type { Assignment, Block, Expression, For, If, Put, Scan, Statement } from '../ast.ts'
 import { TokenError } from '../errors.ts'
 import type { Frame } from '../runtime/frame.ts'
 import { isKeep, type Lifetime, ttlOf } from '../runtime/ttl.ts'
@@ -7,6 +7,7 @@ import { isList, isMap, typeName } from '../values.ts'
 import { compileAssignment } from './assignment.ts'
 import type { Facts } from './check.ts'
 import { compileBool, compileExpression, compileKey, slotOf } from './expressions.ts'
+import { isChange } from './in-place.ts'
 import { compileRange } from './scan.ts'
 
 /** Executes statements in a frame, and returns how execution goes on. Throws a TokenError. */
@@ -37,7 +38,7 @@ function compileStatement(statement: Statement, facts: Facts): Perform {
     case 'getStatement':
     case 'assignment': {
       const isGet = statement.type === 'getStatement'
-      const act = isGet ? compileExpression(statement.get, facts) : compileAssignment(statement, facts)
+      const act = isGet ? compileExpression(statement.get, facts) : compileTracked(statement, facts)
       return (frame) => {
         frame.step(at)
         act(frame)
@@ -79,6 +80,20 @@ function compileStatement(statement: Statement, facts: Facts): Perform {
   }
 }
 
+/** Compiles an assignment, which passes on to its variable whether null was added (see `NullJoins`). */
+function compileTracked(assignment: Assignment, facts: Facts): (frame: Frame) => void {
+  const assign = compileAssignment(assignment, facts)
+  if (!facts.deletesRanges) return assign
+  const slot = slotOf(assignment.name, facts)
+  const keepsOld = assignment.operator !== '=' || isChange(assignment)
+  return (frame) => {
+    const joins = frame.nullJoins?.begin()
+    if (keepsOld) joins?.read(slot)
+    assign(frame)
+    joins?.assigned(slot, joins.isAffected)
+  }
+}
+
 function compilePut(put: Put, facts: Facts): Perform {
   const { at } = put
   const key = compileKey(put.key, facts)
@@ -105,11 +120,12 @@ function compileDeleteAll(scan: Scan, facts: Facts): Perform {
   const { at } = scan
   const range = compileRange(scan, (part) => {
     const evaluate = compileExpression(part, facts)
-    if (part.type === 'literal' || part.type === 'parameter') return evaluate
+    if (part === scan.limit) return evaluate
     const role = part === scan.prefix ? 'the prefix of delete scan' : 'a bound of delete scan'
     return (frame) => {
+      const joins = frame.nullJoins?.begin()
       const operand = evaluate(frame)
-      frame.nullJoins?.check(operand, role, part.at)
+      joins?.check(role, part.at)
       return operand
     }
   })
@@ -141,12 +157,17 @@ function compileFor({ names, each, body, at }: For, facts: Facts): Perform {
   const items = compileExpression(each, facts)
   const assign = names.length === 1 ? assignOne(names, facts) : assignTwo(names, facts, each.at)
   const perform = compileBlock(body, facts)
+  const slots = names.map((name) => slotOf(name, facts))
   return (frame) => {
     frame.step(at)
+    const joins = frame.nullJoins?.begin()
+    const all = itemsOf(opened(items(frame)), names.length, each.at)
+    const isAffected = joins?.isAffected === true
     let index = 0
-    for (const item of itemsOf(opened(items(frame)), names.length, each.at)) {
+    for (const item of all) {
       frame.step(at)
       assign(frame, item, index)
+      if (joins !== undefined) for (const slot of slots) joins.assigned(slot, isAffected)
       index += 1
       const flow = perform(frame)
       if (flow === BREAK) break

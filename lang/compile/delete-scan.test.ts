@@ -18,6 +18,8 @@ describe('delete scan', () => {
     'prefix = "t/" + j.tenantId; delete scan prefix;',
     'prefix = "t/"; prefix += j.tenantId; delete scan prefix;',
     'for prefix in ["t/" + get "absent"] { delete scan prefix; }',
+    'delete scan (lower("T/" + j.tenantId));',
+    'all = []; all = append(all, "t/" + j.tenantId); delete scan (all[0]);',
     'delete scan "t/" from (j.tenantId + "/");',
   ])('rejects an operand that was built by adding null: %s', (text) => {
     expect(errorOf(() => remaining(text))).toMatchObject({
@@ -30,6 +32,9 @@ describe('delete scan', () => {
     'delete scan ("t/" + j.tenant);',
     'delete scan ("t/a" + (j.part ?? ""));',
     'other = "t/a" + j.part; delete scan "t/a";',
+    'prefix = "t/a"; note = prefix + j.note; delete scan prefix;',
+    'prefix = "t/" + j.tenantId; prefix = "t/a"; delete scan prefix;',
+    'for part in ["t", "a"] { prefix += part + "/"; } delete scan prefix;',
     'put "t/a/1" get "absent" + "x"; delete scan ("t/" + j.tenant) to null;',
   ])('accepts an operand without null: %s', (text) => {
     expect(remaining(text)).toEqual(['t/b/1', 't/b/2'])

@@ -26,7 +26,7 @@ export function compileExpression(expression: Expression, facts: Facts): Evaluat
       return (frame) => frame.literals[slot] ?? null
     }
     case 'variable':
-      return facts.changed.has(expression.name) ? share(slotOf(expression.name, facts)) : compileLook(expression, facts)
+      return compileVariable(expression.name, facts, facts.changed.has(expression.name))
     case 'parameter': {
       const { name } = expression
       return (frame) => frame.parameters.get(name) ?? null
@@ -115,9 +115,20 @@ export function slotOf(name: string, { variables }: Facts): number {
 
 /** Compiles an expression of whose value nothing keeps the whole list or map. */
 function compileLook(expression: Expression, facts: Facts): Evaluate {
-  if (expression.type !== 'variable') return compileExpression(expression, facts)
-  const slot = slotOf(expression.name, facts)
-  return (frame) => frame.variables[slot] ?? null
+  return expression.type === 'variable'
+    ? compileVariable(expression.name, facts, false)
+    : compileExpression(expression, facts)
+}
+
+/** `isShared`: something may keep the list or map of a variable that is changed in place. */
+function compileVariable(name: string, facts: Facts, isShared: boolean): Evaluate {
+  const slot = slotOf(name, facts)
+  const read: Evaluate = isShared ? share(slot) : (frame) => frame.variables[slot] ?? null
+  if (!facts.deletesRanges) return read
+  return (frame) => {
+    frame.nullJoins?.read(slot)
+    return read(frame)
+  }
 }
 
 function compileGet({ type, key: expression, at }: Get, facts: Facts): Evaluate {

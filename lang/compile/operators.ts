@@ -31,7 +31,7 @@ export function compileChain({ first, terms }: Sum | Product, compile: Compile):
       frame.step(at)
       const left = result
       result = apply(left, right, at, frame.spend)
-      frame.nullJoins?.record(left, right, result)
+      frame.nullJoins?.added(left, right, result)
     }
     return result
   }

@@ -189,7 +189,7 @@ describe('scan', () => {
         type: fc.constant('scan' as const),
         prefix: fc.constantFrom('', 'a', 'aa', 'b', 'd', '😀'),
         from: fc.constantFrom('', 'a', 'a\uffff', '😀'),
-        to: fc.constantFrom('', 'a', 'b', '\ue000'),
+        to: fc.constantFrom(null, null, '', 'a', 'b', '\ue000'),
         after: fc.oneof(fc.constant(''), key),
         isReverse: fc.boolean(),
         limit: fc.constantFrom(0n, 1n, 2n, 4_000n),
@@ -223,7 +223,7 @@ describe('scan', () => {
               const entries = [...model]
                 .filter(([name]) => name.startsWith(each.prefix))
                 .filter(([name]) => compareKeys(name.slice(each.prefix.length), each.from) >= 0)
-                .filter(([name]) => each.to === '' || compareKeys(name.slice(each.prefix.length), each.to) < 0)
+                .filter(([name]) => each.to === null || compareKeys(name.slice(each.prefix.length), each.to) < 0)
                 .filter(([name]) => each.after === '' || sign * compareKeys(name, each.after) > 0)
                 .sort(([a], [b]) => sign * compareKeys(a, b))
               expected.push(entries.slice(0, Number(each.limit)))

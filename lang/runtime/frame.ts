@@ -233,12 +233,17 @@ export class Frame implements CallContext {
   }
 
   #deleteOwned(owner: string, at: number): void {
+    let count = 0
     for (const key of this.#ownedBy(owner)) {
-      // An owner that this transaction has created has only the keys that it has written.
-      if (this.deferred !== undefined && this.#known(owner).before !== undefined) return void this.deferred.add(owner)
+      count += 1
       this.ownedDeleted += 1
-      if (this.deferred === undefined && this.ownedDeleted > this.#ownedMax) {
-        throw new TokenError('limit_exceeded', `the deleted keys own more than ${this.#ownedMax} keys`, at)
+      const isBeyondMax = this.ownedDeleted > this.#ownedMax
+      if (this.deferred === undefined) {
+        if (isBeyondMax)
+          throw new TokenError('limit_exceeded', `the deleted keys own more than ${this.#ownedMax} keys`, at)
+      } else if (isBeyondMax || count > SMALL_OWNER_KEYS || this.ownedDeleted > SMALL_OWNERS_KEYS) {
+        // An owner that this transaction has created has only the keys that the transaction has written.
+        if (this.#known(owner).before !== undefined) return void this.deferred.add(owner)
       }
       this.#write(key, null, at, null)
     }
@@ -379,6 +384,10 @@ export class Frame implements CallContext {
   }
 }
 
+/** An execution that defers owners still deletes this many keys of each owner, and of all owners together. */
+const SMALL_OWNER_KEYS = 100
+const SMALL_OWNERS_KEYS = 1_000
+
 /** The cost between two calls of `onProgress`. */
 const PROGRESS_UNITS = 4_000
 
@@ -386,7 +395,7 @@ const DOES_TOO_MUCH = ': the program does too much; split it into several transa
 const READS_TOO_MUCH = ': the program reads too much; read fewer entries at a time, by scan prefix after key limit n'
 
 function recreatedTooSoon(owner: string, at: number): TokenError {
-  const problem = `${JSON.stringify(owner)} owns too many keys to be deleted and written again in one transaction`
+  const problem = `${JSON.stringify(owner)} cannot be written again, because this transaction deletes too many owned keys`
   return new TokenError('limit_exceeded', `${problem}; use two transactions`, at)
 }
 

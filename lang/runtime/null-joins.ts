@@ -1,29 +1,40 @@
 import { TokenError } from '../errors.ts'
-import { limits } from '../limits.ts'
 import type { Value } from '../value.ts'
 
 /**
- * The strings that one execution has built by adding null. `"tenant/" + null` is `"tenant/"`, so a misspelled field would
- * make `delete scan` delete every tenant. Strings are tracked by value, so it does not matter whether they reach the scan
- * directly or through variables, lists and maps.
+ * Tracks which values one execution has computed from a string to which null was added. `"tenant/" + null` is `"tenant/"`, so
+ * a misspelled field would make `delete scan` delete every tenant. Variables are tracked as a whole, including lists and maps.
  */
 export class NullJoins {
-  readonly #texts = new Set<string>()
+  /** Whether the expression that is being evaluated depends on such a string. */
+  isAffected = false
+  /** The slots of the variables that depend on one. */
+  readonly #variables = new Set<number>()
+
+  /** Call it before an expression is evaluated. */
+  begin(): this {
+    this.isAffected = false
+    return this
+  }
 
   /** Records that `left + right` was `sum`. */
-  record(left: Value, right: Value, sum: Value): void {
-    if (typeof sum !== 'string' || sum.length > limits.keyBytesMax) return
-    if (this.#lacksPart(left) || this.#lacksPart(right)) this.#texts.add(sum)
+  added(left: Value, right: Value, sum: Value): void {
+    if (typeof sum === 'string' && (left === null || right === null)) this.isAffected = true
   }
 
-  /** Throws a TokenError if the operand of a `delete scan` was built with null. `role` describes the operand. */
-  check(operand: Value, role: string, at: number): void {
-    if (typeof operand !== 'string' || !this.#texts.has(operand)) return
-    const problem = `${role}, ${JSON.stringify(operand)}, was built by adding null, so it could delete too much`
+  read(slot: number): void {
+    if (this.#variables.has(slot)) this.isAffected = true
+  }
+
+  assigned(slot: number, isAffected: boolean): void {
+    if (isAffected) this.#variables.add(slot)
+    else this.#variables.delete(slot)
+  }
+
+  /** Throws a TokenError if the operand of a `delete scan` that was just evaluated is affected. `role` describes it. */
+  check(role: string, at: number): void {
+    if (!this.isAffected) return
+    const problem = `${role} was built by adding null to a string, so it could delete too much`
     throw new TokenError('invalid_key', `${problem}; write (a ?? "") if a part is optional`, at)
-  }
-
-  #lacksPart(value: Value): boolean {
-    return value === null || (typeof value === 'string' && this.#texts.has(value))
   }
 }

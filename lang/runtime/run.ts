@@ -81,8 +81,9 @@ export interface RunOptions {
   /** The cost at which the program is stopped. Default: `limits.costMax`. */
   readonly costMax?: number
   /**
-   * The number of owned keys that the program deletes with their owners. With more, or if deleting them exceeds a limit, the
-   * program runs again and leaves them to the caller (`RunResult.deferred`). Default: it deletes all of them, or fails.
+   * The number of owned keys that the program may delete with their owners; it can be Infinity. If the program exceeds this or
+   * another limit after deleting owned keys, it runs again and leaves the keys of large owners to the caller
+   * (`RunResult.deferred`). Absent: the program fails instead.
    */
   readonly ownedMax?: number
   /** The result of `now()`, in milliseconds since 1970. Default: 0. */

@@ -13,7 +13,7 @@ function responseWith(owners: readonly string[]): Uint8Array {
 
 test('a watcher does not receive owners that its token may not read', () => {
   const sent = withoutHiddenOwners(responseWith(['seat/row', '', 'session/7f3a']), guard)
-  expect(Buffer.from(sent)).toEqual(Buffer.from(responseWith(['seat/row', '', ''])))
+  expect(Buffer.from(sent)).toEqual(Buffer.from(responseWith(['seat/row', '', '\0'])))
 })
 
 test('a response without such owners is not copied', () => {

@@ -1,20 +1,21 @@
 import type { Guard } from '../../lang/index.ts'
 import { KeyChangeTag, WatchBatchTag, WatchResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { WatchResponse } from '../../proto/gen/decree/v1/store.ts'
+import { HIDDEN_OWNER } from '../../proto/wire/entries-format.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 
 /** The tags that lead from a `WatchResponse` to the owners of its changes. */
 const PATH = [WatchResponseTag.batches, WatchBatchTag.changes, KeyChangeTag.owner]
 
 /**
- * Removes the owners that a token may not read from an encoded `WatchResponse`. Batches are encoded once for all watchers, so
+ * Hides the owners that a token may not read in an encoded `WatchResponse`. Batches are encoded once for all watchers, so
  * this comes last. A response without such owners is returned as it is, and its values are not decoded.
  */
 export function withoutHiddenOwners(response: Uint8Array, guard: Pick<Guard, 'mayRead'>): Uint8Array {
   if (!hasHiddenOwner(new WireReader(response), response.length, 0, guard)) return response
   const decoded = WatchResponse.decode(response)
   for (const change of decoded.batches.flatMap(({ changes }) => changes)) {
-    if (change.owner !== '' && !guard.mayRead(change.owner)) change.owner = ''
+    if (change.owner !== '' && !guard.mayRead(change.owner)) change.owner = HIDDEN_OWNER
   }
   return WatchResponse.encode(decoded).finish()
 }

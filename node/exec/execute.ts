@@ -3,7 +3,7 @@ import type { TokenGuard } from '../access/index.ts'
 import { isOfKind, sessionName } from '../codec/session-name.ts'
 import { withTraits } from '../store/index.ts'
 import { admission } from './access.ts'
-import { FEATURES, mayTrack, refusalOfEntries, refusalOfFeature } from './features.ts'
+import { mayDeferDeletes, mayTrack, refusalOfEntries } from './features.ts'
 import type { ExecutionContext } from './host.ts'
 import { type Layers, resultBytes, sessionBytes } from './layers.ts'
 import type { ExecutorOptions } from './options.ts'
@@ -205,17 +205,14 @@ function runCall(
   }
   if (context.keepAlive !== undefined) given.onProgress = context.keepAlive
   if (costMax !== undefined) given.costMax = costMax
-  if (program.canWrite && mayDefer(layers, context)) given.ownedMax = options.ownedMax
+  if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))
+    given.ownedMax = options.programOwnedMax
   if (guard !== undefined) {
     given.guard = guard
     layers.heads.allow(options.headsBytesMax)
   }
   const view = guard === undefined ? layers : layers.guardedBy(guard)
   return run(program, stoppingAt(layers.markedOwners, view), call.parameters, given)
-}
-
-function mayDefer(layers: Layers, { memberBelow }: ExecutionContext): boolean {
-  return layers.owned !== undefined && refusalOfFeature(FEATURES.deferredDeletes, layers.view, memberBelow) === null
 }
 
 /** Adds an execution and its result to the batch being built, if they fit. */

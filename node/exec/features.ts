@@ -26,8 +26,6 @@ export const FEATURES = {
   tokens: { level: 1, name: 'access tokens', isUsed: (view) => view.isSecured },
   /** Older software would lose the owner of an entry. */
   owners: { level: 2, name: 'keys that own others', isUsed: (view) => view.isTracked },
-  /** A leader with older software would show an owner whose deletion has been acknowledged. */
-  deferredDeletes: { level: 3, name: 'deletes of owners in several transactions', isUsed: () => false },
 } satisfies Record<string, Feature>
 
 /** Why the cluster cannot use a feature yet; null: it can. */
@@ -66,6 +64,16 @@ export function refusalOfEntries(
 export function mayTrack(view: ReadView, memberBelow: MemberBelow): boolean {
   return view.isTracked || memberBelow(FEATURES.owners.level) === null
 }
+
+/**
+ * Whether a program may leave the keys of a deleted owner to later transactions. An older leader would show the owner again. No
+ * format stops an older node, so a member that is away counts too.
+ */
+export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
+  return memberBelow(DEFERRED_DELETES_LEVEL) === null
+}
+
+const DEFERRED_DELETES_LEVEL = 3
 
 /** Nodes ask each other twice a second. */
 const HEARD_MS = 500

@@ -1,4 +1,5 @@
 import type { Guard, ProgramView, ScanRange } from '../../lang/index.ts'
+import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { Gaps, scanLiving } from '../shared/gaps.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { FIRST_NAMED, isOwnRecord, SortedKeys } from '../shared/sorted-keys.ts'
@@ -11,7 +12,6 @@ import {
   type ReplacedEntry,
 } from '../store/index.ts'
 import { Heads } from './heads.ts'
-import { MARKED_MS } from './owner-deletion.ts'
 import type { Respond, Response } from './requests.ts'
 import { FIELD_BYTES, NUMBER_BYTES } from './size.ts'
 

@@ -74,10 +74,12 @@ export interface ExecutorOptions {
    */
   readonly expiredMax: number
   /**
-   * An owner with more keys than this is deleted after them, by several decrees (`owner-deletion.ts`). Default 4,000: about
-   * 40 ms of work.
+   * An owner that expires with more keys than this is deleted after them, by several decrees (`owner-deletion.ts`). Default
+   * 4,000: about 40 ms of work.
    */
   readonly ownedMax: number
+  /** The same for the owners that one program deletes. Default Infinity: only the limits of the language apply. */
+  readonly programOwnedMax: number
   /**
    * After an outage of the whole cluster, no key expires for this time, so that clients can renew theirs. Default 10 s.
    */
@@ -108,6 +110,7 @@ export const DEFAULT_EXECUTOR_OPTIONS: ExecutorOptions = {
   dropsMax: 100,
   expiredMax: 1_000,
   ownedMax: 4_000,
+  programOwnedMax: Number.POSITIVE_INFINITY,
   renewalMs: 10_000,
   onRespondError: () => undefined,
 }

@@ -6,7 +6,10 @@ let leader: Lead
 afterEach(() => leader.close())
 
 /** Starts a leader that stores the owner `session` with the keys `k/100` and following. */
-async function withOwner(keys: number, options: Partial<ExecutorOptions> = { ownedMax: 3 }): Promise<void> {
+async function withOwner(
+  keys: number,
+  options: Partial<ExecutorOptions> = { ownedMax: 3, programOwnedMax: 3 },
+): Promise<void> {
   leader = await lead(options)
   await run('put "session" "ann" ttl 1000; put "other" 1;')
   for (let from = 0; from < keys; from += 1_000) {
@@ -108,10 +111,11 @@ describe('a program that deletes an owner with too many keys', () => {
   })
 
   test('can do so beyond the cost limit', async () => {
-    await withOwner(6_000, {})
-    expect(await run('for i in range(0, 30000) {} delete "session";')).toMatchObject({ type: 'committed' })
+    await withOwner(5_000, {})
+    await run('put "small" 1; put "its key" 1 ttl "small";')
+    expect(await run('delete "session"; delete "small"; put "small" 2;')).toMatchObject({ type: 'committed' })
     await sweepAll()
-    expect(storedKeys()).toEqual(['other'])
+    expect(storedKeys()).toEqual(['other', 'small'])
   })
 
   test('can write one of the keys again, which then stays', async () => {

@@ -3,13 +3,8 @@
 // no program sees some of the keys deleted and others present, and none can renew the owner.
 
 import type { ProgramView, ViewEntry, Written } from '../../lang/index.ts'
+import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { Interrupted } from './heads.ts'
-
-/**
- * The mark is this time of expiry, 1 ms after 1970. As part of the entry it survives a change of leader, snapshots and
- * backups without a new format, and it sorts first in the index of expiring keys.
- */
-export const MARKED_MS = 1
 
 /** The entry that marks an owner. The value stays, because watchers receive this entry. */
 export function marked({ value, version, revision, created }: ViewEntry): Written {

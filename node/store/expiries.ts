@@ -34,8 +34,8 @@ export class Expiries {
   readonly #gaps = new Gaps()
   /** Whether the store has ever had an entry that expires or has an owner. */
   isUsed: boolean
-  /** Spares each deleted key a scan where no key has an owner. */
-  #hasOwners = false
+  /** Whether a key has, or has had, an owner. It spares each deleted key a scan where none has. */
+  hasOwners = false
   /** The row prefixes of all owners, and perhaps of former ones. Null: they have not been collected, or there are too many. */
   #owners: Set<string> | null = null
   /** Lookups of owners since the last attempt to collect them. */
@@ -46,7 +46,7 @@ export class Expiries {
     this.isUsed = isUsed
     if (!isUsed) return
     const [owned] = tables.scan('expiries', Buffer.from(OWNED), NOTHING)
-    this.#hasOwners = owned !== undefined
+    this.hasOwners = owned !== undefined
     if (tables.get('expiries', PRESENT) !== undefined) return
     for (const { key, value } of tables.scan('entries', NOTHING, NOTHING)) {
       this.changed(textOf(key), undefined, endOfRow(value), 0)
@@ -62,7 +62,7 @@ export class Expiries {
     }
     if (after === undefined) return
     this.isUsed = true
-    this.#hasOwners ||= typeof after === 'string'
+    this.hasOwners ||= typeof after === 'string'
     const row = rowOf(after, key)
     if (typeof after === 'string' && this.#owners !== null) {
       this.#owners.add(row.slice(0, OWNER_PREFIX_LENGTH))
@@ -88,7 +88,7 @@ export class Expiries {
 
   /** The keys whose rows have this owner. Read them as those of `until`. */
   *with(owner: string): IterableIterator<string> {
-    if (!this.#hasOwners) return
+    if (!this.hasOwners) return
     const prefix = rowOf(owner, '')
     if (this.#owners === null && ++this.#lookups > OWNERS_MAX) this.#collectOwners()
     if (this.#owners?.has(prefix) === false) return

@@ -1,3 +1,4 @@
+import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import type { Keyed } from '../shared/merge-scans.ts'
 import { type Compared, compareRows, isReadable } from './compare-rows.ts'
 import { cursorOf, positionOf } from './cursor.ts'
@@ -36,6 +37,15 @@ export function mergedRows(tables: () => Tables) {
     /** Tombstones of transactions up to this revision may have been dropped. */
     get collectedRevision(): number {
       return tables().collectedRevision
+    },
+    /** False if no key has an owner. */
+    get hasOwners(): boolean {
+      return tables().entries.expiries.hasOwners
+    },
+    /** Whether an owner is half deleted. */
+    get hasMarkedOwner(): boolean {
+      const [marked] = tables().entries.expiring(MARKED_MS)
+      return marked !== undefined
     },
     /**
      * Reads about `bytesMax` bytes of rows behind `cursor` (empty: from the first). Returns the rows that cannot be

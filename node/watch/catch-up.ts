@@ -65,7 +65,7 @@ export class CatchUp {
     if (this.#from !== null && this.#after !== null && this.#after < rows.collectedRevision) this.#readAll()
     const changes = this.#from === null ? this.#follow(bytesMax) : this.#scan(this.#from, bytesMax)
     const isWithinDecree = this.#index > 0 || this.#block > 0
-    const isOver = this.#from === null && !isWithinDecree && this.slot >= this.#shown
+    const isOver = this.#from === null && !isWithinDecree && this.slot >= this.#shown && !this.#mayShowHalfDeleted()
     if (!isOver && changes.length === 0) {
       return this.#from === null && this.slot === recent.slot ? 'waiting' : 'later'
     }
@@ -73,6 +73,15 @@ export class CatchUp {
     this.#hasBegun = true
     this.#isAgain = false
     return { revision: this.#revision, changes, merged: !reset, reset, more: !isOver, again }
+  }
+
+  /**
+   * A batch with all entries serves as a read, for example in an export, so it must not show some of an owner's keys deleted.
+   * Only the latest rows tell whether an owner is marked, so the batch has to reach them.
+   */
+  #mayShowHalfDeleted(): boolean {
+    const { rows, shown } = this.#source
+    return this.#isReset && rows.hasOwners && (this.slot < shown || rows.hasMarkedOwner)
   }
 
   #readAll(): void {

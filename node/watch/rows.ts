@@ -8,6 +8,8 @@ export interface WatchedRows {
   entries(prefix: string, from: string): Iterable<readonly [key: string, row: Uint8Array]>
   entry(key: string): Uint8Array | undefined
   readonly collectedRevision: number
+  readonly hasOwners: boolean
+  readonly hasMarkedOwner: boolean
 }
 
 /** Reading this many bytes of a large row takes as long as reading a small row. */

@@ -27,3 +27,12 @@ export function formatFor(entries: Iterable<readonly [key: string, traits: Trait
 export function isKnownFormat(format: number): boolean {
   return format >= 1 && format <= TRACKED_FORMAT
 }
+
+/**
+ * This time of expiry, 1 ms after 1970, marks an owner whose keys are being deleted (`node/exec/owner-deletion.ts`). As part of
+ * the entry, the mark survives a change of leader, snapshots and backups. It sorts first in the index of expiring keys.
+ */
+export const MARKED_MS = 1
+
+/** The `owner` of a watched change if the access token may not read the owner. It is not a valid key. */
+export const HIDDEN_OWNER = '\0'

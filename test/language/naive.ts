@@ -92,8 +92,10 @@ class Run {
   readonly #case: Case
   readonly #store: NaiveStore
   readonly #world: World
-  /** The strings that were built by adding null. */
-  readonly #withNull: Value[] = []
+  /** Counts how often null was added to a string, or a variable that depends on such a sum was read. */
+  #nullsAdded = 0
+  /** These variables. */
+  readonly #withNull = new Map<string, boolean>()
   readonly #variables = new Map<string, Value>()
   readonly #read: Set<string>
   readonly #facts: NaiveFacts
@@ -154,9 +156,12 @@ class Run {
         return
       case 'assignment': {
         const { name, steps, value } = statement
+        const before = this.#nullsAdded
+        const keepsNull = (steps.length > 0 || statement.operator !== '=') && this.#withNull.get(name) === true
         const indexes = steps.map((step) => (step.type === 'member' ? step.name : this.#value(step.index)))
         const right = this.#value(value)
         this.#variables.set(name, this.#changed(this.#variables.get(name) ?? null, indexes, right, statement))
+        this.#withNull.set(name, keepsNull || this.#nullsAdded > before)
         return
       }
       case 'break':
@@ -208,7 +213,9 @@ class Run {
   }
 
   #for({ names, each, body }: For): void {
+    const before = this.#nullsAdded
     const all = this.#value(each)
+    const hasNull = this.#nullsAdded > before
     const kind = kindOf(all)
     if (kind !== 'map' && kind !== 'list') throw new NaiveFault('type_error', each.at)
     const [first, second] = names
@@ -221,6 +228,7 @@ class Run {
         this.#variables.set(first, (turn as [Value, Value])[0])
         this.#variables.set(second, (turn as [Value, Value])[1])
       }
+      for (const name of names) this.#withNull.set(name, hasNull)
       try {
         this.#block(body)
       } catch (thrown) {
@@ -241,6 +249,7 @@ class Run {
       case 'map':
         return this.#map(node)
       case 'variable':
+        if (this.#withNull.get(node.name)) this.#nullsAdded += 1
         return this.#variables.get(node.name) ?? null
       case 'parameter':
         return this.#case.parameters.get(node.name) as Value
@@ -374,16 +383,15 @@ class Run {
 
   #add(left: Value, right: Value, at: number): Value {
     const sum = add(left, right, at)
-    const hasNull = [left, right].some((side) => side === null || this.#withNull.includes(side))
-    if (hasNull && typeof sum === 'string') this.#withNull.push(sum)
+    if (typeof sum === 'string' && [left, right].includes(null)) this.#nullsAdded += 1
     return sum
   }
 
   #found(node: Scan, isDelete = false): [string, Value][] {
     const operand = (part: Expression): Value => {
+      const before = this.#nullsAdded
       const value = this.#value(part)
-      const isComputed = part.type !== 'literal' && part.type !== 'parameter'
-      if (isDelete && isComputed && this.#withNull.includes(value)) throw new NaiveFault('invalid_key', part.at)
+      if (isDelete && this.#nullsAdded > before) throw new NaiveFault('invalid_key', part.at)
       return value
     }
     const prefix = operand(node.prefix)
@@ -395,7 +403,7 @@ class Run {
       if (!isValid) throw new NaiveFault('invalid_key', bound?.at ?? node.at)
       return text
     }) as [string | null, string | null, string | null]
-    const limit = node.limit === null ? undefined : operand(node.limit)
+    const limit = node.limit === null ? undefined : this.#value(node.limit)
     const at = node.limit?.at ?? node.at
     if (limit !== undefined && typeof limit !== 'bigint') throw new NaiveFault('type_error', at)
     if (limit !== undefined && limit < 0n) throw new NaiveFault('invalid_argument', at)

@@ -1,9 +1,9 @@
 import { isOfKind } from '../../node/codec/session-name.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
 import { inOwnSession } from '../../node/exec/own-session.ts'
-import { MARKED_MS } from '../../node/exec/owner-deletion.ts'
 import { decodeResult } from '../../node/exec/results.ts'
 import { decodePatch, type Patch, type PatchEntry, type ReadView } from '../../node/store/index.ts'
+import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { AccessTruth } from './access-truth.ts'
 import { Failure } from './failure.ts'
 import { canWrite } from './programs.ts'
@@ -17,6 +17,7 @@ export interface DecreeBounds {
   readonly batchBytesMax: number
   readonly sessionIdleMs: number
   readonly renewalMs: number
+  readonly ownedMax?: number
 }
 
 interface Written {

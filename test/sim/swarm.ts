@@ -265,10 +265,15 @@ function drawAny(random: Random): Swarm {
 function drawExpiry(
   random: Random,
   hasOutage: boolean,
-): Pick<ExecutorOptions, 'renewalMs' | 'expiredMax' | 'ownedMax'> {
+): Pick<ExecutorOptions, 'renewalMs' | 'expiredMax' | 'ownedMax' | 'programOwnedMax'> {
   const renewalMs = random.pick([100, 1_000, 5_000])
   const ownedMax = random.stream('owned').pick([4_000, 1])
-  return { renewalMs: hasOutage ? 5_000 : renewalMs, expiredMax: random.pick([1_000, 1]), ownedMax }
+  return {
+    renewalMs: hasOutage ? 5_000 : renewalMs,
+    expiredMax: random.pick([1_000, 1]),
+    ownedMax,
+    programOwnedMax: ownedMax,
+  }
 }
 
 /** Limits on waiting requests. With the low ones, a few callers already cause overload. */

@@ -1,5 +1,6 @@
 import { status as codes, type ServiceError } from '@grpc/grpc-js'
 import { AdminClient, type BackupPiece } from '../../../proto/gen/decree/v1/store.ts'
+import { MARKED_MS } from '../../../proto/wire/entries-format.ts'
 import { DecreeError } from '../../errors.ts'
 import { OWN_CONNECTION_OPTIONS } from '../../limits.ts'
 import { onAbort } from '../../session/cancellation.ts'
@@ -115,5 +116,7 @@ function shifted(piece: BackupPiece, ms: number): BackupPiece {
 
 /** The entry, with its expiry moved by so many ms. */
 export function shiftedEntry<Entry extends { readonly expiresMs: number }>(entry: Entry, ms: number): Entry {
-  return entry.expiresMs === 0 ? entry : { ...entry, expiresMs: Math.max(1, entry.expiresMs + ms) }
+  // Neither "never" nor the mark of a half-deleted owner is a time.
+  if (entry.expiresMs <= MARKED_MS) return entry
+  return { ...entry, expiresMs: Math.max(MARKED_MS + 1, entry.expiresMs + ms) }
 }

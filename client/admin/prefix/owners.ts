@@ -1,3 +1,4 @@
+import { HIDDEN_OWNER } from '../../../proto/wire/entries-format.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { DecreeError } from '../../errors.ts'
 import { expiryPages } from '../../program/expiry-pages.ts'
@@ -5,7 +6,7 @@ import { listOf, programOf, type Request } from '../../program/requests.ts'
 import { type FoundEntry, scanPages } from '../../program/scan.ts'
 import { asString } from '../../wire/parts.ts'
 
-/** An entry, and the key that owns it. `owner` is empty or absent if there is none, or if the access token may not read it. */
+/** An entry, and the key that owns it. `owner` is empty or absent if there is none, and `HIDDEN_OWNER` if the token may not read it. */
 export interface EntryWithOwner extends FoundEntry {
   readonly owner?: string
 }
@@ -58,6 +59,9 @@ export async function* pagesWithOwners(
     return answer
   }
   for await (const { entries } of scanPages(notingOwners, prefix, {}, PAGE)) {
-    yield entries.map((entry, index) => ({ ...entry, owner: asString(owners[index]) ?? '' }))
+    yield entries.map((entry, index) => {
+      const owner = asString(owners[index])
+      return { ...entry, owner: owner === '' ? HIDDEN_OWNER : (owner ?? '') }
+    })
   }
 }

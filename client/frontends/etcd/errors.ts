@@ -21,6 +21,7 @@ export const leaseProvided = invalid('lease is provided')
 export const duplicateKey = invalid('duplicate key given in txn request')
 export const tooLarge = invalid('request is too large')
 export const authenticationFailed = invalid('authentication failed, invalid user ID or password')
+export const permissionDenied = () => new EtcdError(status.PERMISSION_DENIED, 'permission denied')
 export const compacted = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision has been compacted')
 export const futureRevision = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision is a future revision')
 export const leaseNotFound = (code = status.NOT_FOUND) => new EtcdError(code, 'requested lease not found')
@@ -52,7 +53,7 @@ export function etcdError(error: unknown, token = ''): EtcdError {
   if (error instanceof EtcdError) return error
   const { code, message } = DecreeError.from(error)
   if (code === 'not_allowed') {
-    if (/may not|does not allow/.test(message)) return new EtcdError(status.PERMISSION_DENIED, 'permission denied')
+    if (/may not|does not allow/.test(message)) return permissionDenied()
     if (token === '') return new EtcdError(status.INVALID_ARGUMENT, 'user name is empty')
     return new EtcdError(status.UNAUTHENTICATED, 'invalid auth token')
   }

@@ -16,7 +16,16 @@ import type { Input } from '../../value.ts'
 import { asBool } from '../../wire/parts.ts'
 import { type Call, headerAt, run } from './call.ts'
 import { foundEntry, intOf, textIn } from './entries.ts'
-import { duplicateKey, keyNotFound, leaseNotFound, leaseProvided, tooLarge, unserved, valueProvided } from './errors.ts'
+import {
+  duplicateKey,
+  keyNotFound,
+  leaseNotFound,
+  leaseProvided,
+  permissionDenied,
+  tooLarge,
+  unserved,
+  valueProvided,
+} from './errors.ts'
 import { keyOf, leaseKey, storedValue } from './keys.ts'
 import { chosen, isSorted } from './order.ts'
 import { type KeyRange, rangeOf, scansOf } from './ranges.ts'
@@ -28,6 +37,7 @@ const COMPARE = `
 holds = true;
 for c in $comparisons {
   e = entry(c.key);
+  if c.property == "owner" && e != null && e.owner == "" { abort "rights"; }
   v = c.absent;
   if e != null { v = e[c.property] ?? c.unknown; }
   if c.property == "value" && e != null {
@@ -89,6 +99,11 @@ const textOf = (operations: string) =>
 const READING = textOf(READ)
 const WRITING = textOf(READ + WRITE)
 
+const ABORTED = new Map([
+  ['lease', leaseNotFound],
+  ['rights', permissionDenied],
+])
+
 /** etcd's own limit. */
 const OPERATIONS_MAX = 128
 
@@ -104,7 +119,7 @@ export async function transact(call: Call, request: TxnRequest): Promise<TxnResp
     success: branches[0] ?? [],
     failure: branches[1] ?? [],
   })
-  if (answer.$case === 'aborted') throw textIn(answer.value.value) === 'lease' ? leaseNotFound() : keyNotFound()
+  if (answer.$case === 'aborted') throw (ABORTED.get(textIn(answer.value.value)) ?? keyNotFound)()
   const header = headerAt(answer.value.revision)
   const [holds, results] = listOf(answer.value.value)
   const succeeded = asBool(holds) === true
