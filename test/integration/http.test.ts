@@ -1,4 +1,4 @@
-import { gunzipSync, gzipSync } from 'node:zlib'
+import { deflateSync, gunzipSync, gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import type { InjectOptions } from 'fastify'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
@@ -66,7 +66,7 @@ describe('keys over HTTP', () => {
     expect(await ask('GET', '/v1/kv/a')).toMatchObject({
       status: 200,
       text: `{"key":"a","value":"y","version":1,"revision":${revision + 1}}`,
-      headers: { etag: `"${revision + 1}"`, 'cache-control': 'no-cache', 'x-content-type-options': 'nosniff' },
+      headers: { etag: `"${revision + 1}"`, 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' },
     })
     const deleted = { revision: revision + 2, existed: true }
     expect(JSON.parse((await ask('DELETE', '/v1/kv/a')).text)).toEqual(deleted)
@@ -119,6 +119,74 @@ describe('keys over HTTP', () => {
       expect((await ask('GET', '/v1/kv/a', { headers: { accept: 'text/html, */*' } })).text).toContain('"version"')
     }
     expect((await problem(ask('GET', '/v1/kv?raw')))[2]).toContain('add key=')
+  })
+
+  it('are sent in the form that has the highest weight in Accept', async () => {
+    await put('/v1/kv/a', '"x"')
+    const isRaw = async (accept: string) => (await ask('GET', '/v1/kv/a', { headers: { accept } })).text === 'x'
+    for (const accept of ['application/json;q=0.5, text/plain', '*/*;q=0.1, Text/Plain; charset=utf-8; Q=0.2'])
+      expect(await isRaw(accept), accept).toBe(true)
+    for (const accept of ['text/plain;q=0', 'text/plain;q=0.9, application/json', 'application/json, text/plain, */*'])
+      expect(await isRaw(accept), accept).toBe(false)
+  })
+
+  it('may be cached only if their form does not depend on Accept', async () => {
+    await put('/v1/kv/a', '"x"')
+    for (const url of ['/v1/kv/a', '/v1/kv?key=a']) {
+      for (const headers of [{}, { accept: 'text/plain' }, { 'if-none-match': '*' }]) {
+        expect((await ask('GET', url, { headers })).headers).toMatchObject({
+          vary: 'accept',
+          'cache-control': 'no-store',
+        })
+      }
+    }
+    expect((await ask('GET', '/v1/kv/a?raw')).headers['cache-control']).toBe('no-cache')
+  })
+
+  it('have the same Content-Length in a 304 to HEAD as in the full response', async () => {
+    await put('/v1/kv/a', '"four"')
+    expect(await ask('HEAD', '/v1/kv/a?raw', { headers: { 'if-none-match': '*' } })).toMatchObject({
+      status: 304,
+      text: '',
+      headers: { 'content-length': '4' },
+    })
+  })
+
+  it('can be empty files, but a request without a body does not overwrite them', async () => {
+    for (const type of [{}, { 'content-type': 'text/plain' }, { 'content-type': 'application/octet-stream' }]) {
+      await put('/v1/kv/a', '"old"')
+      expect((await ask('PUT', '/v1/kv/a?raw')).status).toBe(400)
+      expect((await ask('PUT', '/v1/kv/a?raw', { headers: { 'content-length': '0', ...type } })).status).toBe(200)
+      expect(await ask('GET', '/v1/kv/a?raw')).toMatchObject({ status: 200, text: '' })
+    }
+    expect((await ask('PUT', '/v1/kv/a', { headers: { 'content-length': '0' } })).status).toBe(400)
+  })
+
+  it('are not replaced by a part of a resumed upload', async () => {
+    await put('/v1/kv/a', '1234')
+    for (const url of ['/v1/kv/a?raw', '/v1/kv?key=a', '/api/a']) {
+      const rejected = await problem(put(url, '34', { 'content-range': 'bytes 2-3/4' }))
+      expect(rejected).toEqual([400, 'invalid_argument', expect.stringContaining('Content-Range')])
+    }
+    expect((await ask('GET', '/v1/kv/a?raw')).text).toBe('1234')
+  })
+
+  it('are read back unchanged even if they look compressed', async () => {
+    const url = '/v1/kv/a?raw'
+    // Small and large bodies are compressed by different code.
+    for (const size of [2_000, 100_000]) {
+      const text = 'a'.repeat(size)
+      const zstd = Buffer.from(`\x28\xb5\x2f\xfd${text}`, 'latin1')
+      const texts = ['x^', 'HK', '80', 'hb', 'plain'].map((start) => Buffer.from(start + text))
+      for (const payload of [gzipSync(text, { level: 0 }), deflateSync(text, { level: 0 }), zstd, ...texts]) {
+        const headers = { host: '127.0.0.1', 'accept-encoding': 'gzip' }
+        await node.app.inject({ method: 'PUT', url, headers, payload })
+        const { headers: sent, rawPayload } = await node.app.inject({ url, headers })
+        const received = sent['content-encoding'] === 'gzip' ? gunzipSync(rawPayload) : rawPayload
+        expect(received.equals(payload), payload.toString('hex', 0, 4)).toBe(true)
+        if (payload === texts.at(-1)) expect(sent['content-encoding']).toBe('gzip')
+      }
+    }
   })
 
   it('are compressed in both directions', async () => {

@@ -25,7 +25,7 @@ import { addMemberRoutes } from './members.ts'
 import { refuseOtherMethods } from './methods.ts'
 import { addOgorodRoutes } from './ogorod.ts'
 import { guardOrigins } from './origins.ts'
-import { HttpError, type Problem, problemOf, problemOfRepeat } from './problem.ts'
+import { HttpError, invalid, type Problem, problemOf, problemOfRepeat } from './problem.ts'
 import { addProgramRoutes } from './programs.ts'
 import { checkQueries } from './queries.ts'
 import { JSON_WANTED, refusalIn, refuseConnection, violationError } from './refusals.ts'
@@ -124,6 +124,10 @@ export async function createApp(
   })
   app.addHook('preParsing', (request, _reply, _body, done) => {
     const { headers } = request
+    // Storing a part of a resumed upload would replace the whole value (RFC 9110, section 14.5).
+    if (request.method === 'PUT' && headers['content-range'] !== undefined) {
+      throw invalid('The header Content-Range is not supported. Send the whole value in one request.')
+    }
     const hasBody = headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined
     if (hasBody) sessions.admit(tokenOf(request), done)
     else done()

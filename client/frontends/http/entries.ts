@@ -8,7 +8,9 @@ import { needingTtl, ttlFor } from '../../program/ttl.ts'
 import type { ProgramResult } from '../../session/call.ts'
 import { asBool, asBytes, asInt, asString } from '../../wire/parts.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
+import { prefersRaw } from './accept.ts'
 import { type Asked, type HttpProgram, runCall } from './calls.ts'
+import { exemptIfAmbiguous } from './compression.ts'
 import { bodyType, decodeText, mayBeJson, parseBody } from './json-body.ts'
 import { CHECK, etagOf, isCurrent, preconditionOf } from './preconditions.ts'
 import { HttpError, invalid } from './problem.ts'
@@ -50,7 +52,7 @@ interface ReadRequest extends Asked {
 }
 
 interface WriteRequest extends Asked {
-  readonly query: Asked['query'] & { readonly ttlMs?: number; readonly owner?: string }
+  readonly query: ReadRequest['query'] & { readonly ttlMs?: number; readonly owner?: string }
   readonly body: Parsed | undefined
 }
 
@@ -100,27 +102,33 @@ export async function readEntry(
   if (value === undefined || version === undefined || revision === undefined) {
     throw new HttpError('not_found', 404, `There is no key ${quoted}.`)
   }
-  // A browser may keep the entry, but must ask each time whether it is still the present one.
-  reply.header('etag', etagOf(revision)).header('cache-control', 'no-cache')
+  const isRaw = request.query.raw !== undefined
+  // With `raw`, a browser may keep the value, but must revalidate it each time. Otherwise the body depends on `Accept` while the
+  // ETag does not. A browser revalidates even a body that `Vary` rules out, and would reuse it after a 304, so it must keep none.
+  reply.header('etag', etagOf(revision)).header('cache-control', isRaw ? 'no-cache' : 'no-store')
+  // The CORS plugin may already have added `Origin`.
+  if (!isRaw) reply.header('vary', [reply.getHeader('vary') ?? [], 'accept'].flat().join(', '))
   const { 'if-match': match, 'if-none-match': none, accept = '' } = request.headers
   if (match !== undefined && !isCurrent(match, revision)) throw clash(Number(revision), 'it was not sent')
-  if (isCurrent(none, revision)) return reply.code(304).send()
-  if (request.query.raw !== undefined || RAW_WANTED.test(accept)) return sendRaw(reply, value)
+  if (isCurrent(none, revision)) {
+    reply.code(304)
+    // For HEAD, Fastify always sends the length of the body that it is given, and that must be the length of the full response.
+    if (reply.request.method !== 'HEAD') return reply.send()
+  }
+  if (isRaw || prefersRaw(accept)) return sendRaw(reply, value)
   return reply
     .type('application/json')
     .send(`{"key":${quoted},"value":${formatValue(value, 'compact')},"version":${version},"revision":${revision}}`)
 }
 
-/** Clients that prefer text or bytes to JSON. Browsers prefer HTML, which is not served here. */
-const RAW_WANTED = /^\s*(?:text\/plain|application\/octet-stream)\s*(?:[,;]|$)/i
-
 /** A string is sent as text, bytes as they are, and everything else as JSON. */
 function sendRaw(reply: FastifyReply, value: WireValue): FastifyReply {
   const text = asString(value)
-  if (text !== undefined) return reply.type('text/plain; charset=utf-8').send(text)
-  const bytes = asBytes(value)
-  if (bytes !== undefined) return reply.type('application/octet-stream').send(Buffer.from(bytes))
-  return reply.type('application/json').send(formatValue(value, 'compact'))
+  const bytes = text ?? asBytes(value)
+  if (bytes === undefined) return reply.type('application/json').send(formatValue(value, 'compact'))
+  const body = Buffer.from(bytes)
+  exemptIfAmbiguous(reply.request, body)
+  return reply.type(text === undefined ? 'application/octet-stream' : 'text/plain; charset=utf-8').send(body)
 }
 
 /** Reads the value that a body stands for: with `raw` the text or the bytes that it has, otherwise what its type says. */
@@ -139,7 +147,9 @@ async function writeEntry(
   request: WriteRequest,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
-  const { body: value } = request
+  // Fastify does not call the parser for an empty body without a type, such as an empty file from `curl -T`.
+  const isEmptyFile = request.query.raw !== undefined && request.headers['content-length'] === '0'
+  const { body: value = isEmptyFile ? '' : undefined } = request
   const ttl = ttlFor(request.query)
   if (value === undefined) throw invalid('The body is missing. It must be the value, as JSON.')
   if (value === null) throw invalid('The value must not be null. To delete the key, use DELETE.')
