@@ -57,6 +57,24 @@ const [container] = pod?.containers ?? []
 /** Kubernetes kills a pod that takes longer to stop, unless the manifest says otherwise. */
 const GRACE_MS = (pod?.terminationGracePeriodSeconds ?? 30) * 1_000
 
+describe('the manifests keep a majority running:', () => {
+  it('only evictions replace pods, and one at a time', () => {
+    expect(set.spec?.updateStrategy).toEqual({ type: 'OnDelete' })
+    expect(resources).toContainEqual(
+      expect.objectContaining({
+        kind: 'PodDisruptionBudget',
+        spec: { maxUnavailable: 1, selector: set.spec?.selector },
+      }),
+    )
+  })
+
+  it('no two pods share a machine, however few machines there are', () => {
+    expect(pod?.affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution).toEqual([
+      { topologyKey: 'kubernetes.io/hostname', labelSelector: set.spec?.selector },
+    ])
+  })
+})
+
 /** Processes with the environment of the pods, whose names are known from their start on. */
 class Pods extends Processes {
   readonly #names = new Names()

@@ -34,7 +34,11 @@ spec:
   replicas: 3
   # One after the other, the first would have to be ready before the second starts, and would wait for it for ever.
   podManagementPolicy: Parallel
-  # In a rolling update, a node has this time to catch up before the next one stops.
+  # With `Parallel`, a rolling update would stop a pod even while another one is down, and the cluster would lose its majority.
+  # restart.sh replaces the pods by evicting them instead, which respects the PodDisruptionBudget.
+  updateStrategy:
+    type: OnDelete
+  # During a restart, a node has this time to catch up before the next one stops.
   minReadySeconds: 10
   selector:
     matchLabels:
@@ -45,13 +49,13 @@ spec:
         app: decree
     spec:
       # With two nodes on one machine, its loss could stop the cluster.
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: DoNotSchedule
-          labelSelector:
-            matchLabels:
-              app: decree
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app: decree
       securityContext:
         runAsNonRoot: true
         # The group of the user in the image, who must be able to write to the volume.
