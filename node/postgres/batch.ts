@@ -60,8 +60,18 @@ export interface BatchOptions {
 /** Expired keys were found by a batch that may not write. */
 export class MustWrite extends Error {}
 
-/** An entry has a revision that this server has not reached: somebody has copied it from another one. See `raise`. */
-export class RevisionsBehind extends Error {}
+/**
+ * An entry has a revision that this server has not reached. It was copied from another server, or, on CockroachDB and
+ * YugabyteDB, written by an earlier release. See `Connector.raise`.
+ */
+export class RevisionsBehind extends Error {
+  readonly revision: number
+
+  constructor(revision: number) {
+    super(`an entry has the revision ${revision}`)
+    this.revision = revision
+  }
+}
 
 /** Tombstones are kept for so long, for watches that continue. */
 const TOMBSTONE_MS = 600_000
@@ -112,7 +122,7 @@ class Batch {
   readonly #isAtOnce: boolean
   readonly #view = new FetchedView()
   /** Responses that would not wait for a decree. */
-  #certain: HeldResponse[] = []
+  readonly #certain: HeldResponse[] = []
   readonly #ids = new Ids()
   /** The session of a restore that is under way. */
   #restoring: unknown = null
@@ -126,29 +136,23 @@ class Batch {
 
   async run(works: readonly Work[], tasks: readonly Task[], first: Wanted): Promise<BatchResult> {
     await this.#begin(first, tasks)
-    for (;;) {
-      const term = new Term(this.#view, 1, null, this.#options.nowMs)
-      term.established = true
-      const left = await this.#execute(term, works, tasks)
-      if (left === null) continue
-      if (!this.#isAtOnce) await this.#end(term)
-      const answers = [...term.layers.building.answers, ...term.reads.takeAll(), ...this.#certain]
-      return { answers, left, tokens: term.tokens, hasWritten: term.layers.building.entries.size > 0 }
-    }
+    const term = new Term(this.#view, 1, null, this.#options.nowMs)
+    term.established = true
+    const left = await this.#execute(term, works, tasks)
+    if (!this.#isAtOnce) await this.#end(term)
+    const answers = [...term.layers.building.answers, ...term.reads.takeAll(), ...this.#certain]
+    return { answers, left, tokens: term.tokens, hasWritten: term.layers.building.entries.size > 0 }
   }
 
-  /** Returns the requests that did not fit; null if everything must run again with later revisions. */
-  async #execute(term: Term, works: readonly Work[], tasks: readonly Task[]): Promise<readonly Work[] | null> {
-    this.#certain = []
+  /** Returns the requests that did not fit. */
+  async #execute(term: Term, works: readonly Work[], tasks: readonly Task[]): Promise<readonly Work[]> {
     const left: Work[] = []
     const context = this.#context()
     const deleted = new Set<string>()
     let waiting = works
     for (;;) {
-      if (this.#options.mayWrite && this.#view.highest > this.#view.revision) {
-        await this.#drawAgain()
-        return null
-      }
+      const { highest, revision } = this.#view
+      if (this.#options.mayWrite && highest > revision) throw new RevisionsBehind(highest)
       this.#deleteExpired(term, deleted)
       const unready: Work[] = []
       // Each round is a new turn of the event loop. Its first request always runs, so every batch completes one.
@@ -229,14 +233,6 @@ class Batch {
     this.#view.timeMs = Number(row?.ms)
     const revision = Number(row?.revision) - 1
     this.#view.revision = mayWrite ? revision : Math.max(revision, this.#options.ended)
-  }
-
-  /** Another revision, above those that were read. */
-  async #drawAgain(): Promise<void> {
-    const { again } = this.#connection.statements
-    if (again === null) throw new RevisionsBehind(`an entry has the revision ${this.#view.highest}`)
-    const [row] = await this.#connection.run(again)
-    this.#view.revision = Number(row?.revision) - 1
   }
 
   async #fetch({ keys, sessions, scans }: Wanted): Promise<void> {

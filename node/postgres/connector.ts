@@ -38,6 +38,8 @@ const POOLER_MS_MAX = 1_000
 /** Others may be creating the same tables. */
 const CREATE_TRIES = 8
 const CREATE_MS = 200
+/** How long a schema change may take, ms. A distributed database waits for all of its servers. */
+const SCHEMA_CHANGE_MS_MAX = 60_000
 
 /** A schema of a database where the data is. It makes connections to it. */
 export class Connector {
@@ -136,6 +138,7 @@ export class Connector {
     const statements = statementsFor(this.engine, this.#schema, revisions)
     const connection = connectionBy(client, statements, server, acceptsWrites, this)
     const store = await this.#storeAt(connection, statements)
+    if (this.#store === null) await this.#warnIfHashed(connection)
     this.#store ??= store
     connection.check({ store })
     if (!server.isRaised && acceptsWrites) {
@@ -146,14 +149,21 @@ export class Connector {
     return connection
   }
 
-  /** Makes revisions rise on a server to which the data was copied from another one. */
-  async raise(connection: Connection): Promise<void> {
-    const { behind, raise } = connection.statements
+  /** Makes revisions rise on a server to which the data was copied from another one. `seen`: a revision that an entry has. */
+  async raise(connection: Connection, seen = 0): Promise<void> {
+    const { behind, raise, continueAbove } = connection.statements
+    if (behind === null) return void (await connection.run(continueAbove, [seen]))
     const [row] = await connection.run(behind, [this.horizons.highest])
     const missing = Number(row?.missing)
     if (missing <= 0) return
     await connection.run(raise, [missing + SPARE])
     this.horizons.restart()
+  }
+
+  async #warnIfHashed({ run, statements: { hashed } }: Connection): Promise<void> {
+    if (hashed === null || (await run(hashed)).length === 0) return
+    const remedy = 'Copy the data into a new schema, on YugabyteDB 2024.1 or newer'
+    this.#options.warn?.(`${this.address} orders the keys by their hashes, so every scan reads all keys. ${remedy}.`)
   }
 
   /** Returns whether the server accepts writes. */
@@ -221,7 +231,7 @@ export class Connector {
         throw new PostgresRefusal('closed', `The tables in ${this.address} are gone. Restore them, or connect anew.`)
       }
       try {
-        for (const statement of statements.create) await connection.run(statement)
+        for (const text of statements.create) await connection.run({ text, query_timeout: SCHEMA_CHANGE_MS_MAX })
       } catch (error) {
         // Two that create the same at the same time get all kinds of errors, if the engine cannot let them take turns.
         if (sqlStateOf(error) === NOT_ALLOWED || tries === CREATE_TRIES) throw error
@@ -279,7 +289,8 @@ const NOT_ALLOWED = '42501'
 
 function engineNamed(version: string): Engine {
   // YugabyteDB calls itself PostgreSQL, too.
-  return version.startsWith('PostgreSQL') && !version.includes('-YB-') ? 'postgres' : 'cockroach'
+  if (version.includes('-YB-')) return 'yugabyte'
+  return version.startsWith('PostgreSQL') ? 'postgres' : 'cockroach'
 }
 
 /** Loads the package `pg`, which only users of PostgreSQL install. */

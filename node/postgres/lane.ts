@@ -16,7 +16,7 @@ import type { Connector } from './connector.ts'
 import { Contention } from './contention.ts'
 import { failureKindOf, PostgresRefusal, reasonOfFailure } from './failures.ts'
 import { lazyConnection } from './lazy-connection.ts'
-import { REVISIONS } from './statements.ts'
+import { batchMaxOf } from './statements.ts'
 
 export interface LaneHost {
   readonly connector: Connector
@@ -36,8 +36,6 @@ interface Attempt {
   readonly mayBeCommitted: boolean
 }
 
-/** Requests of a batch. Each may take a revision, and so may the deletion of expired keys before each fetch. */
-const BATCH_MAX = REVISIONS / 2
 /** Pauses before the next attempt grow up to these. */
 const CONFLICT_MS_MAX = 64
 const LOST_MS_MAX = 500
@@ -51,7 +49,12 @@ const ANSWER_MS = 50
 export type Lane = ReturnType<typeof openLane>
 
 /** `first`: the connection to begin with; null: connects when there is a request. `batchMax`: for tests. */
-export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | null, batchMax = BATCH_MAX) {
+export function openLane(
+  host: LaneHost,
+  mayWrite: boolean,
+  first: Connection | null,
+  batchMax = batchMaxOf(host.connector.engine),
+) {
   const lazy = lazyConnection(host.connector, mayWrite, first)
   const queue = new WorkQueue(host.room)
   const contention = new Contention()
@@ -118,7 +121,7 @@ export function openLane(host: LaneHost, mayWrite: boolean, first: Connection | 
         if (error instanceof MustWrite) return host.passOn(works)
         trouble = reasonOfFailure(error)
         if (error instanceof RevisionsBehind && connection !== null) {
-          if (await succeeds(host.connector.raise(connection))) continue
+          if (await succeeds(host.connector.raise(connection, error.revision))) continue
         }
         if (failure === 'failed') return fail({ works, tasks, mayBeCommitted }, error)
         if (failure === 'lost') mayBeCommitted ||= isCommitting

@@ -1,4 +1,4 @@
-import { hash } from 'node:crypto'
+import { hash, randomUUID } from 'node:crypto'
 
 /** A statement that is prepared once for each connection. */
 export interface Statement {
@@ -7,13 +7,20 @@ export interface Statement {
 }
 
 /** The engines that differ. Any other one that speaks the protocol is treated as `cockroach`, which needs the least. */
-export type Engine = 'postgres' | 'cockroach'
+export type Engine = 'postgres' | 'cockroach' | 'yugabyte'
 
 /** The number of the format of the tables. */
 export const FORMAT = 1
 
 /** How many revisions each transaction of the database has, for the requests that it contains. */
 export const REVISIONS = 1_024
+
+/**
+ * On CockroachDB and YugabyteDB, a transaction uses its revisions from this one on. Earlier releases, which number transactions
+ * differently, name sessions after the revisions below it. Two clients therefore never share a session, even if an old and a
+ * new process give their transactions the same number.
+ */
+const DISTRIBUTED_FIRST = 520
 
 /** More transactions than begin while another one runs. The revision of a snapshot is that of the oldest one under way. */
 const CONCURRENT_MAX = 1_000_000
@@ -26,23 +33,46 @@ const READING = 'BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY'
 /** Names the lock under which tables are created. Any number that other programs are unlikely to use. */
 const LOCK = 0x6465_6372_6565
 
+/** While this setting is on, YugabyteDB orders a new table by a hash of its primary key, so a range scan reads all rows. */
+const HASHING = 'yb_use_hash_splitting_by_default'
+
+/** The maximum number of requests in a transaction. Each may take a revision, and so may the deletion of expired keys before each fetch. */
+export function batchMaxOf(engine: Engine): number {
+  return (engine === 'postgres' ? REVISIONS : REVISIONS - DISTRIBUTED_FIRST) / 2
+}
+
 /** The statements of a store in one schema. Those that an engine cannot execute are null. */
 export type Statements = ReturnType<typeof statementsFor>
 
-/** `revisions`: instead of `REVISIONS`, for tests. All users of a store must have the same. */
+/**
+ * Revisions derive from the number of a transaction. On PostgreSQL, that is its id plus `meta.base`. The other engines cannot
+ * report which transactions are still running, so there `meta.base` is the number of the last committed transaction, and each
+ * writer increments it. A sequence alone would not do: a write could commit with a lower revision than a read that did not see
+ * it, and `transact` would miss the conflict. The sequence `revisions` is kept in step for earlier releases, which use only that.
+ *
+ * `revisions`: instead of `REVISIONS`, for tests. All users of a store must have the same.
+ */
 export function statementsFor(engine: Engine, schema: string, revisions: number) {
   const name = (table: string): string => `${quoted(schema)}.${table}`
   const [meta, entries, sessions] = [name('meta'), name('entries'), name('sessions')]
   const isPostgres = engine === 'postgres'
+  const isYugabyte = engine === 'yugabyte'
+  const sequence = name('revisions')
   const onlyPostgres = <T>(statement: T): T | null => (isPostgres ? statement : null)
   // The revision that is left out is that of transactions that write nothing.
-  const first = revisions > 1 ? 1 : 0
-  const now = 'floor(extract(epoch FROM clock_timestamp()) * 1000)::int8'
-  const ms = `${now} AS ms`
+  const first = Math.min(revisions - 1, isPostgres ? 1 : DISTRIBUTED_FIRST)
+  const ms = `${millisecondsOf('clock_timestamp()')} AS ms`
+  // Unlike `clock_timestamp()`, this is constant during a statement, so it can bound an index scan.
+  const now = millisecondsOf('statement_timestamp()')
+  const isOldTombstone = `expires <= ${now} AND value IS NULL`
   const reading = `current_setting('default_transaction_read_only') = 'on' AS reading`
   return {
     create: [
       ...(isPostgres ? ['BEGIN', `SELECT pg_advisory_xact_lock(${LOCK})`] : []),
+      // Unlike SET, this does not fail on versions that lack the setting.
+      ...(isYugabyte
+        ? [`SELECT set_config('${HASHING}', 'off', false) WHERE current_setting('${HASHING}', true) IS NOT NULL`]
+        : []),
       `CREATE SCHEMA IF NOT EXISTS ${quoted(schema)}`,
       `CREATE TABLE IF NOT EXISTS ${meta} (
         id int PRIMARY KEY, format int NOT NULL, store text NOT NULL, base int8 NOT NULL, restoring text)`,
@@ -50,37 +80,37 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       `INSERT INTO ${name('collected')} VALUES (1, 0) ON CONFLICT DO NOTHING`,
       `CREATE TABLE IF NOT EXISTS ${entries} (
         key bytea PRIMARY KEY, value bytea, version int8 NOT NULL, revision int8 NOT NULL, expires int8)`,
-      `CREATE INDEX IF NOT EXISTS entries_expires ON ${entries} (expires) WHERE expires IS NOT NULL`,
+      `CREATE INDEX IF NOT EXISTS entries_expires ON ${entries} (expires ASC) WHERE expires IS NOT NULL`,
       `CREATE TABLE IF NOT EXISTS ${sessions} (id bytea PRIMARY KEY, changed int8 NOT NULL, record bytea NOT NULL)`,
       ...(isPostgres
         ? [
             `CREATE INDEX IF NOT EXISTS entries_revision ON ${entries} (revision)`,
             `CREATE TABLE IF NOT EXISTS ${name('turn')} ()`,
           ]
-        : [`CREATE SEQUENCE IF NOT EXISTS ${name('revisions')}`, `SELECT nextval('${name('revisions')}')`]),
-      `INSERT INTO ${meta} VALUES (1, ${FORMAT}, gen_random_uuid()::text, 0, NULL) ON CONFLICT DO NOTHING`,
+        : [`CREATE SEQUENCE IF NOT EXISTS ${sequence}`, `SELECT nextval(${literal(sequence)})`]),
+      // YugabyteDB before 2025.1 has `gen_random_uuid()` only in an extension.
+      `INSERT INTO ${meta} VALUES (1, ${FORMAT}, '${randomUUID()}', 0, NULL) ON CONFLICT DO NOTHING`,
       ...(isPostgres ? ['COMMIT'] : []),
     ],
     meta: `SELECT format, store FROM ${meta}`,
+    /** Returns a row if the entries are ordered by a hash of their keys. Null: the engine never orders them so. */
+    hashed: isYugabyte
+      ? `SELECT 1 FROM pg_indexes WHERE schemaname = ${literal(schema)} AND tablename = 'entries' AND indexdef LIKE '%(key HASH)%'`
+      : null,
     /**
      * `$1`: a revision. Returns `missing`: by how much those of this server are behind it, or behind those of the data. Data that
      * was copied from another server has revisions that this one has not reached. The names of clients' sessions are revisions,
-     * too.
+     * too. Null: the counter of revisions is part of the data, and is copied with it.
      */
-    behind: prepared(`SELECT greatest(
+    behind: onlyPostgres(
+      prepared(`SELECT greatest(
         (SELECT max(revision) FROM ${entries}),
         (SELECT max(substr(split_part(encode(id, 'escape'), '.', 1), 2)::int8) FROM ${sessions}
-          WHERE id >= 's'::bytea AND id < 't'::bytea), $1::int8) / ${revisions} + 1 - ${
-            isPostgres
-              ? `base - pg_snapshot_xmax(pg_current_snapshot())::text::int8 AS missing FROM ${meta}`
-              : `last_value AS missing FROM ${name('revisions')}`
-          }`),
-    /** `$1`: how much to add to all later revisions. */
-    raise: prepared(
-      isPostgres
-        ? `UPDATE ${meta} SET base = base + $1::int8`
-        : `SELECT setval('${name('revisions')}', last_value + $1::int8) FROM ${name('revisions')}`,
+          WHERE id >= 's'::bytea AND id < 't'::bytea), $1::int8) / ${revisions} + 1
+        - base - pg_snapshot_xmax(pg_current_snapshot())::text::int8 AS missing FROM ${meta}`),
     ),
+    /** `$1`: how much to add to all later revisions. */
+    raise: prepared(`UPDATE ${meta} SET base = base + $1::int8`),
     /** `$1`: the session of a restore that is under way, in which no program runs; null: there is none. */
     restoring: prepared(`UPDATE ${meta} SET restoring = $1::text`),
     /** `$1`: a revision. All later ones are higher, and whoever watches and knows no later one gets all entries. */
@@ -88,30 +118,34 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       isPostgres
         ? `WITH told AS (UPDATE ${name('collected')} SET revision = greatest(revision, $1::int8))
             UPDATE ${meta} SET base = greatest(base, $1::int8 / ${revisions} + ${CONCURRENT_MAX} - pg_current_xact_id()::text::int8)`
-        : `SELECT setval('${name('revisions')}', greatest(last_value, $1::int8 / ${revisions} + 1)) FROM ${name('revisions')}`,
+        : // On CockroachDB, `/` returns a decimal. `setval` is not atomic, so the margin keeps it from moving the sequence back.
+          `WITH raised AS (
+              UPDATE ${meta} SET base = greatest(base, div($1::int8, ${revisions})::int8, (SELECT last_value FROM ${sequence}))
+              WHERE id = 1 RETURNING base)
+            SELECT setval(${literal(sequence)}, base + ${CONCURRENT_MAX}) FROM raised, ${sequence}
+            WHERE last_value < div($1::int8, ${revisions})::int8`,
     ),
     /** The sessions of restores, as `sessions` returns them. */
     restores: `SELECT id, record FROM ${sessions} WHERE id >= 'b'::bytea AND id < 'c'::bytea`,
     /** Begins a transaction that may wait for its client. */
     beginBackup: [
       'SET idle_in_transaction_session_timeout = 90000',
-      ...(isPostgres ? ['SET enable_seqscan = on'] : []),
+      ...(isPostgres || isYugabyte ? ['SET enable_seqscan = on'] : []),
       // It shows what was committed when it began, and waits for nobody. A serializable one would conflict with writers.
-      isPostgres ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY' : READING,
+      // On YugabyteDB, DEFERRABLE waits out the clock skew, so that concurrent writes cannot cause a read restart error.
+      isPostgres ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY' : isYugabyte ? `${READING} DEFERRABLE` : READING,
     ],
     /** Returns the number of `entries`, that of those `expiring`, the highest `revision`, and the time, `ms`. */
-    contents: `SELECT count(*) AS entries, count(expires) AS expiring, coalesce(max(revision), 0) AS revision, ${now} AS ms
+    contents: `SELECT count(*) AS entries, count(expires) AS expiring, coalesce(max(revision), 0) AS revision, ${ms}
       FROM ${entries} WHERE value IS NOT NULL`,
-    settings: isPostgres
-      ? [
-          // A transaction whose client is gone must not keep others waiting.
-          'SET idle_in_transaction_session_timeout = 10000',
-          // A scan of the whole table would conflict with every transaction that writes.
-          'SET enable_seqscan = off',
-          // Statements that must scan a table all the same seem expensive then, and would be compiled each time.
-          'SET jit = off',
-        ]
-      : [],
+    settings: [
+      // A transaction whose client is gone must not keep others waiting.
+      'SET idle_in_transaction_session_timeout = 10000',
+      // A scan of the whole table would conflict with every transaction that writes.
+      ...(isPostgres || isYugabyte ? ['SET enable_seqscan = off'] : []),
+      // Statements that must scan a table all the same seem expensive then, and would be compiled each time.
+      ...(isPostgres ? ['SET jit = off'] : []),
+    ],
     /**
      * Begins a serializable transaction, which on one primary server of PostgreSQL is strictly serializable: The proof of
      * serializability forbids cycles in which a transaction sees an earlier one, or is not seen by a later one. That a
@@ -129,17 +163,17 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     head: prepared(
       isPostgres
         ? `SELECT ${ms}, store, ${reading}, restoring, (base + pg_current_xact_id()::text::int8) * ${revisions} + ${first} AS revision FROM ${meta}`
-        : `SELECT ${ms}, store, restoring, nextval('${name('revisions')}') * ${revisions} + ${first} AS revision FROM ${meta} WHERE id = 1`,
+        : // YugabyteDB caches numbers of the sequence in each connection, so `nextval` can be behind `base`.
+          `UPDATE ${meta} SET base = greatest(base + 1, nextval(${literal(sequence)})) WHERE id = 1
+            RETURNING ${ms}, store, restoring, base * ${revisions} + ${first} AS revision`,
     ),
     /** The same, but all transactions with revisions below `revision` have ended, and this one sees them. */
     readingHead: prepared(
       isPostgres
         ? `SELECT ${ms}, store, ${reading}, restoring, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision
             FROM ${meta} WHERE id = 1`
-        : `SELECT ${ms}, store, restoring, (last_value + 1) * ${revisions} AS revision FROM ${meta}, ${name('revisions')} WHERE id = 1`,
+        : `SELECT ${ms}, store, restoring, (base + 1) * ${revisions} AS revision FROM ${meta} WHERE id = 1`,
     ),
-    /** Another `revision`, if the first one was not above all that the transaction has read. Null: it always is. */
-    again: isPostgres ? null : prepared(`SELECT nextval('${name('revisions')}') * ${revisions} + ${first} AS revision`),
     /** `$1`: keys. */
     entries: prepared(`SELECT key, value, version, revision, expires FROM ${entries} WHERE key = ANY($1::bytea[])`),
     /** `$1`: the first key; `$2`: the key behind the last one; `$3`: number of rows. See `RANGE_BYTES`. */
@@ -182,7 +216,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     floor: onlyPostgres(
       prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (
             SELECT transactionid::text::int8 AS id FROM held AS own WHERE locktype = 'transactionid' AND mode = 'ExclusiveLock'
-              AND NOT EXISTS (SELECT FROM held WHERE virtualtransaction = own.virtualtransaction AND relation = '${meta}'::regclass))
+              AND NOT EXISTS (SELECT FROM held WHERE virtualtransaction = own.virtualtransaction AND relation = ${literal(meta)}::regclass))
           SELECT (base + coalesce(
               (SELECT min(xip::text::int8) FROM pg_snapshot_xip(pg_current_snapshot()) AS xip
                 WHERE xip::text::int8 % 4294967296 NOT IN (SELECT id FROM foreigners)),
@@ -205,15 +239,19 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /** Returns `entries` and `sessions`, estimated if there are many, and `bytes`. */
     usage: onlyPostgres(
       `SELECT ${countOf(entries, 'value IS NOT NULL')} AS entries, ${countOf(sessions, 'true')} AS sessions,
-        pg_total_relation_size('${entries}') + pg_total_relation_size('${sessions}') AS bytes`,
+        pg_total_relation_size(${literal(entries)}) + pg_total_relation_size(${literal(sessions)}) AS bytes`,
     ),
     /** `$1`: number of rows. */
     expired: prepared(
       `SELECT key FROM ${entries} WHERE expires <= ${now} AND value IS NOT NULL ORDER BY expires LIMIT $1`,
     ),
-    dropTombstones: `WITH gone AS (DELETE FROM ${entries} WHERE expires <= ${now} AND value IS NULL RETURNING revision)
-      UPDATE ${name('collected')} AS c SET revision = greatest(c.revision, last.revision)
-      FROM (SELECT max(revision) AS revision FROM gone) AS last WHERE last.revision IS NOT NULL`,
+    /** `$1`: the maximum number of rows. Returns how many were `dropped`, or no row if none were. */
+    dropTombstones: prepared(`WITH gone AS (
+        DELETE FROM ${entries} WHERE ${isOldTombstone} AND key IN (
+          SELECT key FROM ${entries} WHERE ${isOldTombstone} ORDER BY expires LIMIT $1::int8) RETURNING revision)
+      UPDATE ${name('collected')} AS c SET revision = greatest(c.revision, total.revision)
+      FROM (SELECT max(revision) AS revision, count(*) AS dropped FROM gone) AS total WHERE total.dropped > 0
+      RETURNING total.dropped`),
     /** `$1`: for how long clients' sessions may be idle, ms; `$2`: the same for sessions of one request. */
     dropSessions: prepared(`DELETE FROM ${sessions}
         WHERE NOT (id >= 'b'::bytea AND id < 'c'::bytea) AND changed < ${now} - CASE WHEN id >= 's'::bytea AND id < 't'::bytea THEN $1::int8 ELSE $2::int8 END`),
@@ -223,6 +261,10 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
 /** A statement is named after its text, so that a name never means two. */
 function prepared(text: string): Statement {
   return { name: `decree ${hash('sha256', text, 'hex').slice(0, 16)}`, text }
+}
+
+function millisecondsOf(timestamp: string): string {
+  return `floor(extract(epoch FROM ${timestamp}) * 1000)::int8`
 }
 
 function rangeOf(entries: string, order: string): string {
@@ -237,8 +279,13 @@ function rangeOf(entries: string, order: string): string {
 const COUNTED_BYTES = 8 * 1024 * 1024
 
 function countOf(table: string, condition: string): string {
-  return `CASE WHEN pg_relation_size('${table}') <= ${COUNTED_BYTES} THEN (SELECT count(*) FROM ${table} WHERE ${condition})
-    ELSE (SELECT reltuples::int8 FROM pg_class WHERE oid = '${table}'::regclass) END`
+  return `CASE WHEN pg_relation_size(${literal(table)}) <= ${COUNTED_BYTES} THEN (SELECT count(*) FROM ${table} WHERE ${condition})
+    ELSE (SELECT reltuples::int8 FROM pg_class WHERE oid = ${literal(table)}::regclass) END`
+}
+
+/** As a string constant of SQL. */
+function literal(text: string): string {
+  return `'${text.replaceAll("'", "''")}'`
 }
 
 /** As an identifier of SQL. */

@@ -14,6 +14,8 @@ const EXPIRED_MS = 500
 const RECORDS_MS = 60_000
 /** Maximum number of expired keys that are deleted at once. */
 const EXPIRED_MAX = 500
+/** Maximum number of tombstones that one statement drops, so that it finishes in time even after a mass deletion. */
+const TOMBSTONES_MAX = 10_000
 
 /** For how long an answer of `usage` is good. */
 const USAGE_MS = 1_000
@@ -49,7 +51,12 @@ export function sweeper(connector: Connector, writes: Lane, hasRead: (tokens: To
     }
     if (performance.now() < nextRecordsMs) return
     nextRecordsMs = performance.now() + RECORDS_MS * (0.5 + Math.random())
-    await connection.run(statements.dropTombstones)
+    const [row] = await connection.run(statements.dropTombstones, [TOMBSTONES_MAX])
+    if (Number(row?.dropped) === TOMBSTONES_MAX) {
+      // The next sweep drops more of them.
+      nextRecordsMs = 0
+      return
+    }
     const { sessionIdleMs, oneShotIdleMs } = DEFAULT_EXECUTOR_OPTIONS
     await connection.run(statements.dropSessions, [sessionIdleMs, oneShotIdleMs])
   }

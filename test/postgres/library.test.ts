@@ -6,7 +6,8 @@ import type { Database } from '../../client/index.ts'
 import { connectPostgres, type PostgresOptions } from '../../client/postgres.ts'
 import { dialEngine } from '../../client/postgres-engine.ts'
 import { encodeValue } from '../../client/value.ts'
-import { PostgresEngine } from '../../node/postgres/index.ts'
+import { type EngineOptions, PostgresEngine } from '../../node/postgres/index.ts'
+import { type Engine, REVISIONS, statementsFor } from '../../node/postgres/statements.ts'
 import { BackupPiece, type RestoreRequest } from '../../proto/gen/decree/v1/store.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
@@ -188,41 +189,44 @@ describe('a store in PostgreSQL', () => {
   })
 })
 
-test.each(['postgres', 'cockroach'] as const)('on %s, one backup is restored after another', async (kind) => {
-  const engine = await PostgresEngine.open({ url: server.url(), schema: `restored on ${kind}`, engine: kind })
-  await using db = await openOwned({ servers: 'postgres' }, dialEngine(engine), () => engine.stop())
-  const restore = async (revision: number): Promise<bigint> => {
-    const entries = Array.from({ length: 1_500 }, (_, n) => {
-      return {
-        key: `k${1_000 + n}`,
-        value: encodeValue(n, '$n'),
-        version: 0,
-        revision: n + 1,
-        expiresMs: 0,
-        created: 0,
-        owner: '',
+test.each(['postgres', 'cockroach', 'yugabyte'] as const)(
+  'on %s, one backup is restored after another',
+  async (kind) => {
+    const engine = await PostgresEngine.open({ url: server.url(), schema: `restored on ${kind}`, engine: kind })
+    await using db = await openOwned({ servers: 'postgres' }, dialEngine(engine), () => engine.stop())
+    const restore = async (revision: number): Promise<bigint> => {
+      const entries = Array.from({ length: 1_500 }, (_, n) => {
+        return {
+          key: `k${1_000 + n}`,
+          value: encodeValue(n, '$n'),
+          version: 0,
+          revision: n + 1,
+          expiresMs: 0,
+          created: 0,
+          owner: '',
+        }
+      })
+      const backup = {
+        head: { revision, timeMs: Date.now() },
+        trailer: { entries: entries.length, sha256: `backup ${revision}` },
+        read: async function* () {
+          yield entries
+        },
       }
-    })
-    const backup = {
-      head: { revision, timeMs: Date.now() },
-      trailer: { entries: entries.length, sha256: `backup ${revision}` },
-      read: async function* () {
-        yield entries
-      },
+      const send = async (request: RestoreRequest): Promise<number> => {
+        const { restored, why } = await engine.restore(request)
+        expect(why).toBe('')
+        return restored
+      }
+      await restoreBackup(backup, send, () => undefined)
+      return (await db.put('k1000', 'written later')).revision
     }
-    const send = async (request: RestoreRequest): Promise<number> => {
-      const { restored, why } = await engine.restore(request)
-      expect(why).toBe('')
-      return restored
-    }
-    await restoreBackup(backup, send, () => undefined)
-    return (await db.put('k1000', 'written later')).revision
-  }
-  const first = await restore(1_000_000_000_000)
-  for (let page = 0; page < 2; page += 1) await db.run('for k, v in scan "" limit 1000 { delete k; }')
-  // The store that this one comes from has given out fewer revisions.
-  expect(await restore(5_000)).toBeGreaterThan(first)
-})
+    const first = await restore(1_000_000_000_000)
+    for (let page = 0; page < 2; page += 1) await db.run('for k, v in scan "" limit 1000 { delete k; }')
+    // The store that this one comes from has given out fewer revisions.
+    expect(await restore(5_000)).toBeGreaterThan(first)
+  },
+)
 
 test('where transactions have no common order, watches and locks are refused', async () => {
   const engine = await PostgresEngine.open({ url: server.url(), schema: 'other engine', engine: 'cockroach' })
@@ -232,4 +236,131 @@ test('where transactions have no common order, watches and locks are refused', a
   await expect(db.watch('n')[Symbol.asyncIterator]().next()).rejects.toMatchObject(refusal)
   await using _ = await db.lock('free')
   await expect(db.lock('free')).rejects.toMatchObject(refusal)
+})
+
+/** Opens a store whose statements are those for `kind`. */
+async function openAs(kind: Engine, schema: string, more: Partial<EngineOptions> = {}): Promise<Database> {
+  const engine = await PostgresEngine.open({ url: server.url(), schema, engine: kind, ...more })
+  const db = await openOwned({ servers: 'postgres' }, dialEngine(engine), () => engine.stop())
+  open.push(db)
+  return db
+}
+
+test('finding expired keys and dropping tombstones reads only the rows that are due', async () => {
+  await (await PostgresEngine.open({ url: server.url(), schema: 'expiry' })).stop()
+  server.query(`INSERT INTO expiry.entries SELECT n::text::bytea, 'x', 0, 1, 4e12 + n FROM generate_series(1, 20000) AS n;
+    INSERT INTO expiry.entries SELECT ('gone' || n)::bytea, NULL, 0, n, n FROM generate_series(1, 3) AS n`)
+  const { settings, expired, dropTombstones } = statementsFor('postgres', 'expiry', REVISIONS)
+  const execute = (sql: string, how = '') =>
+    server.query(`${settings.join(';')}; PREPARE it AS ${sql}; ${how} EXECUTE it(2)`)
+  const skipped = (sql: string) =>
+    Array.from(execute(sql, 'EXPLAIN ANALYZE').matchAll(/Rows Removed by Filter: (\d+)/g), ([, rows]) => Number(rows))
+  expect(Math.max(...skipped(expired.text))).toBe(3)
+  execute(dropTombstones.text)
+  expect(
+    server.query(`SELECT count(*) - count(value), (SELECT revision FROM expiry.collected) FROM expiry.entries`),
+  ).toBe('1|2')
+  expect(Math.max(0, ...skipped(dropTombstones.text))).toBeLessThan(3)
+})
+
+test.each(['postgres', 'cockroach'] as const)('on %s, the name of a schema may contain quotes', async (kind) => {
+  const db = await openAs(kind, `${kind}'s "own"`)
+  expect(await db.change('n', () => 1)).toBe(1)
+})
+
+describe('with the statements for distributed databases', () => {
+  /** A URL at which the objects in `definitions` hide those of PostgreSQL. */
+  const imitating = (schema: string, definitions: string): string => {
+    server.query(`CREATE SCHEMA ${schema}; SET search_path = ${schema}; ${definitions}`)
+    return `${server.url()}?options=-c%20search_path%3D${schema},pg_catalog`
+  }
+
+  test('no statement relies on integer division, or on gen_random_uuid', async () => {
+    const url = imitating(
+      'lacking',
+      `CREATE FUNCTION gen_random_uuid() RETURNS uuid LANGUAGE plpgsql AS 'BEGIN RAISE ''missing''; END';
+      CREATE FUNCTION divide(int8, int4) RETURNS numeric LANGUAGE plpgsql AS 'BEGIN RAISE ''decimal''; END';
+      CREATE OPERATOR / (LEFTARG = int8, RIGHTARG = int4, FUNCTION = divide)`,
+    )
+    await (await openAs('cockroach', 'divided', { url })).put('k', 1)
+    expect(await (await openAs('cockroach', 'divided', { url })).get('k')).toBe(1)
+  })
+
+  test('a process starts without reading the entries or the sessions', async () => {
+    await openAs('cockroach', 'large')
+    // Reading the revision of any stored entry now fails.
+    server.query(`ALTER TABLE large.entries RENAME TO stored;
+      CREATE VIEW large.entries AS SELECT key, value, version, revision / version AS revision, expires FROM large.stored;
+      INSERT INTO large.stored VALUES ('k', NULL, 0, 1, NULL);
+      DROP TABLE large.sessions`)
+    const engine = await PostgresEngine.open({ url: server.url(), schema: 'large', engine: 'cockroach' })
+    expect((await engine.status()).role).toBe('leader')
+    await engine.stop()
+  })
+
+  test('revisions follow the order of commits, even if each connection caches numbers of the sequence', async () => {
+    await openAs('yugabyte', 'cached')
+    server.query('ALTER SEQUENCE cached.revisions CACHE 100')
+    const both = [await openAs('yugabyte', 'cached'), await openAs('yugabyte', 'cached')]
+    const drawn = () => Number(server.query('SELECT last_value FROM cached.revisions'))
+    const before = drawn()
+    let last = 0n
+    for (let n = 0; n < 10; n += 1) {
+      const { revision } = await both[n % 2]!.put(n < 5 ? 'same' : `other ${n}`, n)
+      expect(revision).toBeGreaterThan(last)
+      // Earlier releases name sessions after the lower revisions of a transaction.
+      expect(revision % 1_024n).toBeGreaterThan(514n)
+      last = revision
+    }
+    // Each connection has taken one block, and discarded none.
+    expect(drawn()).toBe(before + 200)
+  })
+
+  test('transact notices a change in a scanned range by a connection with lower cached numbers', async () => {
+    await openAs('yugabyte', 'scanned')
+    server.query('ALTER SEQUENCE scanned.revisions CACHE 100')
+    const [early, late] = [await openAs('yugabyte', 'scanned'), await openAs('yugabyte', 'scanned')]
+    await early.put('n/1', 0)
+    let attempts = 0
+    await late.transact(async (tx) => {
+      attempts += 1
+      for await (const { key, value } of tx.scan('n/')) tx.put(key, Number(value) + 1)
+      if (attempts === 1) await early.put('n/1', 10)
+    })
+    expect(await late.get('n/1')).toBe(11)
+  })
+
+  test('revisions continue above those that an earlier release has drawn from the sequence', async () => {
+    const db = await openAs('yugabyte', 'shared')
+    await db.put('k', 0)
+    server.query('UPDATE shared.entries SET revision = 5000 * 1024 + 1')
+    expect((await db.put('k', 1)).revision).toBeGreaterThan(5_000n * 1_024n + 1n)
+    expect(Number(server.query('SELECT last_value FROM shared.revisions'))).toBeGreaterThan(5_000)
+    // An earlier release leaves `base` at 0.
+    server.query('UPDATE shared.meta SET base = 0')
+    const read = await (await openAs('yugabyte', 'shared')).run('return revision "k";')
+    expect(read.status === 'committed' && read.revision).toBeGreaterThanOrEqual(Number(read.value))
+  })
+
+  test('YugabyteDB is asked for ordered primary keys, and a hashed one causes a warning', async () => {
+    const url = imitating(
+      'yb',
+      `CREATE FUNCTION version() RETURNS text LANGUAGE sql AS $$SELECT 'PostgreSQL 11.2-YB-2024.2.0.0-b0'$$;
+      CREATE TABLE setting AS SELECT 'yb_use_hash_splitting_by_default' AS name, 'on' AS value;
+      CREATE FUNCTION current_setting(text, bool) RETURNS text LANGUAGE sql AS 'SELECT value FROM setting WHERE name = $1';
+      CREATE FUNCTION set_config(text, text, bool) RETURNS text LANGUAGE sql
+        AS $$UPDATE setting SET value = $2 WHERE name = $1 AND to_regclass('ordered.entries') IS NULL RETURNING value$$;
+      CREATE VIEW pg_indexes AS SELECT schemaname, tablename,
+        replace(indexdef, '(key)', CASE value WHEN 'on' THEN '(key HASH)' ELSE '(key ASC)' END) AS indexdef
+        FROM pg_catalog.pg_indexes, setting`,
+    )
+    const warnings: string[] = []
+    const start = async () =>
+      (await connectPostgres(url, { schema: 'ordered', warn: (text) => warnings.push(text) })).close()
+    await start()
+    expect(warnings).toEqual([])
+    server.query(`UPDATE yb.setting SET value = 'on'`)
+    await start()
+    expect(warnings).toEqual([expect.stringContaining('every scan reads all keys')])
+  })
 })
