@@ -1,6 +1,7 @@
 import { expect } from 'vitest'
 import { DecreeError } from '../../client/index.ts'
 import { encodeProgram } from '../../client/program/program.ts'
+import type { ProgramResult } from '../../client/session/call.ts'
 import type { Session } from '../../client/session/session.ts'
 import { float, type Input } from '../../client/value.ts'
 import { type LanguageErrorCode, type Limit, limits, type Value } from '../../lang/index.ts'
@@ -11,25 +12,44 @@ import { parseCases } from './parse-cases.ts'
 
 /**
  * Runs a case by a client's session, and expects what the case says. The store must be empty, and is empty afterwards.
- * Nobody else may write to it, because revisions are counted.
+ * Nobody else may write to it. Each write must take the next revision, unless the store `hasGaps` between its revisions.
  */
-export async function checkOnSession(session: Session, { source, place }: Case): Promise<void> {
-  const start = await currentRevision(session)
-  const [each] = parseCases(source, place, start)
-  if (each === undefined) throw new Error(`the case at ${place} is none`)
-  const { outcome, ...rest } = expectedAccount(each)
+export async function checkOnSession(session: Session, one: Case, { hasGaps = false } = {}): Promise<void> {
+  const pageSize = isLarge(one) ? 1 : 1_000
+  try {
+    // The store's revision for each revision of the case.
+    const revisions = [await currentRevision(session), ...(await prepare(session, one.before))]
+    const last = revisions.length - 1
+    const ran = await run(session, one.program, withRevisions(one, revisions).parameters)
+    if (one.writes.size > 0 && ran.revision !== undefined) revisions.push(ran.revision)
+    const [start = 0] = revisions
+    const ordinal = (revision: number): number =>
+      hasGaps ? revisions.filter((each) => each < revision).length : revision - start
+    const entries = [...(await readStore(session, pageSize))]
+    const state = new Map(entries.map(([key, entry]) => [key, { ...entry, revision: ordinal(entry.revision) }]))
+    // With gaps, a program that writes nothing can report any revision.
+    const revision = ran.revision === undefined || (hasGaps && one.writes.size === 0) ? last : ordinal(ran.revision)
+    expect(tell({ ...ran, revision, state }), one.place).toBe(tell(expectedOf(withRevisions(one, revisions))))
+  } finally {
+    await clear(session, pageSize)
+  }
+}
+
+/** The case with the store's revisions in place of `@1`, `@2` and so on. */
+function withRevisions({ source, place }: Case, revisions: readonly number[]): Case {
+  const [parsed] = parseCases(source, place, revisions)
+  if (parsed === undefined) throw new Error(`there is no case at ${place}`)
+  return parsed
+}
+
+function expectedOf(one: Case): Account {
+  const { outcome, ...rest } = expectedAccount(one)
   // A client is not told whether a program was refused before it ran, nor (yet) what was written.
-  const expected: Account = {
+  return {
     outcome: outcome.type === 'uncompiled' ? { ...outcome, type: 'failed' } : outcome,
     reads: rest.reads,
     revision: rest.revision,
     state: rest.state,
-  }
-  const pageSize = isLarge(each) ? 1 : 1_000
-  try {
-    expect(tell(await account(session, each, start, pageSize)), place).toBe(tell(expected))
-  } finally {
-    await clear(session, pageSize)
   }
 }
 
@@ -38,29 +58,18 @@ function isLarge({ source }: Case): boolean {
   return / × \d{5,}⟩/.test(source)
 }
 
-/** What happens when the case's program runs on a store that is empty at first, and at revision `start`. */
-async function account(
-  session: Session,
-  { before, parameters, program }: Case,
-  start: number,
-  pageSize: number,
-): Promise<Account> {
-  await prepare(session, before)
-  const base = start + revisionOf(before)
-  const ran = await run(session, program, parameters)
-  const entries = await readStore(session, pageSize)
-  const state = new Map([...entries].map(([key, entry]) => [key, { ...entry, revision: entry.revision - start }]))
-  return { ...ran, revision: (ran.revision ?? base) - start, state }
+async function currentRevision(session: Session): Promise<number> {
+  return revisionIn(await session.execute(encodeProgram('return null;'), false))
 }
 
-async function currentRevision(session: Session): Promise<number> {
-  const answer = await session.execute(encodeProgram('return null;'), false)
-  if (answer.$case !== 'committed') throw new Error('a program that does nothing was aborted')
+function revisionIn(answer: ProgramResult): number {
+  if (answer.$case !== 'committed') throw new Error('a program without `abort` was aborted')
   return answer.value.revision
 }
 
-/** Writes the entries, one transaction for each revision, each key as often as its version asks for. */
-async function prepare(session: Session, entries: ReadonlyMap<string, Entry>): Promise<void> {
+/** Writes the entries, one transaction for each revision, each key as often as its version asks for. Returns the revisions. */
+async function prepare(session: Session, entries: ReadonlyMap<string, Entry>): Promise<readonly number[]> {
+  const revisions: number[] = []
   for (let revision = 1; revision <= revisionOf(entries); revision += 1) {
     const parameters = new Map<string, Value>()
     let text = ''
@@ -70,8 +79,9 @@ async function prepare(session: Session, entries: ReadonlyMap<string, Entry>): P
       parameters.set(`k${number}`, key).set(`v${number}`, entry.value)
       text += `put $k${number} $v${number}; `.repeat(entry.version + 1)
     }
-    await session.execute(encodeProgram(text, toInputs(parameters)), true)
+    revisions.push(revisionIn(await session.execute(encodeProgram(text, toInputs(parameters)), true)))
   }
+  return revisions
 }
 
 async function run(

@@ -50,7 +50,7 @@ describe('a case', () => {
 
   it('counts revisions from where it begins', () => {
     const text = '# It is.\nbefore "a" = 1\n    return revision "a";\nreturns @1\n'
-    expect(parseCases(text, 'x.txt', 40)).toMatchObject([{ outcome: { value: 41n } }])
+    expect(parseCases(text, 'x.txt', [40, 41])).toMatchObject([{ outcome: { value: 41n } }])
   })
 
   it.each([

@@ -10,18 +10,18 @@ export function expand(text: string): string {
 }
 
 /**
- * A value and what of the text follows it. `@2`, revision 2, is the int 2 in a store whose first revision is 1; `start` is
- * the revision that it had before. Throws an Error on what is no value.
+ * A value and what of the text follows it. `@2`, revision 2, is the int `revisions[2]`, or 2 if there is no such
+ * element. Throws an Error on what is no value.
  */
-export function readValue(text: string, start = 0): readonly [value: Value, rest: string] {
-  const reader = new Reader(text, start)
+export function readValue(text: string, revisions: readonly number[] = []): readonly [value: Value, rest: string] {
+  const reader = new Reader(text, revisions)
   const value = reader.value()
   return [value, text.slice(reader.at)]
 }
 
 /** The value that the whole text is. Throws an Error. */
-export function parseValue(text: string, start = 0): Value {
-  const [value, rest] = readValue(text, start)
+export function parseValue(text: string, revisions: readonly number[] = []): Value {
+  const [value, rest] = readValue(text, revisions)
   if (rest !== '') throw new Error(`a value was expected to end before ${JSON.stringify(shorten(rest))}`)
   return value
 }
@@ -48,12 +48,12 @@ export function shorten(text: string): string {
 
 class Reader {
   readonly #text: string
-  readonly #start: number
+  readonly #revisions: readonly number[]
   at = 0
 
-  constructor(text: string, start: number) {
+  constructor(text: string, revisions: readonly number[]) {
     this.#text = text
-    this.#start = start
+    this.#revisions = revisions
   }
 
   value(): Value {
@@ -62,7 +62,7 @@ class Reader {
     const number = this.#take(/-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y)
     if (number !== undefined) return /[.eE]/.test(number) ? Number(number) : BigInt(number)
     const revision = this.#take(/@\d+/y)
-    if (revision !== undefined) return BigInt(revision.slice(1)) + BigInt(this.#start)
+    if (revision !== undefined) return BigInt(this.#revisions[Number(revision.slice(1))] ?? revision.slice(1))
     const bytes = this.#take(/<(?:[0-9a-f]{2}(?: [0-9a-f]{2})*)?>/y)
     if (bytes !== undefined) return Uint8Array.from(Buffer.from(bytes.replace(/[<> ]/g, ''), 'hex'))
     if (this.#text[this.at] === '"') return this.#string()

@@ -3,10 +3,10 @@ import type { Case, Entry, Outcome, Write } from './case.ts'
 import { expand, formatValue, parseValue, readValue } from './notation.ts'
 
 /**
- * The cases of a file, whose format README.md explains. `start`: the revision of the store before a case prepares it.
+ * The cases of a file, whose format README.md explains. `revisions`: see `readValue`.
  * Throws an Error that begins with `file:line:`.
  */
-export function parseCases(text: string, file: string, start = 0): readonly Case[] {
+export function parseCases(text: string, file: string, revisions: readonly number[] = []): readonly Case[] {
   const lines = text.split('\n')
   const first = lines.findIndex((line) => line.startsWith('# '))
   if (first === -1) throw new Error(`${file}:1: there is no case; its title begins with "# "`)
@@ -21,7 +21,7 @@ export function parseCases(text: string, file: string, start = 0): readonly Case
         draft = undefined
       } else if (line.startsWith('# ')) {
         if (draft !== undefined) throw new Error('an empty line belongs between two cases')
-        draft = new Draft(line, place, start)
+        draft = new Draft(line, place, revisions)
       } else if (draft === undefined) throw new Error('a case begins with "# " and its title')
       else draft.take(line)
     })
@@ -58,7 +58,7 @@ const CODES: Record<LanguageErrorCode, true> = {
 class Draft {
   readonly #title: string
   readonly #place: string
-  readonly #start: number
+  readonly #revisions: readonly number[]
   readonly #source: string[]
   readonly #before = new Map<string, Entry>()
   readonly #parameters = new Map<string, Value>()
@@ -71,13 +71,13 @@ class Draft {
   #effects: 'none' | 'some' | 'any' = 'any'
   #reached: Kind = 'before'
 
-  constructor(line: string, place: string, start: number) {
+  constructor(line: string, place: string, revisions: readonly number[]) {
     const title = line.slice(2)
     if (!/^[`A-Z0-9].*\S\.$/.test(title))
       throw new Error('a title is a sentence: a capital, digit or ` first, a full stop last')
     this.#title = title
     this.#place = place
-    this.#start = start
+    this.#revisions = revisions
     this.#source = [line]
   }
 
@@ -140,7 +140,7 @@ class Draft {
     this.#reach('given')
     const [, name = '', value = ''] = /^\$(\w+) = (.*)$/s.exec(text) ?? []
     if (name === '') throw new Error('a parameter is given as "$name = value"')
-    add(this.#parameters, name, parseValue(value, this.#start))
+    add(this.#parameters, name, parseValue(value, this.#revisions))
   }
 
   #takeOutcome(line: string): void {
@@ -150,8 +150,8 @@ class Draft {
     if (line === 'commits' || line === 'does nothing') {
       this.#outcome = { type: 'committed', value: null }
       this.#effects = line === 'commits' ? 'some' : 'none'
-    } else if (verb === 'returns') this.#outcome = { type: 'committed', value: parseValue(rest, this.#start) }
-    else if (verb === 'aborts') this.#outcome = { type: 'aborted', value: parseValue(rest, this.#start) }
+    } else if (verb === 'returns') this.#outcome = { type: 'committed', value: parseValue(rest, this.#revisions) }
+    else if (verb === 'aborts') this.#outcome = { type: 'aborted', value: parseValue(rest, this.#revisions) }
     else if (verb !== '') {
       this.#outcome = parseRefusal(verb === 'fails:' ? 'failed' : 'uncompiled', rest)
       this.#effects = 'none'

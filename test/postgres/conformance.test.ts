@@ -1,35 +1,136 @@
-import { afterAll, beforeAll, describe, it } from 'vitest'
+import { randomBytes } from 'node:crypto'
+import { Client } from 'pg'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connectSession } from '../../client/connect.ts'
+import { openOwned } from '../../client/in-process/channel.ts'
+import type { Database } from '../../client/index.ts'
 import { dialEngine } from '../../client/postgres-engine.ts'
 import { encodeProgram } from '../../client/program/program.ts'
 import type { Session } from '../../client/session/session.ts'
-import { PostgresEngine } from '../../node/postgres/index.ts'
+import { Connector } from '../../node/postgres/connector.ts'
+import { type EngineOptions, PostgresEngine } from '../../node/postgres/index.ts'
+import { REVISIONS } from '../../node/postgres/statements.ts'
+import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { checkOnSession } from '../conformance/check-on-session.ts'
 import { readCases } from '../conformance/read-cases.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
+import { waitFor } from '../support/wait.ts'
 
-/**
- * On a PostgreSQL server, with the statements for PostgreSQL and with those for other engines. Cases count revisions, so each
- * transaction has one, and nothing else on the server takes transaction ids.
- */
-describe.each(['postgres', 'cockroach'] as const)('on PostgreSQL, as %s,', (engine) => {
-  let server: PostgresServer
-  let store: PostgresEngine
-  let session: Session
-  beforeAll(async () => {
-    server = await PostgresServer.start('autovacuum = off\nfsync = off')
-    store = await PostgresEngine.open({ url: server.url(), engine, revisions: 1, batchMax: 1 })
-    session = await connectSession('postgres', undefined, dialEngine(store))
-    // Opens the session, which takes a revision, before anybody counts them.
-    await session.execute(encodeProgram('if false { put "k" 1; }'), true)
-  })
+/** `npm run test:database` tests the user's database. Other runs start a PostgreSQL server, and ignore `DECREE_STORE`. */
+const isUsersDatabase = process.env.MODE === 'database'
+
+const TARGETS: readonly (readonly [name: string, options: Partial<EngineOptions>])[] = isUsersDatabase
+  ? [['the database in DECREE_STORE', {}]]
+  : [
+      // Each transaction has one revision, and nothing else on the server takes transaction ids, so cases can count revisions.
+      ['PostgreSQL', { revisions: 1, batchMax: 1 }],
+      ['PostgreSQL, with the statements for distributed databases', { engine: 'yugabyte' }],
+    ]
+
+let server: PostgresServer | undefined
+let url = process.env.DECREE_STORE ?? ''
+if (isUsersDatabase && url === '')
+  throw new Error('Set DECREE_STORE to a URL such as postgres://user@host:5432/database.')
+
+beforeAll(async () => {
+  if (isUsersDatabase) return
+  server = await PostgresServer.start('autovacuum = off\nfsync = off')
+  url = server.url()
+})
+afterAll(() => server?.stop())
+
+/** Runs a statement on a connection of its own. */
+async function query(sql: string): Promise<void> {
+  const client = new Client(url)
+  await client.connect()
+  await client.query(sql).finally(() => client.end())
+}
+
+/** Gives the enclosing suite a new schema, which is dropped afterwards. Returns a function that opens an engine on it. */
+function inNewSchema(options: Partial<EngineOptions>) {
+  const schema = `decree_test_${randomBytes(8).toString('hex')}`
+  const engines: PostgresEngine[] = []
   afterAll(async () => {
-    session.close()
-    await store.stop()
-    await server.stop()
+    await Promise.all(engines.map((engine) => engine.stop()))
+    await query(`DROP SCHEMA IF EXISTS ${schema} CASCADE`)
+  })
+  return {
+    schema,
+    connect: async () => (await Connector.at({ ...options, url, schema })).open(),
+    open: async (): Promise<PostgresEngine> => {
+      const engine = await PostgresEngine.open({ ...options, url, schema })
+      engines.push(engine)
+      return engine
+    },
+  }
+}
+
+describe.each(TARGETS)('on %s,', (_, options) => {
+  describe('the language:', () => {
+    const { open } = inNewSchema(options)
+    let session: Session
+    beforeAll(async () => {
+      session = await connectSession('postgres', undefined, dialEngine(await open()))
+      // Opens the session, which takes a revision, before anybody counts them.
+      await session.execute(encodeProgram('if false { put "k" 1; }'), true)
+      return () => session.close()
+    })
+
+    describe.each([...readCases()])('%s:', (_, cases) => {
+      it.each(cases)('$title', (one) => checkOnSession(session, one, { hasGaps: options.revisions !== 1 }))
+    })
   })
 
-  describe.each([...readCases()])('%s:', (_, cases) => {
-    it.each(cases)('$title', (one) => checkOnSession(session, one))
+  /** These tests run the statements that a single client does not need. */
+  describe('two processes', () => {
+    const { schema, open, connect } = inNewSchema({ ...options, revisions: REVISIONS })
+    let engine: PostgresEngine
+    let both: readonly [Database, Database]
+    beforeAll(async () => {
+      const clientOf = (own: PostgresEngine) =>
+        openOwned({ servers: 'postgres', timeoutMs: 30_000 }, dialEngine(own), () => own.stop())
+      engine = await open()
+      both = [await clientOf(engine), await clientOf(await open())]
+      return () => Promise.all(both.map((db) => db.close()))
+    })
+
+    it('lose no update', async () => {
+      const add = async (db: Database) => {
+        for (let n = 0; n < 10; n += 1) await db.run('put "n" (get "n" ?? 0) + 1;')
+      }
+      await Promise.all(both.map(add))
+      expect(await both[0].get('n')).toBe(20)
+    })
+
+    it('are serializable where snapshots are not enough', async () => {
+      const take = 'if len(scan $round) == 0 { put ($round + str($mine)) 1; return 1; } return 0;'
+      for (let n = 0; n < 10; n += 1) {
+        const results = await Promise.all(both.map((db, mine) => db.run(take, { round: `round ${n}/`, mine })))
+        expect(results.map(({ value }) => value).sort()).toEqual([0, 1])
+      }
+    })
+
+    it('delete expired keys, and later their tombstones and old sessions', async () => {
+      const connection = await connect()
+      try {
+        const { entries, dropTombstones, dropSessions } = connection.statements
+        const stored = async () => (await connection.run(entries, [[Buffer.from('brief')]]))[0]
+        await both[0].put('brief', 1, { ttlMs: 1 })
+        await waitFor('the tombstone', async () => (await stored())?.value === null)
+        await query(`UPDATE ${schema}.entries SET expires = 0 WHERE key = 'brief'::bytea`)
+        await connection.run(dropTombstones, [100])
+        await connection.run(dropSessions, [3_600_000, 3_600_000])
+        expect(await stored()).toBeUndefined()
+      } finally {
+        await connection.close()
+      }
+    })
+
+    it('make a backup of what both have written', async () => {
+      await Promise.all(both.map((db, n) => db.put(`saved ${n}`, n)))
+      const keys: string[] = []
+      for await (const piece of engine.backup()) keys.push(...BackupPiece.decode(piece).entries.map(({ key }) => key))
+      expect(keys.filter((key) => key.startsWith('saved'))).toEqual(['saved 0', 'saved 1'])
+    })
   })
 })
