@@ -124,7 +124,7 @@ groups:
 
       # From the file that `client backup --every` writes for node_exporter.
       - alert: DecreeBackupOld
-        expr: time() - decree_backup_timestamp_seconds > 2 * decree_backup_interval_seconds
+        expr: abs(time() - decree_backup_timestamp_seconds) > 2 * decree_backup_interval_seconds
         labels:
           severity: warning
         annotations:

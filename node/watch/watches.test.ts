@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { TestClient, TestNode } from './testing/fixture.ts'
 
@@ -10,6 +11,17 @@ test('a watch is told of each transaction on its keys, whole and in order', asyn
   node.write({ 'a/1': 'x', 'a/2': 'x', b: 'x' }, { b: 'y' }, { 'a/1': 'z' }, { 'a/2': null })
   expect(client.told()).toEqual(['2: a/1=x a/2=x', '4: a/1=z', '5: -a/2'])
   expect(client.told()).toEqual([])
+})
+
+test('the batch with all entries is not complete while an owner is half deleted', async () => {
+  const node = await TestNode.open()
+  const owned = { value: 'x', owner: 'session' }
+  node.write({ session: 'x', 'a/1': owned, 'a/2': owned, 'a/3': 'x' })
+  node.write({ session: { value: 'x', expiresMs: MARKED_MS }, 'a/1': null })
+  const client = new TestClient(node).watch('a/', 0)
+  expect(client.told()).toEqual(['2 reset more: a/2=x a/3=x'])
+  node.write({ session: null, 'a/2': null })
+  expect(client.told()).toEqual(['3 reset: -a/2'])
 })
 
 test('watches of one call, and those of equal and nested prefixes, are told of what concerns each', async () => {

@@ -182,7 +182,7 @@ class Run {
   #changed(old: Value, left: readonly Value[], right: Value, statement: Assignment): Value {
     const [index, ...rest] = left
     if (index === undefined) {
-      if (statement.operator === '=') return right
+      if (statement.operator === '=' || (statement.operator === '+=' && old === null)) return right
       return statement.operator === '+='
         ? this.#add(old, right, statement.at)
         : arithmetic('-', old, right, statement.at)

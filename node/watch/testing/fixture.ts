@@ -6,7 +6,7 @@ import type { WatchOptions, WatchStream } from '../index.ts'
 import { Watches } from '../index.ts'
 
 /** What a transaction puts; null deletes. */
-export type Writes = Readonly<Record<string, string | null>>
+export type Writes = Readonly<Record<string, string | null | Pick<PatchEntry, 'value' | 'owner' | 'expiresMs'>>>
 
 /** A node's store and its watches, driven by hand. */
 export class TestNode {
@@ -46,10 +46,11 @@ export class TestNode {
     const replaced: [string, PatchEntry][] = []
     for (const writes of transactions) {
       this.revision += 1
-      for (const [key, value] of Object.entries(writes)) {
+      for (const [key, written] of Object.entries(writes)) {
+        const entry = typeof written === 'object' && written !== null ? written : { value: written }
         const before = entries.get(key)
         if (before !== undefined && isWhole) replaced.push([key, before])
-        entries.set(key, { revision: this.revision, version: 0, value })
+        entries.set(key, { revision: this.revision, version: 0, ...entry })
       }
     }
     this.slot += 1
