@@ -117,7 +117,7 @@ describe('scan', () => {
     expect(keys('to "02"')).toEqual(['d/01'])
     expect(keys('from "02" to "03"')).toEqual(['d/02', 'd/02x'])
     expect(keys('from "03" to "02"')).toEqual([])
-    expect(keys('from null to ""')).toHaveLength(4)
+    expect(keys('from "" to null')).toHaveLength(4)
     expect(keys('reverse limit 2')).toEqual(['d/03', 'd/02x'])
     expect(keys('from "02" to "03" reverse')).toEqual(['d/02x', 'd/02'])
     expect(keys('from $a after $last reverse limit 2', { a: '02', last: 'd/03' })).toEqual(['d/02x', 'd/02'])

@@ -80,8 +80,10 @@ class Run {
     for (const { disk } of this.#world.machines) disk.manners.commitMs = commitMs
     this.#workloads = WORKLOADS.filter(() => this.#random.chance(0.5)).map((make) => make())
     if (this.#workloads.length === 0) this.#workloads = [this.#random.pick(WORKLOADS)()]
-    if (bounds.ownedMax === 1 && random.stream('owners').chance(0.5))
-      this.#workloads = [...this.#workloads, ownersWorkload()]
+    if (bounds.ownedMax === 1 && random.stream('owner deletion').chance(0.3)) {
+      // Calls meet a half-deleted owner only if there are many of them, so this workload gets half of all calls.
+      this.#workloads = [...this.#workloads.slice(0, 1), ownersWorkload()]
+    }
     this.#clients = Array.from(
       { length: clients },
       (_, n) => new Client(`c${n + 1}`, this.#world, manners, random.stream(`c${n + 1}`)),
