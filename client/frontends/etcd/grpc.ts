@@ -1,17 +1,16 @@
 import { on } from 'node:events'
 import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import { status } from '@grpc/grpc-js'
+import { frameMessage, InvalidMessage, MessageReader, PREFIX_BYTES } from '../../../proto/transport/messages.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import type { Call } from './call.ts'
 import { EtcdError, etcdError, tooLarge, unserved } from './errors.ts'
 import { LIMITS } from './limits.ts'
 import { type Method, unknownMethod } from './methods.ts'
 
-// gRPC on Node's own HTTP/2: a message is a byte, 1 if it is compressed, its length in four bytes, and its content. The
-// library for gRPC takes twice as long for a call with one message each way, of which these clients make most, and refuses
-// JSON on its port.
+// This port serves gRPC on `node:http2`. grpc-js takes twice as long for a unary call, which is what etcd's clients mostly make,
+// and it cannot serve JSON on the same port.
 
-const HEAD_BYTES = 5
 const CONTENT = { ':status': 200, 'content-type': 'application/grpc' } as const
 
 /** Serves a call of gRPC. `gone` fires when the connection ends. */
@@ -30,7 +29,7 @@ export async function serveGrpc(
     const request = method.requestType.decode(await messageOf(stream))
     const response = await method.answer?.(method.waits ? { ...call, signal: endOf(stream) } : call, request)
     begin(stream)
-    stream.end(frameOf(method.responseType.encode(response).finish()))
+    stream.end(frameMessage(method.responseType.encode(response).finish()))
   } catch (error) {
     end(stream, etcdError(error, call.token))
   } finally {
@@ -45,7 +44,7 @@ async function converse(stream: ServerHttp2Stream, method: Method, call: Call): 
   const requests = async function* () {
     for await (const bytes of messagesOf(stream)) yield method.requestType.decode(bytes)
   }
-  const send = (response: unknown) => written(stream, frameOf(method.responseType.encode(response).finish()))
+  const send = (response: unknown) => written(stream, frameMessage(method.responseType.encode(response).finish()))
   await method.converse?.({ ...call, signal: endOf(stream) }, requests(), send)
   stream.end()
 }
@@ -92,32 +91,21 @@ function end(stream: ServerHttp2Stream, { code, message }: EtcdError): void {
   stream.end()
 }
 
-function frameOf(message: Uint8Array): Buffer {
-  const frame = Buffer.allocUnsafe(HEAD_BYTES + message.length)
-  frame[0] = 0
-  frame.writeUInt32BE(message.length, 1)
-  frame.set(message, HEAD_BYTES)
-  return frame
-}
-
 /** The only message of a client. Rejects with an `EtcdError`. An iterator would take longer than the whole call. */
 function messageOf(stream: ServerHttp2Stream): Promise<Buffer> {
   return new Promise((resolve, reject) => {
-    const chunks: Buffer[] = []
+    const reader = new MessageReader(LIMITS.requestBytesMax)
     let bytes = 0
     stream.on('data', (chunk: Buffer) => {
-      chunks.push(chunk)
       bytes += chunk.length
-      if (bytes > HEAD_BYTES + LIMITS.requestBytesMax) reject(tooLarge())
+      if (bytes > PREFIX_BYTES + LIMITS.requestBytesMax) reject(tooLarge())
+      else reader.add(chunk)
     })
     stream.on('end', () => {
-      try {
-        const message = firstIn(chunks.length === 1 && chunks[0] ? chunks[0] : Buffer.concat(chunks))
-        if (message === null) throw unserved('call without a whole request', 'Send one message.')
-        resolve(message)
-      } catch (error) {
-        reject(error)
-      }
+      const message = reader.next()
+      if (message === null) reject(unserved('call without a whole request', 'Send one message.'))
+      else if (message instanceof InvalidMessage) reject(toEtcdError(message))
+      else resolve(message)
     })
     stream.on('close', () => {
       if (!stream.readableEnded) reject(new EtcdError(status.CANCELLED, 'the client has gone'))
@@ -127,27 +115,19 @@ function messageOf(stream: ServerHttp2Stream): Promise<Buffer> {
 
 /** The messages that arrive. Throws an `EtcdError`. */
 async function* messagesOf(stream: ServerHttp2Stream): AsyncGenerator<Buffer, void> {
-  let left: Buffer = Buffer.alloc(0)
+  const reader = new MessageReader(LIMITS.requestBytesMax)
   // The iterator of the stream would reset it at the end, before the client has the response.
   for await (const [chunk] of on(stream, 'data', { close: ['end', 'close'] }) as AsyncIterable<[Buffer]>) {
-    left = left.length === 0 ? chunk : Buffer.concat([left, chunk])
-    for (let message = firstIn(left); message !== null; message = firstIn(left)) {
+    reader.add(chunk)
+    for (let message = reader.next(); message !== null; message = reader.next()) {
+      if (message instanceof InvalidMessage) throw toEtcdError(message)
       yield message
-      left = left.subarray(HEAD_BYTES + message.length)
     }
   }
 }
 
-/**
- * The first message in what has arrived; null: it is not whole yet. Throws an `EtcdError` for one that is too large or
- * compressed.
- */
-function firstIn(bytes: Buffer): Buffer | null {
-  if (bytes.length < HEAD_BYTES) return null
-  if (bytes[0] !== 0) throw unserved('compression', 'Send messages as they are.')
-  const length = bytes.readUInt32BE(1)
-  if (length > LIMITS.requestBytesMax) throw tooLarge()
-  return bytes.length < HEAD_BYTES + length ? null : bytes.subarray(HEAD_BYTES, HEAD_BYTES + length)
+function toEtcdError({ code }: InvalidMessage): EtcdError {
+  return code === status.RESOURCE_EXHAUSTED ? tooLarge() : unserved('compression', 'Send messages as they are.')
 }
 
 const UNITS: { readonly [unit: string]: number } = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 0.001, n: 0.000_001 }

@@ -1,5 +1,6 @@
-import { status } from '@grpc/grpc-js'
+import type { status } from '@grpc/grpc-js'
 import { nextTick } from '../../util/timers.ts'
+import { frameMessage, InvalidMessage, MessageReader } from '../messages.ts'
 import {
   CANCEL,
   DATA,
@@ -18,12 +19,13 @@ import {
   withHead,
 } from './frames.ts'
 import { encodeHeaders, type Headers } from './hpack.ts'
-import { Unread } from './unread.ts'
 
 /** How a call has ended. */
 export interface Status {
   readonly code: status
   readonly details: string
+  /** The HTTP status of a response that did not come from a node, but from a proxy or a web server. */
+  readonly httpStatus?: number
 }
 
 /** What the other end of a stream does. None is called during a call of the stream's owner. */
@@ -61,8 +63,6 @@ interface Unsent {
   readonly written?: Written | undefined
 }
 
-/** Before each message stand a byte that says whether it is compressed, and its length. */
-const PREFIX_BYTES = 5
 /** The window is restored when so much of it has been read. */
 const CREDIT_BYTES = STREAM_WINDOW_BYTES / 8
 
@@ -71,13 +71,15 @@ export class Stream {
   readonly id: number
   /** Whether anything has been written, so that the other end may know of the stream. If not, its call certainly had no effect. */
   isKnown: boolean
+  /** The number of bytes of data received, including incomplete messages. */
+  bytesRead = 0
   readonly #carrier: Carrier
   readonly #events: StreamEvents
   /** The number of bytes of data that the other end accepts. */
   #window: number
   readonly #unsent: Unsent[] = []
   #own: 'open' | 'ending' | 'ended' = 'open'
-  readonly #unread = new Unread()
+  readonly #messages = new MessageReader(MESSAGE_BYTES_MAX)
   /** Bytes received that the other end's window has not got back yet. */
   #owed = 0
   #other: 'open' | 'ending' | 'ended' | 'ignored' = 'open'
@@ -103,12 +105,8 @@ export class Stream {
 
   /** Sends a message. It waits for room in the windows without any bound, so the owner must heed `written`. */
   write(message: Uint8Array, written?: Written): void {
-    const size = PREFIX_BYTES + message.length
-    const bytes = Buffer.allocUnsafe(HEAD_BYTES + size)
-    bytes[HEAD_BYTES] = 0
-    bytes.writeUInt32BE(message.length, HEAD_BYTES + 1)
-    bytes.set(message, HEAD_BYTES + PREFIX_BYTES)
-    if (size > this.#room() || this.#unsent.length > 0 || this.#own !== 'open') {
+    const bytes = frameMessage(message, HEAD_BYTES)
+    if (bytes.length - HEAD_BYTES > this.#room() || this.#unsent.length > 0 || this.#own !== 'open') {
       return this.#add({ bytes: bytes.subarray(HEAD_BYTES), kind: 'data', written })
     }
     this.#sendData(withHead(bytes, DATA, 0, this.id), written)
@@ -149,9 +147,10 @@ export class Stream {
   /** `counted`: the size of the payload with its padding. Returns the number of messages that it completes. */
   receiveData(source: Buffer, start: number, end: number, counted: number): number {
     if (this.#other !== 'open') return 0
+    this.bytesRead += end - start
     this.#owed += counted
     if (this.#owed > STREAM_WINDOW_BYTES) throw new Violation('more data than the window allows')
-    this.#unread.add(source, start, end)
+    this.#messages.add(source, start, end)
     return this.#deliver()
   }
 
@@ -204,20 +203,17 @@ export class Stream {
   }
 
   #deliver(): number {
-    const unread = this.#unread
     let count = 0
-    while (!this.#isPaused && unread.length >= PREFIX_BYTES) {
-      const { bytes, start } = unread
-      const size = bytes.readUInt32BE(start + 1)
-      if (bytes[start] !== 0 || size > MESSAGE_BYTES_MAX) {
+    while (!this.#isPaused) {
+      const message = this.#messages.next()
+      if (message === null) break
+      if (message instanceof InvalidMessage) {
         this.#ignore()
-        this.#events.misread(size > MESSAGE_BYTES_MAX ? tooLarge(size) : COMPRESSED)
+        this.#events.misread(message)
         break
       }
-      if (unread.length < PREFIX_BYTES + size) break
-      unread.skip(PREFIX_BYTES + size)
       count += 1
-      this.#events.message(bytes.subarray(start + PREFIX_BYTES, start + PREFIX_BYTES + size))
+      this.#events.message(message)
     }
     if (this.#isPaused) return count
     if (this.#other === 'ending') {
@@ -234,7 +230,7 @@ export class Stream {
 
   #ignore(): void {
     if (this.#other !== 'ended') this.#other = 'ignored'
-    this.#unread.skip(this.#unread.length)
+    this.#messages.clear()
     this.#closeIfDone()
   }
 
@@ -254,11 +250,4 @@ export class Stream {
     this.#carrier.forget(this)
     nextTick(() => this.#events.closed(why))
   }
-}
-
-const COMPRESSED: Status = { code: status.INTERNAL, details: 'Received a compressed message' }
-
-function tooLarge(size: number): Status {
-  const details = `Received message larger than max (${size} vs ${MESSAGE_BYTES_MAX})`
-  return { code: status.RESOURCE_EXHAUSTED, details }
 }

@@ -23,6 +23,7 @@ import {
   WINDOW_UPDATE,
 } from '../../../proto/transport/http2/frames.ts'
 import { encodeHeaders } from '../../../proto/transport/http2/hpack.ts'
+import { frameMessage, MessageReader } from '../../../proto/transport/messages.ts'
 
 // The part of HTTP/2 (RFC 9113) that is needed for many concurrent gRPC calls over one connection, with one response or a
 // stream of them. It uses very little CPU time, because the benchmark should measure the server, not the client.
@@ -39,13 +40,11 @@ interface Call {
   /** For a stream of responses: gets each of them. */
   readonly received?: (message: Uint8Array) => void
   /** What has arrived of the response, or of the next ones. */
-  chunks: Buffer[]
+  readonly messages: MessageReader
   /** For a stream: number of data bytes that its window has lost. */
   taken: number
 }
 
-/** Size of a gRPC message's header: a compression flag and the length. */
-const MESSAGE_HEADER = 5
 /** The window of a stream is restored after so many bytes. */
 const WINDOW_STEP = 2 ** 20
 
@@ -92,7 +91,7 @@ export class GrpcConnection {
     if (this.#failure !== null) return Promise.reject(this.#failure)
     const stream = this.#nextStream
     this.#nextStream += 2
-    const body = bodyOf(message)
+    const body = frameMessage(message)
     const frames = [frame(HEADERS, END_HEADERS, stream, this.#headersOf(path))]
     for (let at = 0; at < body.length; at += PAYLOAD_BYTES_MAX) {
       const end = at + PAYLOAD_BYTES_MAX
@@ -100,7 +99,7 @@ export class GrpcConnection {
     }
     const request = Buffer.concat(frames)
     return new Promise((resolve, reject) => {
-      this.#calls.set(stream, { resolve, reject, chunks: [], taken: 0 })
+      this.#calls.set(stream, { resolve, reject, messages: new MessageReader(), taken: 0 })
       if (this.#waiting.length > 0 || this.#window < body.length)
         this.#waiting.push({ request, dataBytes: body.length })
       else this.#transmit(request, body.length)
@@ -115,12 +114,12 @@ export class GrpcConnection {
     if (this.#failure !== null) return Promise.reject(this.#failure)
     const stream = this.#nextStream
     this.#nextStream += 2
-    const bodies = messages.map(bodyOf)
+    const bodies = messages.map((message) => frameMessage(message))
     const dataBytes = bodies.reduce((bytes, body) => bytes + body.length, 0)
     if (dataBytes > this.#window) return Promise.reject(new GrpcFailure('The requests exceed the window.'))
     const frames = bodies.map((body) => frame(DATA, 0, stream, body))
     return new Promise((resolve, reject) => {
-      this.#calls.set(stream, { resolve, reject, received, chunks: [], taken: 0 })
+      this.#calls.set(stream, { resolve, reject, received, messages: new MessageReader(), taken: 0 })
       this.#transmit(Buffer.concat([frame(HEADERS, END_HEADERS, stream, this.#headersOf(path)), ...frames]), dataBytes)
     })
   }
@@ -168,8 +167,8 @@ export class GrpcConnection {
         if (call === undefined) return
         if (type === DATA) {
           const data = flags & PADDED ? payload.subarray(1, payload.length - (payload[0] ?? 0)) : payload
-          if (call.received !== undefined) this.#pass(stream, call, call.received, data, payload.length)
-          else call.chunks.push(data)
+          call.messages.add(data)
+          if (call.received !== undefined) this.#pass(stream, call, call.received, payload.length)
         }
         if (flags & END_STREAM) this.#end(stream, call)
         return
@@ -193,16 +192,9 @@ export class GrpcConnection {
   }
 
   /** Passes on each whole response of a stream. */
-  #pass(stream: number, call: Call, received: (message: Uint8Array) => void, data: Buffer, taken: number): void {
-    const bytes = call.chunks.length === 0 ? data : Buffer.concat([...call.chunks, data])
-    let at = 0
-    while (bytes.length - at >= MESSAGE_HEADER) {
-      const end = at + MESSAGE_HEADER + bytes.readUInt32BE(at + 1)
-      if (end > bytes.length) break
-      received(bytes.subarray(at + MESSAGE_HEADER, end))
-      at = end
-    }
-    call.chunks = at === bytes.length ? [] : [bytes.subarray(at)]
+  #pass(stream: number, call: Call, received: (message: Uint8Array) => void, taken: number): void {
+    for (let message = call.messages.next(); message instanceof Buffer; message = call.messages.next())
+      received(message)
     call.taken += taken
     if (call.taken < WINDOW_STEP) return
     this.#widen(call.taken, stream)
@@ -213,12 +205,12 @@ export class GrpcConnection {
    * Trailers without a message mean that the call failed. The error message is not decoded, because it is compressed
    * with HPACK.
    */
-  #end(stream: number, { resolve, reject, received, chunks }: Call): void {
-    const body = Buffer.concat(chunks)
+  #end(stream: number, { resolve, reject, received, messages }: Call): void {
+    const message = messages.next()
     this.#calls.delete(stream)
     if (received !== undefined) reject(new GrpcFailure('The server has ended the call.'))
-    else if (body.length < MESSAGE_HEADER) reject(new GrpcFailure('The server refused the call.'))
-    else resolve(body.subarray(MESSAGE_HEADER, MESSAGE_HEADER + body.readUInt32BE(1)))
+    else if (message instanceof Buffer) resolve(message)
+    else reject(new GrpcFailure('The server refused the call.'))
   }
 
   #grow(bytes: number): void {
@@ -257,13 +249,4 @@ export class GrpcConnection {
     this.#headers.set(path, block)
     return block
   }
-}
-
-/** A gRPC message with its header, not compressed. */
-function bodyOf(message: Uint8Array): Buffer {
-  const body = Buffer.allocUnsafe(MESSAGE_HEADER + message.length)
-  body[0] = 0
-  body.writeUInt32BE(message.length, 1)
-  body.set(message, MESSAGE_HEADER)
-  return body
 }

@@ -1,0 +1,62 @@
+import { status } from '@grpc/grpc-js'
+import { Unread } from './http2/unread.ts'
+
+// The framing of gRPC messages within the data of an HTTP/2 stream.
+
+/** Each message is preceded by a compression flag of one byte, and by its length in four bytes. */
+export const PREFIX_BYTES = 5
+
+/** Returns a copy of the message with its prefix. The first `reservedBytes` of the result are left for the caller to fill. */
+export function frameMessage(message: Uint8Array, reservedBytes = 0): Buffer {
+  const framed = Buffer.allocUnsafe(reservedBytes + PREFIX_BYTES + message.length)
+  framed[reservedBytes] = 0
+  framed.writeUInt32BE(message.length, reservedBytes + 1)
+  framed.set(message, reservedBytes + PREFIX_BYTES)
+  return framed
+}
+
+/** The status for a message that is compressed (INTERNAL) or too large (RESOURCE_EXHAUSTED). */
+export class InvalidMessage {
+  readonly code: status
+  readonly details: string
+
+  constructor(code: status, details: string) {
+    this.code = code
+    this.details = details
+  }
+}
+
+/** Splits the data of a stream into messages, in linear time. The messages that it returns are never overwritten. */
+export class MessageReader {
+  readonly #messageBytesMax: number
+  readonly #unread = new Unread()
+
+  constructor(messageBytesMax = Number.POSITIVE_INFINITY) {
+    this.#messageBytesMax = messageBytesMax
+  }
+
+  /** Appends the bytes of `source` from `start` to `end`. */
+  add(source: Buffer, start = 0, end = source.length): void {
+    this.#unread.add(source, start, end)
+  }
+
+  /** Removes and returns the next message, or returns null if it is incomplete. An invalid message is recognized by its prefix, and stays. */
+  next(): Buffer | InvalidMessage | null {
+    const { bytes, start, length } = this.#unread
+    if (length < PREFIX_BYTES) return null
+    if (bytes[start] !== 0) return new InvalidMessage(status.INTERNAL, 'Received a compressed message')
+    const size = bytes.readUInt32BE(start + 1)
+    if (size > this.#messageBytesMax) {
+      const details = `Received message larger than max (${size} vs ${this.#messageBytesMax})`
+      return new InvalidMessage(status.RESOURCE_EXHAUSTED, details)
+    }
+    if (length < PREFIX_BYTES + size) return null
+    this.#unread.skip(PREFIX_BYTES + size)
+    return bytes.subarray(start + PREFIX_BYTES, start + PREFIX_BYTES + size)
+  }
+
+  /** Discards all unread bytes. */
+  clear(): void {
+    this.#unread.skip(this.#unread.length)
+  }
+}
