@@ -50,6 +50,12 @@ export const LIMITS = {
   slowBytesPerMs: 125,
   /** After this time a call asks another server even if its own keeps sending: that one may be cut off. */
   patienceMs: 2_000,
+  /** Behind a proxy, a stream with pending requests is probed after this time without data from the node. */
+  proxyProbeMs: 1_000,
+  /** After this time the stream is replaced. The time for uploading its pending requests at `slowBytesPerMs` is added. */
+  proxySilentMs: 3_000,
+  /** After a proxy has responded with status 429, no stream is opened through it for this time. */
+  proxyRateLimitMs: 500,
   /** Interval at which other servers are asked for the leader while one is silent. One call asks for all. */
   probeMs: 20,
   /** A server from which nothing has ever come after this time cannot be reached, although others can. */

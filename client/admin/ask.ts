@@ -35,6 +35,8 @@ export interface AbsentNode {
 export interface NoStatus extends AbsentNode {
   /** Something answers there, but refuses this command, or is refused by it: a token or a certificate is wrong. */
   readonly isRefusal?: boolean
+  /** The node has responded with UNAUTHENTICATED: it does not accept the caller's token or certificate. */
+  readonly isUnauthenticated?: boolean
   /** The machine answers that nothing listens at this address. */
   readonly isStopped?: boolean
 }
@@ -125,11 +127,15 @@ export async function askBy(
   }
 }
 
-function kindOf({ code, details }: ServiceError): Pick<NoStatus, 'isRefusal' | 'isStopped'> {
+function kindOf({ code, details }: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
   // A node that is cut off may not know the access token, and says so with a code of its own.
   const isAboutAccess =
     code === codes.UNAUTHENTICATED || code === codes.PERMISSION_DENIED || /access token/.test(details)
-  return { isRefusal: isAboutAccess || tlsTrouble(details) !== undefined, isStopped: /ECONNREFUSED/.test(details) }
+  return {
+    isRefusal: isAboutAccess || tlsTrouble(details) !== undefined,
+    isUnauthenticated: code === codes.UNAUTHENTICATED,
+    isStopped: /ECONNREFUSED/.test(details),
+  }
 }
 
 /** How a server that gave no status is shown in tables. */

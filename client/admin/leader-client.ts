@@ -3,7 +3,7 @@ import { status as codes, type ServiceError } from '@grpc/grpc-js'
 import { AdminClient, type ChangeMembersResponse, type StatusResponse } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError, type ErrorCode, type Outcome } from '../errors.ts'
 import { OWN_CONNECTION_OPTIONS } from '../limits.ts'
-import { type UnaryCall, unary } from '../session/unary.ts'
+import { isGrpcRejection, type UnaryCall, unary } from '../session/unary.ts'
 import { type AskOptions, askStatus, type ClusterAccess, explain, type ServerStatus } from './ask.ts'
 import { judge, latest } from './health.ts'
 import { isHeard } from './presence.ts'
@@ -57,9 +57,6 @@ export function routeToLeader(
 /** Timeout of one request, in ms. After that, the leader may be another node. */
 const ANSWER_MS = 5_000
 
-/** How nodes refuse callers without a valid access token. */
-export const TOKEN_WANTED = /the access token is not valid|only be used with an access token/i
-
 /** The cluster has decided against a request. The same request fails again. */
 export class Refusal extends DecreeError {
   constructor(why: string) {
@@ -99,8 +96,8 @@ export async function callNode<R>(
   const { signal, timeoutMs = ANSWER_MS } = given
   return unary<R>((...rest) => call(client, ...rest), { timeoutMs, signal }).catch((cause: ServiceError) => {
     const code = FINAL.get(cause.code)
-    // The request may have been carried out, and only its response lost.
-    const outcome = code === undefined ? 'unknown' : (given.outcome ?? 'none')
+    // Unless the node itself has rejected the request, it may have been carried out, and only its response lost.
+    const outcome = code === undefined || !isGrpcRejection(cause) ? 'unknown' : (given.outcome ?? 'none')
     const why = `${address}: ${explain(cause, timeoutMs).replace(/\.$/, '')}.`
     const error = new DecreeError(code ?? 'unreachable', why, { outcome, cause })
     return { error, isTemporary: code === undefined }
@@ -132,10 +129,12 @@ export class LeaderClient {
       const route = routeToLeader(servers)
       if ('why' in route) {
         const { standstill } = judge(servers)
-        const refusals = servers.flatMap((server) => (server.reached ? [] : [`${server.address}: ${server.why}`]))
+        const [refusal] = servers.flatMap((server) =>
+          !server.reached && server.isUnauthenticated ? [`${server.address}: ${server.why}`] : [],
+        )
         // A node that knows access tokens tells callers without a valid one nothing else. Others may learn of the tokens later.
         const isLocked = standstill === 'no-access' || standstill === null
-        const lock = isLocked ? refusals.find((why) => TOKEN_WANTED.test(why)) : undefined
+        const lock = isLocked ? refusal : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'
         const error = new DecreeError(code, lock ?? route.why, { outcome: this.#outcome })
         // A leader may be there in a moment, without anybody's help, while nodes are starting, or elect one.

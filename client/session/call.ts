@@ -142,6 +142,15 @@ export function timeoutOf(call: Call, servers: readonly Stream[]): DecreeError {
   return failureOf(call, 'timeout', `no answer within the deadline${noted}`)
 }
 
+/**
+ * The error that ends a call whose request a proxy has rejected as too large. An earlier copy may have been executed, so the code is not
+ * `limit_exceeded`, which promises that the call had no effect.
+ */
+export function tooLargeForProxy(call: Call, cause: DecreeError): DecreeError {
+  const why = `a request of about ${call.bytes} bytes is too large for the proxy: ${cause.message}`
+  return failureOf(call, 'protocol_error', why, cause)
+}
+
 /** Throws if the call cannot be made, because its signal has fired or its request is too large. */
 export function checkStart(bytes: number, signal: AbortSignal | undefined): void {
   if (signal?.aborted) throw new DecreeError('cancelled', 'the call was cancelled', { cause: signal.reason })

@@ -14,6 +14,8 @@ export interface Ending {
   readonly fatal: boolean
   /** False if there was no connection, so that certainly nothing has arrived. True if something may have arrived. */
   readonly arrived: boolean
+  /** A proxy has rejected the data of the line as too large. */
+  readonly isTooLarge?: boolean
 }
 
 /** What a server says about itself when it accepts a line. */
@@ -49,6 +51,11 @@ export interface Line<Frame = ClientFrame> {
   write(frame: Frame): void
   /** Ends the line. Pending responses are lost. */
   cancel(): void
+  /**
+   * The number of bytes received on this line alone, if its connection may lead to an HTTP/2 proxy. Other data on such a connection
+   * may come from the proxy or from another node. Undefined if the connection is not ready, or leads directly to a node.
+   */
+  proxiedBytes?(): number | undefined
 }
 
 /** The transport to one server, used for as long as the client is open. */

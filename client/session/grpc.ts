@@ -6,7 +6,7 @@ import type { Status } from '../../proto/transport/http2/stream.ts'
 import { encodedBriefly } from '../../proto/wire/encode.ts'
 import { decodeMembers, HEADERS } from '../../proto/wire/headers.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
-import { DecreeError } from '../errors.ts'
+import { DecreeError, type ErrorCode } from '../errors.ts'
 import type { Channel, Dial, Ending, Greeting, Line, LineEvents } from './channel.ts'
 import { Link } from './link.ts'
 import { Nearness } from './nearness.ts'
@@ -75,6 +75,7 @@ export function channelOf(address: string, credentials: ChannelCredentials, begi
     return {
       write: (frame) => call.write(encodedBriefly((writer) => sent.encode(frame, writer))),
       cancel: () => call.cancel(),
+      proxiedBytes: () => call.proxiedBytes?.(),
     }
   }
 
@@ -109,12 +110,8 @@ export function greetingOf(headers: Metadata): Greeting {
  * Translates the end of a stream. A stopping server ends its streams without a cause. `isTaken`: whether the server had
  * accepted the stream. `wasSent`: whether anything may have reached it.
  */
-export function explain(
-  address: string,
-  cause: { readonly code: status; readonly details: string } | undefined,
-  isTaken = true,
-  wasSent = mayHaveArrived(cause?.details ?? ''),
-): Ending {
+export function explain(address: string, cause: Status | undefined, isTaken = true, wasSent = true): Ending {
+  if (cause?.httpStatus !== undefined) return explainHttpStatus(address, cause, wasSent)
   const details = cause?.details ?? ''
   switch (cause?.code) {
     case status.UNIMPLEMENTED:
@@ -139,10 +136,16 @@ export function explain(
   }
 }
 
-/**
- * False for the messages that grpc-js has for requests that were never sent, and that a starting node gives its threads. If their
- * wording changes, such calls count as possibly executed, which is safe but less exact.
- */
-export function mayHaveArrived(details: string): boolean {
-  return !/^(No connection established|Name resolution failed)/.test(details)
+/** The HTTP statuses that a proxy will send again for every stream of this client, because they concern its identity or its headers. */
+const PERMANENT: ReadonlyMap<number | undefined, ErrorCode> = new Map([
+  [401, 'not_allowed'],
+  [403, 'not_allowed'],
+  [431, 'protocol_error'],
+])
+
+/** A proxy forwards requests while it receives them, so no status proves that they have not reached a node. */
+function explainHttpStatus(address: string, cause: Status, wasSent: boolean): Ending {
+  const code = PERMANENT.get(cause.httpStatus)
+  const error = new DecreeError(code ?? 'unreachable', `${address}: ${plainTrouble(cause.details)}`, { cause })
+  return { error, fatal: code !== undefined, arrived: wasSent, isTooLarge: cause.httpStatus === 413 }
 }

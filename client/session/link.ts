@@ -1,7 +1,9 @@
 import { type ChannelCredentials, status } from '@grpc/grpc-js'
 import { type CallEvents, type OutgoingCall, OutgoingConnection } from '../../proto/transport/http2/outgoing.ts'
+import type { Status } from '../../proto/transport/http2/stream.ts'
 import { nextTick } from '../../proto/util/timers.ts'
 import { LIMITS } from '../limits.ts'
+import type { Line } from './channel.ts'
 
 /** The connection to one server, which is made when a call needs it, and again after it has ended. */
 export class Link {
@@ -16,6 +18,8 @@ export class Link {
   #pauseMs: number = LIMITS.reconnectFirstMs
   /** Ends an attempt to connect, or the pause before the next one. */
   #timer: NodeJS.Timeout | undefined
+  /** The latest rejection by a proxy's rate limit, and until when calls fail with it immediately. */
+  #rateLimit: { readonly status: Status; readonly untilMs: number } | undefined
   #isKept = false
   #isClosed = false
 
@@ -31,11 +35,20 @@ export class Link {
     return bytes
   }
 
-  call(path: string, events: CallEvents): OutgoingCall {
+  call(path: string, events: CallEvents): OutgoingCall & Pick<Line, 'proxiedBytes'> {
     const details = this.#failure
-    if (details === undefined) return this.#connected().call(path, events)
-    nextTick(() => events.ended({ code: status.UNAVAILABLE, details }, false))
-    return FAILED
+    if (details !== undefined) return failedCall(events, { code: status.UNAVAILABLE, details })
+    const limit = this.#rateLimit
+    if (limit !== undefined && performance.now() < limit.untilMs) return failedCall(events, limit.status)
+    return this.#connected().call(path, {
+      ...events,
+      ended: (how, wasSent) => {
+        if (how.httpStatus === 429) {
+          this.#rateLimit = { status: how, untilMs: performance.now() + LIMITS.proxyRateLimitMs }
+        }
+        events.ended(how, wasSent)
+      },
+    })
   }
 
   /** Connects in advance, and again whenever the connection is lost. */
@@ -94,4 +107,8 @@ export class Link {
   }
 }
 
-const FAILED: OutgoingCall = { write: () => {}, end: () => {}, cancel: () => {} }
+/** Returns a call that fails without sending anything. */
+function failedCall(events: CallEvents, why: Status): OutgoingCall {
+  nextTick(() => events.ended(why, false))
+  return { write: () => {}, end: () => {}, cancel: () => {} }
+}

@@ -17,6 +17,7 @@ import {
   type ProgramResult,
   programBytes,
   timeoutOf,
+  tooLargeForProxy,
 } from './call.ts'
 import { isHeard, isSilent, monitorOf } from './call-monitor.ts'
 import { Calls } from './calls.ts'
@@ -182,7 +183,7 @@ export class Session implements StreamOwner {
     this.routes.learn(stream, members)
   }
 
-  broke(stream: Stream, { error, fatal, arrived }: Ending): void {
+  broke(stream: Stream, { error, fatal, arrived }: Ending, oversized?: number): void {
     this.#note(error.message)
     if (!this.#isRetired) this.#news?.({ status: 'lost', address: stream.address, error })
     this.routes.lost(stream)
@@ -194,6 +195,7 @@ export class Session implements StreamOwner {
       // Another server still has a copy.
       if (call.isUnderWay && !isRefused) continue
       if (fatal) this.#fail(call, failureOf(call, error.code, error.message, error))
+      else if (call.number === oversized) this.#fail(call, tooLargeForProxy(call, error))
       else this.#sendLater(call)
     }
     if (fatal) this.#hear(error)

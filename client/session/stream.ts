@@ -1,8 +1,9 @@
 import type { Membership, Request, Response, ServerFrame } from '../../proto/gen/decree/v1/store.ts'
 import { nextTick } from '../../proto/util/timers.ts'
-import type { DecreeError } from '../errors.ts'
+import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { Channel, Ending, Greeting, Line } from './channel.ts'
+import { Liveness } from './liveness.ts'
 
 /** The version of the client protocol that this library speaks. */
 export const PROTOCOL_VERSION = 1
@@ -25,8 +26,11 @@ export interface StreamOwner {
   answered(stream: Stream, response: Response): void
   /** The server says who the members of its cluster are. */
   informed(stream: Stream, members: Membership): void
-  /** The stream has ended. Requests sent on it get no response. The next `send` opens a new stream. */
-  broke(stream: Stream, ending: Ending): void
+  /**
+   * The stream has ended. Requests sent on it get no response. The next `send` opens a new stream. `oversized` is the number of a
+   * request that a proxy has rejected as too large, although it was the only one on the stream.
+   */
+  broke(stream: Stream, ending: Ending, oversized?: number): void
 }
 
 /**
@@ -55,8 +59,16 @@ export class Stream {
   lastError: DecreeError | undefined
   readonly #owner: StreamOwner
   #line: Line | undefined
+  #liveness: Liveness | undefined
   #arrived = 0
   #waiting: Outgoing[] = []
+  /**
+   * Whether a proxy has rejected a stream as too large. Its limit applies to all requests of a stream together. From then on, each
+   * stream carries a single request until its first response, so that a rejection identifies the request that cannot pass.
+   */
+  #isSizeLimited = false
+  /** The number of that request, while the other requests wait for the first response. */
+  #soleRequest: number | undefined
 
   constructor(address: string, channel: Channel, owner: StreamOwner) {
     this.address = address
@@ -121,17 +133,24 @@ export class Stream {
     this.#waiting = []
     const line = this.#line
     this.#line = undefined
+    this.#liveness?.close()
     line?.cancel()
     this.channel.close()
   }
 
   #write(): void {
-    const waiting = this.#waiting
-    this.#waiting = []
     // The line may have ended since `send`. The first frame of a new line carries `hello`.
-    if (waiting.length === 0) return
+    if (this.#waiting.length === 0 || this.#soleRequest !== undefined) return
     const fresh = this.#line === undefined
     const line = this.#line ?? this.#open()
+    const waiting = this.#waiting
+    this.#waiting = []
+    if (fresh && this.#isSizeLimited) {
+      this.#waiting = waiting.splice(1)
+      this.#soleRequest = waiting[0]?.request.number
+    }
+    // A question about an outcome is small, but has the `bytes` of the call that it replaces.
+    for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
     const passOn = performance.now() < this.#passOnUntilMs
     frames(waiting).forEach((frame, index) => {
       const session = frame[0]?.session ?? 0
@@ -153,6 +172,11 @@ export class Stream {
       ended: (ending) => this.#ended(line, ending),
     })
     this.#line = line
+    this.#liveness = new Liveness(line, () => {
+      const error = new DecreeError('unreachable', `${this.address} accepts requests, but no node responds to them`)
+      this.#ended(line, { error, fatal: false, arrived: true })
+      line.cancel()
+    })
     return line
   }
 
@@ -173,6 +197,11 @@ export class Stream {
     // Or `look` would take these bytes for later ones.
     this.#arrived = this.arrivedBytes
     this.lastError = undefined
+    this.#liveness?.answered(frame.responses.length)
+    if (this.#soleRequest !== undefined) {
+      this.#soleRequest = undefined
+      this.#write()
+    }
     if (frame.members !== undefined) this.#owner.informed(this, frame.members)
     for (const response of frame.responses) {
       // Handling a response may make the owner close this stream.
@@ -185,12 +214,16 @@ export class Stream {
     // A line may report its end after it was given up.
     if (line !== this.#line) return
     this.#line = undefined
+    this.#liveness?.close()
     this.#brokeAtMs = performance.now()
     this.lastError = ending.error
     if (ending.fatal) this.passesOn = false
     // Requests that were not written yet are treated like those that were.
     this.#waiting = []
-    this.#owner.broke(this, ending)
+    const oversized = ending.isTooLarge ? this.#soleRequest : undefined
+    this.#soleRequest = undefined
+    if (ending.isTooLarge) this.#isSizeLimited = true
+    this.#owner.broke(this, ending, oversized)
   }
 }
 

@@ -1,4 +1,4 @@
-import { Metadata, type ServiceError } from '@grpc/grpc-js'
+import { Metadata, type ServiceError, status } from '@grpc/grpc-js'
 import { onAbort } from './cancellation.ts'
 
 /** Makes a call that has one response, with these metadata and options. */
@@ -19,8 +19,15 @@ export function unary<R>(
     const made = call(metadata, { deadline: Date.now() + timeoutMs }, (error, response) => {
       release?.()
       if (error === null) resolve(response)
-      else reject(error)
+      // grpc-js reports a proxy's 404 as UNIMPLEMENTED, but the proxy may have a route to the node again in a moment.
+      else if (error.code !== status.UNIMPLEMENTED || isGrpcRejection(error)) reject(error)
+      else reject(Object.assign(error, { code: status.UNAVAILABLE }))
     })
     const release = signal && onAbort(signal, () => made.cancel())
   })
+}
+
+/** Whether a gRPC server has sent this status instead of a response. Otherwise grpc-js may have derived it from a proxy's HTTP status. */
+export function isGrpcRejection({ metadata }: ServiceError): boolean {
+  return metadata.get('content-type').some((type) => String(type).startsWith('application/grpc'))
 }

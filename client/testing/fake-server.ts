@@ -39,6 +39,8 @@ export type Behaviour = (met: Met) => void
 export class FakeServer {
   readonly address: string
   readonly frames: ClientFrame[] = []
+  /** The number of requests without a kind, by which clients test whether the server is alive. They are not in `frames`. */
+  probes = 0
   behave: Behaviour = obey
   /** The only access token that is valid; undefined: none is needed. */
   token: string | undefined
@@ -130,13 +132,19 @@ export class FakeServer {
     }
     if (this.passesOn) greet()
     call.on('data', (frame: ClientFrame) => {
-      this.frames.push(frame)
+      const isProbe = frame.requests.some(({ kind }) => kind === undefined)
+      if (isProbe) this.probes += 1
+      else this.frames.push(frame)
       for (const request of frame.requests) {
         const reply: Met['reply'] = (kind) => {
           // A write after the end would destroy the stream before its status is sent, and the client would wait for ever.
           if (call.writableEnded) return
           greet()
           call.write({ responses: [{ number: request.number, kind }], members: undefined })
+        }
+        if (isProbe) {
+          reply(failed('protocol_error', `Request ${request.number} is of no known kind.`))
+          continue
         }
         if (!isValid()) {
           reply(failed('not_allowed', 'the access token is not valid'))

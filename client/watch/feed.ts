@@ -111,14 +111,17 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     line = opened
     isServed = false
     write(opened)
-    lookAfter(server, server.arrivedBytes, 0)
+    lookAfter(server, arrivedFrom(server), 0)
   }
+
+  /** Behind a proxy, the other data on the connection may come from another node than the one that serves the watches. */
+  const arrivedFrom = (server: Stream): number => line?.proxiedBytes?.() ?? server.arrivedBytes
 
   /** Gives the server up when it has been silent for too long. If this process was blocked, that counts as one interval. */
   const lookAfter = (server: Stream, arrived: number, silentMs: number): void => {
     const before = responses
     timer = setTimeout(() => {
-      const { arrivedBytes } = server
+      const arrivedBytes = arrivedFrom(server)
       const isSilent = responses === before && arrivedBytes - arrived < LIMITS.watchPartBytes
       const silenceMs = isSilent ? silentMs + LIMITS.watchLookMs : 0
       if (silenceMs < LIMITS.watchSilentMs) return lookAfter(server, arrivedBytes, silenceMs)

@@ -542,6 +542,22 @@ describe('the server of the watches', () => {
     expect(nodes.call.begun).toEqual(['idle>30', 'busy>20', 'new>1', 'done>25'])
   })
 
+  test('behind a proxy is replaced when it is silent, even if other calls keep the connection busy', async () => {
+    const { nodes } = await watching('k')
+    nodes.call.send('k', 5, [])
+    nodes.proxiedBytes = 0
+    for (let seconds = 0; seconds < 10; seconds += 1) {
+      await vi.advanceTimersByTimeAsync(1_000)
+      nodes.proxiedBytes += LIMITS.watchPartBytes
+    }
+    expect(nodes.calls.map(({ isOver }) => isOver)).toEqual([false])
+    for (let seconds = 0; seconds < 4; seconds += 1) {
+      await vi.advanceTimersByTimeAsync(1_000)
+      nodes.arrivedBytes += LIMITS.watchPartBytes
+    }
+    expect(nodes.calls.map(({ isOver }) => isOver)).toEqual([true, false])
+  })
+
   test('is replaced when nothing has arrived for three seconds', async () => {
     const { nodes, seen } = await watching('k')
     nodes.call.send('k', 5, [])

@@ -48,7 +48,7 @@ describe('the thread that serves HTTP', () => {
       node.postMessage({ type: 'call', call: { method: 'session', token: '', port: port2 } }, [port2])\n`
     const { thread, said } = threadOf(`node.on('message', () => process.exit())${call}${LISTENING}`)
     await thread.open()
-    await until(() => expect(said).toEqual(['No connection established: the node is starting']))
+    await until(() => expect(said).toEqual(['This node is starting.']))
     await thread.close()
   })
 

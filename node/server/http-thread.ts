@@ -33,8 +33,8 @@ type Face = (typeof FACES)['http']
 /** Maximum number of connections to each thread. Browsers open six each. */
 const CONNECTIONS_MAX = 1_000
 
-/** With this status, the thread certainly turns to other nodes. */
-const NOT_YET = { code: status.UNAVAILABLE, details: 'No connection established: the node is starting' } as const
+/** The thread knows that a call had no effect if it is rejected before any response, and tries other nodes. */
+const NOT_YET = { code: status.UNAVAILABLE, details: 'This node is starting.' } as const
 
 /**
  * A thread that serves clients of other protocols. It is a client of the cluster like any other, with the same checks of

@@ -53,8 +53,12 @@ class NodeConnections extends ChannelCredentials {
     return this.#access.token === null ? null : `Bearer ${this.#access.token}`
   }
 
-  override _isSecure(): boolean {
+  get usesTls(): boolean {
     return this.#access.tls !== null
+  }
+
+  override _isSecure(): boolean {
+    return this.usesTls
   }
 
   /** Channels with equal credentials share connections. */
@@ -123,7 +127,9 @@ function bearing(authorization: string): CallCredentials {
 }
 
 /** What a connection without grpc-js needs of credentials that `credentialsFor` has made. */
-export function accessBy(credentials: ChannelCredentials): Pick<NodeConnections, 'authorization' | 'secure'> {
+export function accessBy(
+  credentials: ChannelCredentials,
+): Pick<NodeConnections, 'authorization' | 'usesTls' | 'secure'> {
   if (credentials instanceof NodeConnections) return credentials
   throw new Error('credentials for nodes must be made by credentialsFor')
 }

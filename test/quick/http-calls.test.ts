@@ -60,10 +60,16 @@ describe('a call from the thread that serves HTTP to its node', () => {
   it('tells why the node refuses it, behind the last frame', async () => {
     const { call, numbers, endings } = open()
     call.write(FRAME, () => undefined)
-    call.refuse({ code: status.UNAVAILABLE, details: 'No connection established: not yet' })
+    call.refuse({ code: status.UNAVAILABLE, details: 'not now' })
     await until(() => expect(endings).toHaveLength(1))
     expect(numbers).toEqual([7])
-    expect(endings).toMatchObject([{ fatal: false, arrived: false, error: { code: 'unreachable' } }])
+    expect(endings).toMatchObject([{ fatal: false, arrived: true, error: { code: 'unreachable' } }])
+  })
+
+  it('had no effect if the node rejects it before any response', async () => {
+    const { call, endings } = open()
+    call.refuse({ code: status.UNAVAILABLE, details: 'not yet' })
+    await until(() => expect(endings).toMatchObject([{ fatal: false, arrived: false }]))
   })
 
   it('ends at the node when the thread ends it, or has died', async () => {

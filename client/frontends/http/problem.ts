@@ -1,6 +1,6 @@
 import { STATUS_CODES } from 'node:http'
 import { status } from '@grpc/grpc-js'
-import { Refusal, TOKEN_WANTED } from '../../admin/leader-client.ts'
+import { Refusal } from '../../admin/leader-client.ts'
 import { DecreeError, type ErrorCode, type Note, type Position } from '../../errors.ts'
 
 /** Codes that only HTTP has, beside those of `ErrorCode`, with their status. */
@@ -104,6 +104,9 @@ export function problemOfRepeat(problem: Problem): Problem {
   const isOpen = WITHOUT_LOOKING.has(problem.code) || problem.status === 401
   return isOpen ? { ...problem, outcome: 'unknown' } : problem
 }
+
+/** Within a stream, nodes distinguish an invalid token from one with too few rights only by the message. */
+const TOKEN_WANTED = /the access token is not valid|only be used with an access token/i
 
 /**
  * Whether the cluster refuses the token itself, not only what is done with it. It then ends the stream of the connection, or

@@ -5,7 +5,7 @@ import type { Status } from '../../../proto/transport/http2/stream.ts'
 import { unshared } from '../../../proto/wire/encode.ts'
 import type { NodeMessage, ThreadCall } from '../../../proto/wire/thread-call.ts'
 import type { Channel } from '../../session/channel.ts'
-import { channelOf, mayHaveArrived } from '../../session/grpc.ts'
+import { channelOf } from '../../session/grpc.ts'
 
 /** Passes a call to the node of this process. */
 export type CallNode = (call: ThreadCall) => void
@@ -28,14 +28,20 @@ interface NodeAccess {
 export function nodeChannel({ address, callNode, token, credentials }: NodeAccess): Channel {
   const channel = channelOf(address, credentials, (method, events) => {
     const { port1: port, port2 } = new MessageChannel()
-    let ending = WITHOUT_CAUSE
+    let ending: Status | null = null
+    let hasResponded = false
     port.on('message', (message: NodeMessage) => {
-      if (message instanceof Uint8Array) events.message(Buffer.from(message.buffer, message.byteOffset, message.length))
-      else if (message === null) port.postMessage(null)
-      else if ('headers' in message) events.accepted(message.headers as Headers)
-      else ending = message.ending ?? WITHOUT_CAUSE
+      if (message === null) return port.postMessage(null)
+      if ('ending' in message) {
+        ending = message.ending
+        return
+      }
+      hasResponded = true
+      if ('headers' in message) events.accepted(message.headers as Headers)
+      else events.message(Buffer.from(message.buffer, message.byteOffset, message.length))
     })
-    port.on('close', () => events.ended(ending, mayHaveArrived(ending.details)))
+    // The node sends its headers before it reads the first request, so it has executed nothing if its first message is a rejection.
+    port.on('close', () => events.ended(ending ?? WITHOUT_CAUSE, hasResponded || ending === null))
     callNode({ method, token, port: port2 })
     return { write: (bytes) => port.postMessage(unshared(bytes)), cancel: () => port.close() }
   })

@@ -78,6 +78,8 @@ export class FakeNodes {
   hasLeader = true
   /** The bytes that have arrived from each node. */
   arrivedBytes = 0
+  /** The bytes that have arrived in the call for watches, if the nodes are behind a proxy. */
+  proxiedBytes: number | undefined
 
   constructor(...addresses: readonly string[]) {
     const nothing = () => {}
@@ -114,6 +116,7 @@ export class FakeNodes {
           cancel: () => {
             call.isOver = true
           },
+          proxiedBytes: () => this.proxiedBytes,
         }
       },
       arrived: () => this.arrivedBytes,

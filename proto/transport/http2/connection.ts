@@ -72,6 +72,8 @@ const DROPPED = 'Connection dropped'
  */
 export class Http2Connection implements Carrier {
   isReady = false
+  /** Whether the server has identified itself as a node by its first settings, so that no HTTP/2 proxy is in between. */
+  isDirect = false
   readonly #events: ConnectionEvents
   readonly #isServer: boolean
   #socket: Socket | null = null
@@ -281,6 +283,7 @@ export class Http2Connection implements Carrier {
     }
     this.#reply(frame(SETTINGS, ACK, 0))
     const wasReady = this.isReady
+    if (!wasReady) this.isDirect = payload.equals(OPENINGS.server.subarray(HEAD_BYTES))
     this.isReady = true
     this.#widenAll(this.#streamWindow - before)
     if (!wasReady) this.#events.ready?.()

@@ -93,7 +93,13 @@ describe('a call to another implementation of HTTP/2', () => {
       { 'grpc-status': 7, 'grpc-message': 'not%20%C3%A4 100%' },
       { code: status.PERMISSION_DENIED, details: 'not ä 100%' },
     ],
-    [{ ':status': 404 }, { code: status.UNIMPLEMENTED, details: 'Received HTTP status code 404' }],
+    [{ ':status': 404 }, { code: status.UNAVAILABLE, httpStatus: 404 }],
+    [
+      { ':status': 204, 'grpc-status': 12, 'grpc-message': 'no route' },
+      { code: status.UNAVAILABLE, httpStatus: 204 },
+    ],
+    [{ 'grpc-status': 12 }, { code: status.UNAVAILABLE, httpStatus: 404 }],
+    [{ 'grpc-status': 12, 'grpc-message': 'no such method' }, { code: status.UNIMPLEMENTED }],
     [{ ':status': 502 }, { code: status.UNAVAILABLE, details: 'Received HTTP status code 502' }],
   ])('that is answered with %j ends with its status, and is not accepted', async (headers, expected) => {
     const { seen, ended } = call(

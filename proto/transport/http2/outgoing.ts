@@ -40,7 +40,7 @@ export class OutgoingConnection {
     const { authorization } = access
     this.#headers = {
       ':method': 'POST',
-      ':scheme': credentials._isSecure() ? 'https' : 'http',
+      ':scheme': access.usesTls ? 'https' : 'http',
       ':authority': address,
       // Each call sets it. Names with a colon must come first.
       ':path': '',
@@ -84,8 +84,11 @@ export class OutgoingConnection {
     return this.#carrier?.bytesRead ?? 0
   }
 
-  /** Calls the method at `path`. Messages wait until the connection is ready. */
-  call(path: string, events: CallEvents): OutgoingCall {
+  /**
+   * Calls the method at `path`. Messages wait until the connection is ready. `proxiedBytes` returns the number of bytes that the call
+   * has received, if the connection is ready and may lead to a proxy.
+   */
+  call(path: string, events: CallEvents): OutgoingCall & { proxiedBytes(): number | undefined } {
     let how: Status | undefined
     const end = (given: Status): void => {
       how ??= given
@@ -104,7 +107,12 @@ export class OutgoingConnection {
         closed: (details) => events.ended(how ?? { code: status.UNAVAILABLE, details }, stream.isKnown),
       },
     )
-    return stream
+    return {
+      write: (message, written) => stream.write(message, written),
+      end: () => stream.end(),
+      cancel: (why) => stream.cancel(why),
+      proxiedBytes: () => (this.#http2.isReady && !this.#http2.isDirect ? stream.bytesRead : undefined),
+    }
   }
 
   /** Ends all calls, which are told `why`. Idempotent. */
@@ -113,16 +121,16 @@ export class OutgoingConnection {
   }
 }
 
-/** What gRPC takes the responses of proxies and other servers for. */
-const BY_HTTP_STATUS: Readonly<Record<string, status>> = {
-  400: status.INTERNAL,
-  401: status.UNAUTHENTICATED,
-  403: status.PERMISSION_DENIED,
-  404: status.UNIMPLEMENTED,
+function statusIn({ 'grpc-status': code, 'grpc-message': message = '', ':status': http = '200' }: Headers): Status {
+  // Nodes always respond with 200, so any other status is from a proxy, even if it adds a gRPC status.
+  if (http !== '200') return proxyStatus(Number(http))
+  if (code === undefined) return { code: status.INTERNAL, details: 'The call has ended without a status' }
+  // This is how Envoy reports a missing route. A node always adds a message.
+  if (Number(code) === status.UNIMPLEMENTED && message === '') return proxyStatus(404)
+  return { code: Number(code), details: unescapeText(message) }
 }
 
-function statusIn({ 'grpc-status': code, 'grpc-message': message = '', ':status': http }: Headers): Status {
-  if (code !== undefined) return { code: Number(code), details: unescapeText(message) }
-  if (http === undefined) return { code: status.INTERNAL, details: 'The call has ended without a status' }
-  return { code: BY_HTTP_STATUS[http] ?? status.UNAVAILABLE, details: `Received HTTP status code ${http}` }
+/** gRPC's usual mapping, such as 404 to UNIMPLEMENTED, would attribute the response to the node. */
+function proxyStatus(httpStatus: number): Status {
+  return { code: status.UNAVAILABLE, details: `Received HTTP status code ${httpStatus}`, httpStatus }
 }

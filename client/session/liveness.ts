@@ -1,0 +1,61 @@
+import { LIMITS } from '../limits.ts'
+import type { Line } from './channel.ts'
+
+/** The interval of the checks, in ms. */
+const CHECK_MS = 500
+
+/** A request of no kind. Nodes of every version reject it immediately, without involving the leader. No call has the number 0. */
+const PROBE = { number: 0, timeoutMs: 0, kind: undefined } as const
+
+/**
+ * Detects a node that hangs behind an HTTP/2 proxy. The proxy answers pings itself and keeps the connection alive, so only data on
+ * the line shows that the node is running. If requests are pending and the line is silent, a probe is sent on the same line.
+ */
+export class Liveness {
+  readonly #line: Line
+  readonly #onSilent: () => void
+  readonly #timer: NodeJS.Timeout | undefined
+  /**
+   * The sizes of the requests that may still be in transit, oldest first. Requests arrive in order, so after n responses at least the
+   * first n requests have arrived.
+   */
+  readonly #inTransit: number[] = []
+  #receivedBytes = 0
+  #silentMs = 0
+  /** How long the probe may wait behind earlier requests on a slow network. */
+  #uploadMs = 0
+
+  /** `onSilent` is called when the node has not responded to a probe in time. */
+  constructor(line: Line, onSilent: () => void) {
+    this.#line = line
+    this.#onSilent = onSilent
+    if (line.proxiedBytes !== undefined) this.#timer = setInterval(() => this.#check(), CHECK_MS).unref()
+  }
+
+  /** Records that a request of this size was written to the line. */
+  sent(bytes: number): void {
+    this.#inTransit.push(bytes)
+  }
+
+  /** Records that this number of responses was received. */
+  answered(count: number): void {
+    this.#inTransit.splice(0, count)
+  }
+
+  close(): void {
+    clearInterval(this.#timer)
+  }
+
+  /** Counts checks instead of measuring time, so that a pause of this process is not mistaken for silence. */
+  #check(): void {
+    const receivedBytes = this.#line.proxiedBytes?.()
+    const isSilent = receivedBytes === this.#receivedBytes && this.#inTransit.length > 0
+    this.#receivedBytes = receivedBytes ?? 0
+    this.#silentMs = isSilent ? this.#silentMs + CHECK_MS : 0
+    if (this.#silentMs === LIMITS.proxyProbeMs) {
+      this.#uploadMs = Math.floor(this.#inTransit.reduce((sum, bytes) => sum + bytes) / LIMITS.slowBytesPerMs)
+      this.sent(0)
+      this.#line.write({ hello: undefined, session: 0, acked: 0, requests: [PROBE] })
+    } else if (this.#silentMs + CHECK_MS > LIMITS.proxySilentMs + this.#uploadMs) this.#onSilent()
+  }
+}
