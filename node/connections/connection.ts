@@ -1,6 +1,6 @@
 import { constants, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
-import { status } from '@grpc/grpc-js'
+import { type ServerInterceptingCall, status } from '@grpc/grpc-js'
 import { breakWhenSilent } from '../../proto/transport/silence.ts'
 import { LIMITS } from '../shared/limits.ts'
 
@@ -21,6 +21,8 @@ const BROKEN_OFF_PER_MS = 0.016
 const LEAVE_MS = 5_000
 
 const LAST_STREAM_MAX = 2 ** 31 - 1
+
+type ConnectionInfo = ReturnType<ServerInterceptingCall['getConnectionInfo']>
 
 /** What is sent on a connection beside its calls. */
 export interface Signals {
@@ -109,4 +111,9 @@ function isBrokenOff({ rstCode, sentHeaders, sentTrailers }: ServerHttp2Stream):
   if (rstCode !== constants.NGHTTP2_NO_ERROR) return true
   const code = sentTrailers?.['grpc-status'] ?? sentHeaders?.['grpc-status']
   return Number(code) === status.DEADLINE_EXCEEDED
+}
+
+/** Identifies a connection by the addresses of its two ends, which are the same for its TCP socket, its TLS socket and its calls. */
+export function endsOf({ localAddress, localPort, remoteAddress, remotePort }: ConnectionInfo): string {
+  return [localAddress, localPort, remoteAddress, remotePort].join()
 }

@@ -6,7 +6,7 @@ import { credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { ForwardService, PeerFrame, type PeerHello, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import { ClientFrame, type ExecuteRequest, StoreClient, StoreService } from '../../proto/gen/decree/v1/store.ts'
-import { listen } from '../../proto/testing/addresses.ts'
+import { drawHosts } from '../../proto/testing/names.ts'
 import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 import { OPENINGS, STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
@@ -40,8 +40,9 @@ describe('the connections of a server', () => {
     server = new NodeServer()
     const peers = grpcPeers(server)
     serveClients(server, handler)
-    address = await listen(server)
     countClients = takeConnections(server, CLIENTS_MAX, () => (full += 1))
+    const [host] = drawHosts(1)
+    address = `${host}:${await server.listen(`${host}:0`)}`
     const transport = peers(address, { received: () => {}, unreachable: () => {}, misbehaved: () => {} })
     ends = [() => server.forceShutdown(), () => void transport.close()]
   })
@@ -113,6 +114,14 @@ describe('the connections of a server', () => {
     await until(() => expect(server.direct.size).toBe(1))
     socket.destroy()
     await until(() => expect([server.direct.size, countClients()]).toEqual([0, 1]))
+  })
+
+  it('that are direct are recognized by the client, which therefore relies on pings', async () => {
+    const connection = new OutgoingConnection(address, PLAIN_CREDENTIALS)
+    ends.push(() => connection.close())
+    const made = connection.call(StoreService.session.path, { ended: () => {} })
+    await until(() => expect(connection.isReady).toBe(true))
+    expect(made.proxiedBytes()).toBeUndefined()
   })
 
   it('that are direct serve only streams, and are counted and refused as others are', async () => {

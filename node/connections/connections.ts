@@ -1,19 +1,18 @@
-import type { Http2Server, IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
+import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
-import type { TLSSocket } from 'node:tls'
-import { status } from '@grpc/grpc-js'
+import { ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js'
 import { KVService } from '../../proto/gen/client.ts'
 import { ForwardService, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import { StoreService } from '../../proto/gen/decree/v1/store.ts'
 import { Http2Connection } from '../../proto/transport/http2/connection.ts'
-import { STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
 import type { Status } from '../../proto/transport/http2/stream.ts'
 import { Admission } from './admission.ts'
-import { Connection, signalsOf } from './connection.ts'
+import { Connection, endsOf, signalsOf } from './connection.ts'
 import { DirectCall } from './direct-call.ts'
+import { injectorFor } from './injector.ts'
 import type { NodeServer } from './node-server.ts'
-import { type Protocol, readOpening } from './opening.ts'
-import { listenersOf, type Protection, refuseCall, SecureListener } from './secure-listener.ts'
+import { readOpening } from './opening.ts'
+import { type Protection, SecureListener, type Serve } from './secure-listener.ts'
 import { TaskQueue } from './task-queue.ts'
 
 /** Interval in ms at which connections are checked for incoming data. */
@@ -33,7 +32,7 @@ const OF_CLIENTS: ReadonlySet<string> = new Set([
 /**
  * Takes over the connections made to `server`. It limits their number, how many are handled per turn of the event loop,
  * how long they may be silent, and how much data may be in flight; grpc-js leaves this to the defaults of Node.js. Must
- * be called in the same turn of the event loop in which the server began to listen. `onFull` is called when there are
+ * be called before the server listens. `onFull` is called when there are
  * `clientsMax` clients and further ones are refused. `protection`: null: without TLS. Returns a function that counts the
  * clients.
  */
@@ -43,44 +42,33 @@ export function takeConnections(
   onFull: () => void,
   protection: Protection | null = null,
 ): () => number {
-  const listeners = [...listenersOf(server)]
-  const secured = protection === null ? null : new SecureListener(server, protection)
-  const limits: Limits = { admission: new Admission(clientsMax, onFull), tasks: new TaskQueue(), clientsMax, secured }
+  const inject = injectorFor(server)
   const open = new Set<Connection>()
-  let accepted: Socket
-  /** `carrier`: the socket below TLS, or else `socket` itself. `serve` leaves the connection to grpc-js. */
-  const begin = (socket: Socket, carrier: Socket, protocol: Protocol, serve: () => void): void => {
-    accepted = carrier
+  /** The sockets below TLS of the connections that grpc-js serves, by their ends. */
+  const carriers = new Map<string, Socket>()
+  const serve: Serve = (socket, carrier, protocol) => {
     server.opening.delete(carrier)
     if (socket.destroyed || carrier.destroyed) return
-    if (protocol === 'direct') takeDirect(server, socket, carrier, open, limits)
-    else serve()
+    if (protocol === 'direct') return takeDirect(server, socket, carrier, open, limits)
+    const ends = endsOf(socket)
+    carriers.set(ends, carrier)
+    carrier.once('close', () => carriers.get(ends) === carrier && carriers.delete(ends))
+    inject(socket, (session) => watchSession(session, carrier, open))
   }
-  for (const listener of listeners) {
-    interpose(listener, 'connection', (serve, socket: Socket) => {
-      // While the connection waits, nothing else listens for its errors.
-      socket.on('error', () => undefined)
+  const secured = protection === null ? null : new SecureListener(protection, serve)
+  const limits: Limits = { admission: new Admission(clientsMax, onFull), tasks: new TaskQueue(), clientsMax, secured }
+  server.intake = {
+    accept: (socket) => {
       if (!limits.admission.admit(socket)) return
       server.opening.add(socket)
       socket.once('close', () => server.opening.delete(socket))
       readOpening(socket, (protocol) => {
-        const plain = () => begin(socket, socket, protocol, serve)
         limits.tasks.run(() =>
-          secured === null || socket.destroyed ? plain() : secured.enter(socket, protocol, plain),
+          secured === null || socket.destroyed ? serve(socket, socket, protocol) : secured.accept(socket, protocol),
         )
       })
-    })
-  }
-  if (secured !== null) {
-    interpose(secured.http2, 'secureConnection', (serve, socket: TLSSocket) => {
-      socket.on('error', () => undefined)
-      const carrier = secured.admit(socket)
-      if (carrier !== null) readOpening(socket, (protocol) => begin(socket, carrier, protocol, serve))
-    })
-  }
-  for (const listener of secured === null ? listeners : [...listeners, secured.http2]) {
-    // Emitted synchronously within `serve`, so `accepted` is the socket of this session.
-    takeSessions(listener, () => accepted, open, limits)
+    },
+    interceptor: routingInterceptor(carriers, limits),
   }
   const timer = setInterval(() => {
     if (server.isClosed) clearInterval(timer)
@@ -153,52 +141,47 @@ function takeDirect(server: NodeServer, socket: Socket, carrier: Socket, open: S
   direct.attach(socket)
 }
 
-/** Watches the connections that grpc-js serves. `accepted` returns the socket of the session that begins. */
-function takeSessions(listener: Http2Server, accepted: () => Socket, open: Set<Connection>, limits: Limits): void {
-  listener.updateSettings({ initialWindowSize: STREAM_WINDOW_BYTES })
-  const connections = new WeakMap<ServerHttp2Session, Connection>()
-  listener.on('session', (session: ServerHttp2Session) => {
-    const connection = new Connection(accepted(), signalsOf(session))
-    connections.set(session, connection)
-    open.add(connection)
-    session.once('close', () => open.delete(connection))
-  })
-  interpose(listener, 'stream', (serve, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
-    const connection = connections.get(stream.session as ServerHttp2Session)
-    if (connection === undefined) return serve()
-    const path = headers[':path'] ?? ''
-    stream.on('error', () => undefined)
-    if (!OF_PEERS.has(path)) stream.once('close', () => connection.ended(stream))
-    const arrival: Arrival = {
-      path,
-      serve: () => stream.destroyed || serve(),
-      refuse: ({ code, details }) => refuseCall(stream, code, details),
-      onAccepted: (accepted) => onAccepted(stream, accepted),
-    }
-    route(arrival, connection.socket, limits)
+/** Watches a connection that grpc-js serves. It is in `open` until it is closed. */
+function watchSession(session: ServerHttp2Session, carrier: Socket, open: Set<Connection>): void {
+  const connection = new Connection(carrier, signalsOf(session))
+  open.add(connection)
+  session.once('close', () => open.delete(connection))
+  session.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
+    if (!OF_PEERS.has(headers[':path'] ?? '')) stream.once('close', () => connection.ended(stream))
   })
 }
 
-function onAccepted(stream: ServerHttp2Stream, accepted: () => void): void {
-  const respond = stream.respond.bind(stream)
-  stream.respond = (headers, options) => {
-    if (options?.endStream !== true) accepted()
-    respond(headers, options)
+/** Applies `route` to the calls that grpc-js serves. A handler receives its call when the metadata is passed on. */
+function routingInterceptor(carriers: ReadonlyMap<string, Socket>, limits: Limits): ServerInterceptor {
+  return ({ path }, call) => {
+    let isCancelled = false
+    let onAccepted = () => {}
+    const arrived = (serve: () => void): void => {
+      const carrier = carriers.get(endsOf(call.getConnectionInfo()))
+      if (carrier === undefined)
+        return call.sendStatus({ code: status.UNAVAILABLE, details: 'The connection is closed.' })
+      const arrival: Arrival = {
+        path,
+        serve: () => isCancelled || serve(),
+        refuse: (why) => call.sendStatus(why),
+        onAccepted: (accepted) => {
+          onAccepted = accepted
+        },
+      }
+      route(arrival, carrier, limits)
+    }
+    return new ServerInterceptingCall(call, {
+      start: (next) =>
+        next({
+          onReceiveMetadata: (metadata, passOn) => arrived(() => passOn(metadata)),
+          onCancel: () => {
+            isCancelled = true
+          },
+        }),
+      sendMetadata: (metadata, next) => {
+        onAccepted()
+        next(metadata)
+      },
+    })
   }
-}
-
-/** Replaces the event's listeners by `act`. Its argument `serve` calls the original listeners. */
-function interpose<A extends readonly unknown[]>(
-  listener: Http2Server,
-  event: string,
-  act: (serve: () => void, ...about: A) => void,
-): void {
-  const before = listener.listeners(event)
-  listener.removeAllListeners(event)
-  listener.on(event, (...about: unknown[]) => {
-    const serve = () => {
-      for (const hear of before) hear.apply(listener, about)
-    }
-    act(serve, ...(about as unknown as A))
-  })
 }

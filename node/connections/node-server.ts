@@ -1,7 +1,10 @@
-import type { Socket } from 'node:net'
-import { Server, type ServerInterceptor, status } from '@grpc/grpc-js'
+import { promises as dns } from 'node:dns'
+import { once } from 'node:events'
+import { type AddressInfo, createServer, isIP, type Server as Listener, type Socket } from 'node:net'
+import { Server, ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js'
 import { ForwardService, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import { StoreService } from '../../proto/gen/decree/v1/store.ts'
+import { hostOf, portOf } from '../../proto/transport/address.ts'
 import type { Http2Connection } from '../../proto/transport/http2/connection.ts'
 import { SERVER_OPTIONS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
@@ -20,22 +23,35 @@ export interface Guard {
   enter(call: DirectCall, enter: () => void): void
 }
 
+/** Receives the connections of a server. */
+interface Intake {
+  accept(socket: Socket): void
+  /** Sees each call of grpc-js before the guard does. */
+  readonly interceptor: ServerInterceptor
+}
+
 /**
- * The gRPC server of a node. Once `takeConnections` has been called, it also serves direct connections: those of Decree's own clients and
- * nodes, which carry only streams and go around grpc-js.
+ * The gRPC server of a node. It owns its sockets, so it is started with `takeConnections` and `listen` instead of `bindAsync`. It also
+ * serves direct connections: those of Decree's own clients and nodes, which carry only streams and bypass grpc-js.
  */
 export class NodeServer extends Server {
   /** The open direct connections. */
   readonly direct = new Set<Http2Connection>()
   /** The connections that have not shown yet what they speak. */
   readonly opening = new Set<Socket>()
+  /** Set by `takeConnections`. */
+  intake: Intake | undefined
+  readonly #listeners: Listener[] = []
+  readonly #sockets = new Set<Socket>()
   readonly #guard: Guard | undefined
   readonly #handlers = new Map<string, (call: DirectCall) => void>()
   #isClosed = false
 
   /** Without `guard`, all calls are served. */
   constructor(guard?: Guard) {
-    super({ ...SERVER_OPTIONS, interceptors: guard === undefined ? [] : [guard.interceptor] })
+    const first: ServerInterceptor = (method, call) =>
+      this.intake?.interceptor(method, call) ?? new ServerInterceptingCall(call)
+    super({ ...SERVER_OPTIONS, interceptors: guard === undefined ? [first] : [first, guard.interceptor] })
     this.#guard = guard
   }
 
@@ -49,6 +65,30 @@ export class NodeServer extends Server {
     const isNew = super.register(path, handler, ...more)
     if (isNew && DIRECT.has(path)) this.#handlers.set(path, handler as unknown as (call: DirectCall) => void)
     return isNew
+  }
+
+  /**
+   * Listens on every IP address of the host in `address` (`host:port`), and returns the port. Rejects with the system's error if no
+   * address can be used.
+   */
+  async listen(address: string): Promise<number> {
+    const host = hostOf(address)
+    const ips = isIP(host) === 0 ? await dns.lookup(host, { all: true }) : [{ address: host }]
+    let port = portOf(address)
+    const errors: unknown[] = []
+    for (const { address: ip } of ips) {
+      const listener = createServer((socket) => this.#accept(socket))
+      try {
+        await once(listener.listen(port, ip), 'listening')
+        port = (listener.address() as AddressInfo).port
+        this.#listeners.push(listener)
+      } catch (error) {
+        errors.push(error)
+      }
+    }
+    if (this.#isClosed) this.forceShutdown()
+    else if (this.#listeners.length === 0) throw errors[0]
+    return port
   }
 
   serve(call: DirectCall): void {
@@ -70,19 +110,30 @@ export class NodeServer extends Server {
   }
 
   override tryShutdown(done: (error?: Error) => void): void {
-    this.#close()
+    const closed = this.#close()
     for (const connection of this.direct) connection.goAway()
-    super.tryShutdown(done)
+    super.tryShutdown((error) => void closed.then(() => done(error)))
   }
 
   override forceShutdown(): void {
-    this.#close()
+    void this.#close()
     for (const connection of this.direct) connection.close()
     super.forceShutdown()
+    for (const socket of this.#sockets) socket.destroy()
   }
 
-  #close(): void {
+  #accept(socket: Socket): void {
+    this.#sockets.add(socket)
+    // An error also closes the socket, which is handled.
+    socket.on('error', () => undefined).once('close', () => this.#sockets.delete(socket))
+    if (this.intake === undefined) socket.destroy()
+    else this.intake.accept(socket)
+  }
+
+  /** Stops listening. Resolves when all connections are closed. */
+  #close(): Promise<unknown> {
     this.#isClosed = true
     for (const socket of this.opening) socket.destroy()
+    return Promise.all(this.#listeners.splice(0).map((listener) => once(listener.close(), 'close')))
   }
 }

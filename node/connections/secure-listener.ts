@@ -1,10 +1,11 @@
-import { createServer, type Http2Server, type ServerHttp2Stream } from 'node:http2'
+import { performServerHandshake } from 'node:http2'
 import type { Socket } from 'node:net'
-import type { TLSSocket } from 'node:tls'
-import { type Server, status } from '@grpc/grpc-js'
+import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls'
+import { status } from '@grpc/grpc-js'
 import { distrustOf, type Trust, trustOf } from '../../proto/transport/tls/trust.ts'
 import type { NodeIdentity } from '../tls/identity.ts'
-import type { Protocol } from './opening.ts'
+import { endsOf } from './connection.ts'
+import { type Protocol, readOpening } from './opening.ts'
 
 /** How a node protects its connections. */
 export interface Protection {
@@ -17,6 +18,9 @@ export interface Protection {
   readonly onRefused: (ip: string, why: string) => void
 }
 
+/** Serves a connection that was admitted. `carrier` is the socket below TLS, or else `socket` itself. */
+export type Serve = (socket: Socket, carrier: Socket, protocol: Protocol) => void
+
 /** Time in ms that a refused connection gets to make a call and to receive the reason. */
 const REFUSAL_MS = 1_000
 /** A host among the subject alternative names of a certificate. */
@@ -27,45 +31,32 @@ const HOST = /(?:^|, )(?:DNS|IP Address):/
  * answered with the reason why they are refused.
  */
 export class SecureListener {
-  /** The HTTP/2 server for connections with TLS. */
-  readonly http2: Http2Server
   readonly #protection: Protection
+  readonly #serve: Serve
+  /** Performs the handshakes. It does not listen itself. */
+  readonly #tls: Server
+  /** The certificates that `#tls` uses. */
+  #contextOptions: SecureContextOptions
   /** The sockets of connections with TLS, by both their ends. */
   readonly #sockets = new Map<string, Socket>()
   /** By the sockets that carry the connections. A client without a certificate has no `trust`. */
   readonly #others = new WeakMap<Socket, { readonly trust: Trust | null; readonly mayBeNode: boolean }>()
 
-  constructor(server: Server, protection: Protection) {
-    const before = new Set(listenersOf(server))
-    server.createConnectionInjector(protection.identity.credentials)
-    const http2 = [...listenersOf(server)].find((listener) => !before.has(listener))
-    if (http2 === undefined) throw new Error('grpc-js made no server for connections with TLS')
-    this.http2 = http2
+  constructor(protection: Protection, serve: Serve) {
     this.#protection = protection
+    this.#serve = serve
+    this.#contextOptions = protection.identity.serverOptions
+    // Certificates are checked after the handshake, because a failed handshake would not tell the client the reason.
+    const options = { requestCert: true, rejectUnauthorized: false, ALPNProtocols: ['h2'] }
+    this.#tls = createServer({ ...this.#contextOptions, ...options }, (socket) => this.#admit(socket))
+    this.#tls.on('tlsClientError', (_, socket) => socket.destroy())
   }
 
-  /** Passes a new connection on. `serve` serves one without TLS. */
-  enter(socket: Socket, protocol: Protocol, serve: () => void): void {
+  /** Takes a new connection, whose first bytes have shown its protocol. */
+  accept(socket: Socket, protocol: Protocol): void {
     if (protocol === 'tls') this.#secure(socket)
-    else if (this.#protection.isOptional) serve()
+    else if (this.#protection.isOptional) this.#serve(socket, socket, protocol)
     else this.#refuse(socket, 'it does not use TLS')
-  }
-
-  /**
-   * Returns the socket that carries a connection with TLS. Null: the other end has not proved who it is, so the
-   * connection must not be served.
-   */
-  admit(secured: TLSSocket): Socket | null {
-    const { raw, subjectaltname = '' } = secured.getPeerCertificate()
-    const hasCertificate = raw !== undefined
-    if (hasCertificate ? secured.authorized : !this.#protection.certifiesClients) {
-      const carrier = this.#sockets.get(endsOf(secured)) ?? secured
-      const trust = hasCertificate ? trustOf(secured) : null
-      this.#others.set(carrier, { trust, mayBeNode: HOST.test(subjectaltname) })
-      return carrier
-    }
-    this.#refuse(secured, distrustOf(secured))
-    return null
   }
 
   /** Whether the connection that `carrier` carries would be admitted again, by its certificate and the present authorities. */
@@ -88,40 +79,36 @@ export class SecureListener {
     const ends = endsOf(socket)
     this.#sockets.set(ends, socket)
     socket.once('close', () => this.#sockets.delete(ends))
-    this.http2.emit('connection', socket)
+    const { serverOptions } = this.#protection.identity
+    if (serverOptions !== this.#contextOptions) this.#tls.setSecureContext(serverOptions)
+    this.#contextOptions = serverOptions
+    this.#tls.emit('connection', socket)
+  }
+
+  #admit(secured: TLSSocket): void {
+    // An error also closes the socket, which is handled.
+    secured.on('error', () => undefined)
+    const { raw, subjectaltname = '' } = secured.getPeerCertificate()
+    const hasCertificate = raw !== undefined
+    const isAdmitted = hasCertificate ? secured.authorized : !this.#protection.certifiesClients
+    if (!isAdmitted) return this.#refuse(secured, distrustOf(secured))
+    const carrier = this.#sockets.get(endsOf(secured)) ?? secured
+    const trust = hasCertificate ? trustOf(secured) : null
+    this.#others.set(carrier, { trust, mayBeNode: HOST.test(subjectaltname) })
+    readOpening(secured, (protocol) => this.#serve(secured, carrier, protocol))
   }
 
   #refuse(socket: Socket, why: string): void {
     this.#protection.onRefused(socket.remoteAddress ?? 'a client', why)
-    refusing(`This node refuses the connection: ${why}.`).emit('connection', socket)
+    const response = {
+      'content-type': 'application/grpc+proto',
+      'grpc-status': status.UNAUTHENTICATED,
+      'grpc-message': encodeURI(`This node refuses the connection: ${why}.`),
+    }
+    performServerHandshake(socket)
+      .on('error', () => socket.destroy())
+      .on('stream', (stream) => stream.on('error', () => undefined).respond(response, { endStream: true }))
     const timer = setTimeout(() => socket.destroy(), REFUSAL_MS)
     socket.once('close', () => clearTimeout(timer))
   }
-}
-
-/** Answers every call on its connections with `why`. */
-function refusing(why: string): Http2Server {
-  const server = createServer()
-  server.on('sessionError', () => undefined)
-  return server.on('stream', (stream: ServerHttp2Stream) => {
-    stream.on('error', () => undefined)
-    refuseCall(stream, status.UNAUTHENTICATED, why)
-  })
-}
-
-/** The HTTP/2 servers within `server`, which grpc-js does not make public. */
-export function listenersOf(server: Server): Iterable<Http2Server> {
-  return (server as unknown as { readonly http2Servers: ReadonlyMap<Http2Server, unknown> }).http2Servers.keys()
-}
-
-/** Responds with a gRPC status, without serving the call. `why` is ASCII text. */
-export function refuseCall(stream: ServerHttp2Stream, code: status, why: string): void {
-  stream.respond(
-    { 'content-type': 'application/grpc+proto', 'grpc-status': code, 'grpc-message': encodeURI(why) },
-    { endStream: true },
-  )
-}
-
-function endsOf({ localAddress, localPort, remoteAddress, remotePort }: Socket): string {
-  return [localAddress, localPort, remoteAddress, remotePort].join()
 }

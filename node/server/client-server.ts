@@ -71,9 +71,9 @@ export class ClientServer {
   /** Listens for clients from now on. Returns a function that counts their connections. */
   async admit({ address, connectionsMax, protection, id }: Entrance): Promise<() => number> {
     const log = this.#log
-    await listen(this.server, address)
     const onFull = () => log.warn({ connections: connectionsMax }, 'no room for more clients; they are refused')
     const countClients = takeConnections(this.server, connectionsMax, onFull, protection)
+    await listen(this.server, address)
     this.#health.setServing(true)
     log.info(id === undefined ? { address } : { address, id }, 'listening')
     if (protection?.certifiesClients === false) this.#gate.needTokens()

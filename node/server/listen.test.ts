@@ -1,6 +1,6 @@
-import { Server } from '@grpc/grpc-js'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { drawHosts, Names } from '../../proto/testing/names.ts'
+import { NodeServer } from '../connections/index.ts'
 import { listen } from './listen.ts'
 
 let names: Names
@@ -19,7 +19,7 @@ afterEach(() => {
 
 it('a server listens at a name that gets known a moment later', async () => {
   const [host = ''] = drawHosts(1)
-  const server = new Server()
+  const server = new NodeServer()
   const listening = listen(server, 'late:0')
   await new Promise(setImmediate)
   names.set('late', host)
@@ -29,7 +29,7 @@ it('a server listens at a name that gets known a moment later', async () => {
 
 it('a server does not wait for ever for a name that nobody knows', async () => {
   vi.useFakeTimers({ toFake: ['performance'] })
-  const listening = listen(new Server(), 'nobody:1')
+  const listening = listen(new NodeServer(), 'nobody:1')
   vi.advanceTimersByTime(5_000)
   await expect(listening).rejects.toThrow('Cannot listen on nobody:1: no host of this name is known.')
 })

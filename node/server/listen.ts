@@ -1,8 +1,7 @@
 import { promises as dns } from 'node:dns'
 import { isIP } from 'node:net'
 import { setTimeout as after } from 'node:timers/promises'
-import { promisify } from 'node:util'
-import { type Server, ServerCredentials } from '@grpc/grpc-js'
+import type { NodeServer } from '../connections/index.ts'
 import { reasonOf } from '../shared/reason.ts'
 
 /**
@@ -12,12 +11,12 @@ const NAME_MS_MAX = 5_000
 const NAME_MS = 200
 
 /** Makes `server` listen at `address` (`host:port`) and returns the port. Throws an Error that says what to do. */
-export async function listen(server: Server, address: string): Promise<number> {
+export async function listen(server: NodeServer, address: string): Promise<number> {
   await awaitName(address.replace(/:\d+$/, ''))
   try {
-    return await promisify(server.bindAsync.bind(server))(address, ServerCredentials.createInsecure())
+    return await server.listen(address)
   } catch (error) {
-    throw new Error(whyDeaf(address, reasonOf(error)))
+    throw new Error(describeListenError(address, error))
   }
 }
 
@@ -31,14 +30,14 @@ async function awaitName(host: string): Promise<void> {
 }
 
 /** The error message for a failed attempt to listen, with advice. */
-function whyDeaf(address: string, why: string): string {
-  if (why.includes('EADDRINUSE')) {
+function describeListenError(address: string, error: unknown): string {
+  const { code } = error as NodeJS.ErrnoException
+  if (code === 'EADDRINUSE') {
     return `Another process uses ${address}; stop it, or choose another address or port with --my-ip or --listen.`
   }
   const cannot = `Cannot listen on ${address}`
-  if (why.includes('EADDRNOTAVAIL'))
-    return `${cannot}: this machine has no such address; --listen takes one of its own.`
-  if (why.includes('EACCES')) return `${cannot}: this user may not; choose a port above 1023.`
-  if (why.includes('Name resolution failed')) return `${cannot}: no host of this name is known.`
-  return `${cannot}: ${why}.`
+  if (code === 'EADDRNOTAVAIL') return `${cannot}: this machine has no such address; --listen takes one of its own.`
+  if (code === 'EACCES') return `${cannot}: this user may not; choose a port above 1023.`
+  if (code === 'ENOTFOUND' || code === 'EAI_AGAIN') return `${cannot}: no host of this name is known.`
+  return `${cannot}: ${reasonOf(error)}.`
 }

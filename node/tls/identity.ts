@@ -1,5 +1,4 @@
-import type { SecureContext } from 'node:tls'
-import { ServerCredentials } from '@grpc/grpc-js'
+import type { SecureContext, SecureContextOptions } from 'node:tls'
 import {
   contextOf,
   dayOf,
@@ -26,12 +25,11 @@ export interface IdentityLog {
 
 /** The node's certificate, and the authorities that it trusts. Files that have changed are read again. */
 export class NodeIdentity {
-  /** For the connections of others to this node. */
-  readonly credentials: UpdatedCredentials
   readonly #files: TlsFiles
   readonly #log: IdentityLog
   #identity: TlsIdentity
   #context: SecureContext
+  #serverOptions: SecureContextOptions
   /** The latest report about the files, so that it is not repeated. */
   #trouble = ''
   /** Called when the files have changed. */
@@ -45,7 +43,7 @@ export class NodeIdentity {
     this.#log = log
     this.#identity = readIdentity(files, SERVER_NAMES)
     this.#context = contextOf(this.#identity)
-    this.credentials = new UpdatedCredentials(this.#identity)
+    this.#serverOptions = serverContextOptions(this.#identity)
     this.#remind()
     this.#timer = setInterval(() => this.look(), LOOK_MS).unref()
   }
@@ -58,6 +56,11 @@ export class NodeIdentity {
   /** For connections of this node to others. */
   get context(): SecureContext {
     return this.#context
+  }
+
+  /** For connections of others to this node. It is replaced by another object when the files change. */
+  get serverOptions(): SecureContextOptions {
+    return this.#serverOptions
   }
 
   /** Whether a connection would be accepted again. */
@@ -88,7 +91,7 @@ export class NodeIdentity {
     if (isSameIdentity(identity, this.#identity)) return
     this.#identity = identity
     this.#context = contextOf(identity)
-    this.credentials.update(identity)
+    this.#serverOptions = serverContextOptions(identity)
     this.#log.info({ expires: dayOf(identity.expiresMs) }, 'new connections use the changed certificate files')
     this.onChanged()
   }
@@ -99,23 +102,5 @@ export class NodeIdentity {
     if (!expiresSoon(expiresMs, nowMs) || nowMs - this.#remindedMs < DAY_MS) return
     this.#remindedMs = nowMs
     this.#log.warn({ file: this.#files.cert, expires: dayOf(expiresMs) }, 'the certificate must be renewed')
-  }
-}
-
-/**
- * Credentials of a server whose certificates change while it runs. It asks others for their certificates, but does not
- * check them: `node/connections` does, because it can tell them the reason for a refusal.
- */
-class UpdatedCredentials extends ServerCredentials {
-  constructor(identity: TlsIdentity) {
-    super({ requestCert: true, rejectUnauthorized: false, minVersion: 'TLSv1.2' }, serverContextOptions(identity))
-  }
-
-  update(identity: TlsIdentity): void {
-    this.updateSecureContextOptions(serverContextOptions(identity))
-  }
-
-  override _equals(other: ServerCredentials): boolean {
-    return other === this
   }
 }

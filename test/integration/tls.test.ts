@@ -4,15 +4,7 @@ import { connect as connectHttp2 } from 'node:http2'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect as connectTls, createSecureContext } from 'node:tls'
-import { promisify } from 'node:util'
-import {
-  type ChannelCredentials,
-  Client,
-  ServerCredentials,
-  type ServiceDefinition,
-  type ServiceError,
-  status,
-} from '@grpc/grpc-js'
+import { type ChannelCredentials, Client, type ServiceDefinition, type ServiceError, status } from '@grpc/grpc-js'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
 import type { Owner } from '../../client/cli/certificates/sign.ts'
@@ -80,10 +72,9 @@ describe('a node with TLS', () => {
     const peers = grpcPeers(server, undefined, !protection.isOptional)
     serveClients(server, new FakeHandler())
     serveForwarded(server, new FakeHandler())
-    const port = await promisify(server.bindAsync.bind(server))('127.0.0.1:0', ServerCredentials.createInsecure())
     const onRefused = (_: string, why: string) => void refused.push(why)
     countClients = takeConnections(server, 100, () => undefined, { ...protection, onRefused })
-    address = `127.0.0.1:${port}`
+    address = `127.0.0.1:${await server.listen('127.0.0.1:0')}`
     const transport = peers(address, { received: () => {}, unreachable: () => {}, misbehaved: () => {} })
     ends.push(
       () => server.forceShutdown(),
@@ -297,6 +288,19 @@ describe('a node with TLS', () => {
     identity.look()
     expect(identity.expiresMs).toBeGreaterThan(before + 29 * DAY_MS)
     await (await connect({ servers: address, tls: alice })).close()
+  })
+
+  it('presents its new certificate, and trusts the new authority, when its files have changed', async () => {
+    const files = await ours.certify('changing', NODE)
+    const ca = join(directory, 'changing-ca.pem')
+    copyFileSync(ours.ca, ca)
+    const identity = new NodeIdentity({ ...files, ca }, log)
+    await serve(identity)
+    await (await connect({ servers: address, tls: alice })).close()
+    await others.certify('changing', NODE)
+    copyFileSync(others.ca, ca)
+    identity.look()
+    await (await connect({ servers: address, tls: await others.certify('bob', ALICE) })).close()
   })
 
   it('warns of a certificate that expires soon', async () => {

@@ -1,6 +1,6 @@
 import { Server } from '@grpc/grpc-js'
+import { listen } from '../../../proto/testing/addresses.ts'
 import { grpcPeers, type Network, type PeerMessage } from '../../peer/index.ts'
-import { listen } from '../../server/listen.ts'
 import { SERVER_OPTIONS } from '../../shared/limits.ts'
 
 const NODE = '0000000000000001'

@@ -1,0 +1,31 @@
+import type { Http2Server, ServerHttp2Session } from 'node:http2'
+import type { Socket } from 'node:net'
+import { type Server, ServerCredentials } from '@grpc/grpc-js'
+import { STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
+
+/** Hands a connection over to grpc-js. `onSession` is called immediately, unless the client has not offered HTTP/2 in its TLS handshake. */
+export type Inject = (socket: Socket, onSession: (session: ServerHttp2Session) => void) => void
+
+/** Returns the function through which `server` receives connections. TLS, if any, must already be established. */
+export function injectorFor(server: Server): Inject {
+  const injector = server.createConnectionInjector(ServerCredentials.createInsecure())
+  const http2 = newestHttp2Server(server)
+  http2.updateSettings({ initialWindowSize: STREAM_WINDOW_BYTES })
+  return (socket, onSession) => {
+    http2.on('session', onSession)
+    injector.injectConnection(socket)
+    http2.off('session', onSession)
+  }
+}
+
+/**
+ * This is the only use of a private field of grpc-js, whose server has no option for flow control and does not expose its sessions.
+ * With the default windows, a connection uploads only 64 KiB per round trip. Owning the session and relaying each call to grpc-js
+ * avoids the field, but halves the throughput of `KV.execute` (32 callers, one node: from 3,600 to 1,900 calls per second).
+ */
+function newestHttp2Server(server: Server): Http2Server {
+  const { http2Servers } = server as unknown as { readonly http2Servers?: ReadonlyMap<Http2Server, unknown> }
+  const newest = [...(http2Servers?.keys() ?? [])].at(-1)
+  if (newest === undefined) throw new Error('this version of @grpc/grpc-js is not supported')
+  return newest
+}
