@@ -4,8 +4,8 @@ import type { Call, Seen, Workload } from './workload.ts'
 
 /** The number of recent owners that calls use. */
 const RECENT = 3
-/** The number of keys of each owner. With `ownedMax` at 1, deleting them takes several decrees. */
-const SEATS = 7
+/** The keys of each owner. They fit into the smallest batch, and with `ownedMax` at 1, deleting them takes several decrees. */
+const SEATS = 4
 
 /** What callers have observed of an owner and its keys. Moments are numbers of events, in their order. */
 interface Group {
