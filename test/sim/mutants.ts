@@ -430,8 +430,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'results of failed programs not recorded',
     'node/exec/execute.ts',
-    '  return record(term, request, number, ran, respond, context)\n}\n\nfunction read(',
-    "  if (ran.result.type === 'failed') {\n    context.answer(respond, ran.result)\n    return true\n  }\n  return record(term, request, number, ran, respond, context)\n}\n\nfunction read(",
+    '  return record(term, request, number, withMarks(',
+    "  if (ran.result.type === 'failed') {\n    context.answer(respond, ran.result)\n    return true\n  }\n  return record(term, request, number, withMarks(",
   ),
   mutant(
     'a write is refused for want of room, and made all the same',
@@ -624,8 +624,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'who waits for the parser is not redirected',
     'node/exec/executor.ts',
-    '[...this.#queue.takeAll(), ...this.#preparation.takeAll()]',
-    'this.#queue.takeAll()',
+    ', ...this.#preparation.takeAll()]',
+    ']',
   ),
   mutant('the parser gets no second job', 'node/exec/parking.ts', '    this.#underWay = null\n', ''),
   mutant('a parsed shape is still waited for', 'node/exec/parking.ts', '    this.#forget(shape, waiting)\n', ''),
@@ -668,8 +668,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'keys expire right after an outage',
     'node/exec/executor.ts',
-    'this.#host.servedMs() >= this.#options.renewalMs',
-    'this.#host.servedMs() >= 0',
+    'this.#host.servedMs() < this.#options.renewalMs',
+    'this.#host.servedMs() < 0',
   ),
   mutant(
     'a node without its storage confirms a leader',
@@ -845,7 +845,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'aborted programs write',
     changes: [
-      change('lang/program.ts', 'writes: hasAborted ? NO_WRITES : frame.writes', 'writes: frame.writes'),
+      change('lang/program.ts', 'value, writes: NO_WRITES }', 'value, writes }'),
       change(
         'node/exec/run.ts',
         "return ended({ type: 'aborted', value, reads })",
