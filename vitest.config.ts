@@ -14,7 +14,9 @@ const SLOW = [
   'test/conformance/node.test.ts',
   'client/{local,server}.test.ts',
   'client/cli/{certificates,copy}/**/*.test.ts',
+  'client/admin/prefix/*.test.ts',
   'node/conformance/**/*.test.ts',
+  'node/metrics/pages.test.ts',
   'node/store/crash.test.ts',
   'bench/**/*.test.ts',
 ]
@@ -34,7 +36,7 @@ const LONG = [
   'test/etcd/patroni.test.ts',
   'test/redis/ownership.test.ts',
   // These repeat, with many processes, what other tests check in one process.
-  'test/cluster/{following,http-admin,optimistic,transfer,watch-client}.test.ts',
+  'test/cluster/{following,http,http-admin,optimistic,tls,transfer,watch-client}.test.ts',
   'test/cluster/wrong-use-{client,disk}.test.ts',
   'test/docs/{kubernetes,shop}.test.ts',
   'test/redis/language.test.ts',

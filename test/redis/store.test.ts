@@ -4,6 +4,7 @@ import { openRedisStore } from '../../node/store/index.ts'
 import { TABLES } from '../../node/store/tables.ts'
 import { merge, type StoreFixture, withKind } from '../../node/store/testing/conformance.ts'
 import { RedisServer } from '../support/redis-server.ts'
+import { rounds } from '../support/rounds.ts'
 
 const STORE = new URL('../../node/store/', import.meta.url)
 
@@ -26,10 +27,14 @@ async function loadTests(name: string): Promise<void> {
   }
 }
 
-await withKind(['redis', () => emptyRedis()], () => loadTests('redis'))
-await withKind(['redis, read again from its log', () => emptyRedis({ checkpointsOnClose: false })], () =>
-  loadTests('redis-log'),
-)
+const KINDS = [
+  ['redis', {}],
+  ['redis, read again from its log', { checkpointsOnClose: false }],
+] as const
+
+for (const [index, [name, options]] of KINDS.slice(0, rounds(2, 1)).entries()) {
+  await withKind([name, () => emptyRedis(options)], () => loadTests(`redis-${index}`))
+}
 
 it('reads large values in small portions, because a long answer would count as none', async () => {
   await server.command('FLUSHALL')

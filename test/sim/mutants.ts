@@ -849,7 +849,7 @@ export const MUTANTS: readonly Mutant[] = [
       change(
         'node/exec/run.ts',
         "return ended({ type: 'aborted', value, reads })",
-        "return { result: { type: 'aborted', value, reads }, writes, bytes: 0 }",
+        "return { result: { type: 'aborted', value, reads }, writes: ran.writes, bytes: 0 }",
       ),
     ],
   },

@@ -47,7 +47,7 @@ describe('a simulated cluster', () => {
       changes: [{ file: 'node/core/state.ts', from: 'const fraction = (', to: 'const fraction = Math.random() || (' }],
     })
     try {
-      const options = ['--seeds', '4', '--hashes']
+      const options = ['--seeds', String(rounds(4, 1)), '--hashes']
       const [one, other] = await Promise.all([simulate(directory, options), simulate(directory, options)])
       expect(other.output).not.toBe(one.output)
     } finally {
