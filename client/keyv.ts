@@ -44,7 +44,7 @@ const CLEAR = 'entries = scan $start limit $limit; for key, value in entries { d
  * A key that the store would reject, such as a long one, is replaced by its hash. Its value is then stored as a list of the
  * original key, in JSON, and the value. Keys that look like such a hash are hashed too, so that no two keys collide.
  */
-const HASHED = /#sha256:[0-9a-f]{64}$/
+const HASHED = /#keyv-decree-sha256:[0-9a-f]{64}$/
 
 /**
  * Stores the entries of a Keyv in a cluster: `new Keyv({ store: new KeyvDecree(db) })`. Works with Keyv 5 and 6, and so with
@@ -160,7 +160,7 @@ export class KeyvDecree {
   readonly #stored = (key: string): string => {
     const plain = this.#start + key
     if (plain.isWellFormed() && keyProblem(plain) === undefined && !HASHED.test(plain)) return plain
-    return `${this.#start}#sha256:${createHash('sha256').update(JSON.stringify(key)).digest('hex')}`
+    return `${this.#start}#keyv-decree-sha256:${createHash('sha256').update(JSON.stringify(key)).digest('hex')}`
   }
 }
 

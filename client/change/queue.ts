@@ -179,8 +179,10 @@ class ChangeQueue {
       return this.#succeed(made, { value, revision: isAbsent ? 0n : BigInt(answer.value.revision) })
     } catch (thrown) {
       const error = DecreeError.from(thrown)
-      last.wish.reject(error)
       const others = made.slice(0, -1)
+      // An owner of many keys cannot be deleted and created again in one transaction, so the call gets another one.
+      if (error.code === 'limit_exceeded' && recreates(made, state.revision)) this.#enqueue(last.wish)
+      else last.wish.reject(error)
       // Only the last value is at fault, so the values before it are written.
       if (isAboutTheProgram(error.code)) return this.#write(others, state)
       for (const { wish } of others) wish.reject(error)
@@ -191,7 +193,7 @@ class ChangeQueue {
   #commit(made: readonly ComputedValue[], seen: bigint, value: WireValue): Promise<ProgramResult> {
     const request = this.#requestOf(made.map(({ wish }) => wish))
     const ttl = lastTtl(made, seen > 0n)
-    const start = seen > 0n && made.slice(0, -1).some((each) => isNull(each.value)) ? CHECK_AND_DELETE : CHECK
+    const start = recreates(made, seen) ? CHECK_AND_DELETE : CHECK
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
     const write = (text: string) => request(programOf(text, given))
     if (ttl === null) return write(`${start}put $key $value;`)
@@ -265,6 +267,11 @@ async function make(wish: PendingChange, before: WireValue): Promise<ComputedVal
     wish.reject(error)
     return null
   }
+}
+
+/** Whether the batch deletes the stored key before its last write. */
+function recreates(made: readonly ComputedValue[], revision: bigint): boolean {
+  return revision > 0n && made.slice(0, -1).some(({ value }) => isNull(value))
 }
 
 /** The `ttlMs` of the last value, as if all had been written one after the other. `exists`: whether the key exists now. */

@@ -49,12 +49,8 @@ export class Codec<T> {
     const encoded = await encodeBy(this.#schema, full, value)
     if (encoded === null) return null
     const read = await this.#readBack(full, encoded)
-    // A schema may normalize a value, for example by trimming it, but the result must be stable.
-    if (!isDeepStrictEqual(read, value)) {
-      const again = await this.#readBack(full, await encodeBy(this.#schema, full, read))
-      if (!isDeepStrictEqual(again, read)) {
-        throw unreadable(full, 'the schema changes it each time it is validated; use a codec, or add an encode method')
-      }
+    if (!isDeepStrictEqual(read, value) && (await this.#compounds(full, value, read))) {
+      throw unreadable(full, 'the schema changes it each time it is validated; use a codec, or add an encode method')
     }
     return replaced === null ? encoded : this.#keepUnknownFields(full, replaced, encoded, read)
   }
@@ -101,6 +97,17 @@ export class Codec<T> {
     return decodeBy(this.#schema, full, stored, (issues, cause) =>
       unreadable(full, `${issues}; use a codec for types that the store does not preserve`, cause),
     )
+  }
+
+  /** Whether the schema has a transform that every read and write applies again. `read`: what `value` became after one write. */
+  async #compounds(full: string, value: T, read: T): Promise<boolean> {
+    const encodedAgain = await encodeBy(this.#schema, full, read)
+    // A schema may normalize a value, for example by trimming it.
+    if (isDeepStrictEqual(await this.#readBack(full, encodedAgain), read)) return false
+    // Its output may vary, for example with the time.
+    if (!isDeepStrictEqual(await this.#readBack(full, await encodeBy(this.#schema, full, value)), read)) return false
+    // Only writes may change the value, for example by counting them.
+    return !isDeepStrictEqual(await this.#readBack(full, encodedAgain), asStored(encodedAgain))
   }
 
   async #keepUnknownFields(full: string, replaced: Value, encoded: Input, read: T): Promise<Input> {

@@ -182,6 +182,20 @@ describe('a collection', () => {
     expect(await things.get('a')).toEqual({ name: 'Ann', count: 5n })
   })
 
+  test('accepts codecs that stamp, count or attach functions', async () => {
+    const Stored = z.object({ n: z.number() })
+    let clock = 0
+    const schemas = [
+      z.codec(Stored, z.any(), { decode: (stored) => stored, encode: () => ({ n: ++clock }) }),
+      z.codec(Stored, z.any(), { decode: (stored) => stored, encode: ({ n }) => ({ n: n + 1 }) }),
+      z.codec(Stored, z.any(), { decode: ({ n }) => ({ n, twice: () => 2 * n }), encode: () => ({ n: 1 }) }),
+    ]
+    for (const schema of schemas) {
+      await db.collection('stamped/', schema).put('a', { n: 0 })
+      expect(await db.get('stamped/a')).toEqual({ n: 1 })
+    }
+  })
+
   describe('keeps the fields that its schema does not know', () => {
     const Item = z.object({ id: z.number() })
     const Order = z.object({ note: z.string().optional(), to: z.object({ city: z.string() }), items: z.array(Item) })

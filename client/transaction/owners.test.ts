@@ -112,3 +112,12 @@ test.each([undefined, 600_000])('changes that share a write delete the keys of a
   await Promise.all([db.change('o', () => 1), db.change('o', () => null), db.change('o', () => 2, { ttlMs })])
   expect(await db.getMany(['o', 'a', 'b'])).toEqual(new Map([['o', 2]]))
 })
+
+test('changes that delete an owner of many keys and create it again do not share a write', async () => {
+  await fill()
+  for (let from = 0; from < 5_000; from += 1_000) {
+    await db.run('for n in range($from, $from + 1000) { put ("many/" + str(n)) 1 ttl "o"; }', { from })
+  }
+  await Promise.all([db.change('o', () => 1), db.change('o', () => null), db.change('o', () => 2)])
+  expect(await db.getMany(['o', 'many/0', 'many/4999'])).toEqual(new Map([['o', 2]]))
+})

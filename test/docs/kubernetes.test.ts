@@ -59,7 +59,7 @@ const GRACE_MS = (pod?.terminationGracePeriodSeconds ?? 30) * 1_000
 
 describe('the manifests keep a majority running:', () => {
   it('only evictions replace pods, and one at a time', () => {
-    expect(set.spec?.updateStrategy).toEqual({ type: 'OnDelete' })
+    expect(set.spec?.updateStrategy).toEqual({ type: 'OnDelete', rollingUpdate: null })
     expect(resources).toContainEqual(
       expect.objectContaining({
         kind: 'PodDisruptionBudget',

@@ -85,12 +85,16 @@ it('the last backup before a loss of data is kept, and a backup dated in the fut
     await server.stop()
     server = await start()
     await save(nameOf(2), 'put "a" 1; put "b" 1;')
+    await save(nameOf(2.5), '')
     await save(nameOf(3), 'put "c" 1;')
+    writeFileSync(join(directory, nameOf(-1)), 'unreadable')
     await save(future, 'delete "b"; delete "c";')
     expect(readSeries(directory)).toMatchObject({ latestMs: expect.toSatisfy((ms: number) => ms < nowMs), future: 1 })
     const { value } = await backUpRegularly(async () => access, directory, { everyMs: HOUR_MS, keep: 1 }).next()
     expect(value).toMatchObject({ deleted: 2, warning: expect.stringContaining(`${nameOf(3)} (3 entries)`) })
-    expect(readdirSync(directory)).toEqual(expect.arrayContaining([nameOf(1), nameOf(3), future]))
+    expect(readdirSync(directory)).toEqual(
+      expect.arrayContaining([nameOf(-1), nameOf(1), nameOf(2), nameOf(3), future]),
+    )
   } finally {
     await server.stop()
     rmSync(directory, { recursive: true })

@@ -34,20 +34,34 @@ export class LossDetector {
     return `data may have been lost: compared with ${name}, the new backup ${loss}; the earlier backup is kept`
   }
 
-  /** The outdated backups that the next remaining backup can replace. Both lists begin with the latest backup. */
+  /**
+   * The outdated backups that the next remaining backup can replace. Both lists begin with the latest backup. The first backup
+   * after a loss stays too: it is the evidence that protects the one before it, even when the cluster has grown again.
+   */
   async replaceable(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
     const due = new Set(outdated)
     const remaining: number[] = []
     const found: number[] = []
-    for (const ms of times) (due.has(ms) && (await this.#isReplaced(ms, remaining)) ? found : remaining).push(ms)
+    for (const [index, ms] of times.entries()) {
+      const mayGo =
+        due.has(ms) && (await this.#isReplaced(ms, remaining)) && !(await this.#followsLoss(ms, times[index + 1]))
+      if (mayGo) found.push(ms)
+      else remaining.push(ms)
+    }
     const known = new Set(remaining)
     for (const ms of this.#summaries.keys()) if (!known.has(ms)) this.#summaries.delete(ms)
     return found
   }
 
+  async #followsLoss(ms: number, earlierMs: number | undefined): Promise<boolean> {
+    const later = await this.#summaryOf(ms)
+    const earlier = earlierMs === undefined ? undefined : await this.#summaryOf(earlierMs)
+    return earlier !== undefined && later !== undefined && describeLoss(earlier, later) !== undefined
+  }
+
   async #isReplaced(ms: number, laterTimes: readonly number[]): Promise<boolean> {
     const earlier = await this.#summaryOf(ms)
-    if (earlier === undefined) return true
+    if (earlier === undefined) return false
     for (const laterMs of laterTimes.toReversed()) {
       const later = await this.#summaryOf(laterMs)
       if (later !== undefined) return describeLoss(earlier, later) === undefined
@@ -55,7 +69,7 @@ export class LossDetector {
     return false
   }
 
-  /** Undefined if the file cannot be restored. Such a file is not worth keeping, and replaces no other backup. */
+  /** Undefined if the file cannot be read. The failure may pass, so the file is kept, but it replaces no other backup. */
   async #summaryOf(ms: number): Promise<Summary | undefined> {
     if (this.#summaries.has(ms)) return this.#summaries.get(ms)
     try {

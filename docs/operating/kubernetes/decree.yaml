@@ -38,6 +38,8 @@ spec:
   # restart.sh replaces the pods by evicting them instead, which respects the PodDisruptionBudget.
   updateStrategy:
     type: OnDelete
+    # Removes the default that Kubernetes added to a StatefulSet from an earlier manifest, which would conflict with OnDelete.
+    rollingUpdate: null
   # During a restart, a node has this time to catch up before the next one stops.
   minReadySeconds: 10
   selector:
