@@ -29,6 +29,8 @@ const PART = 500
 const NO_READS = { reads: false }
 
 const SET = 'for key, item in $items { put key item[0] ttl item[1]; }'
+/** `$items` adds three levels of nesting, which the deepest values cannot afford. `inParts` then ends up with this program. */
+const SET_ONE = 'put $key $value ttl $ttl;'
 /** A key whose time has passed exists until the cluster deletes it, but Keyv's `get` no longer returns it. */
 const HAS = 'return exists $key && (expires $key == null || expires $key >= now());'
 const DELETE = `
@@ -97,13 +99,15 @@ export class KeyvDecree {
     const rows = items.map(({ key, value, ttl }) => {
       const stored = this.#stored(key)
       // An entry with a negative ttl has expired already.
-      if (ttl !== undefined && ttl < 0) return [stored, [null, null]]
+      if (ttl !== undefined && ttl < 0) return [stored, [null, null]] as const
       // The store rejects a longer time. Keyv still hides the entry when it expires, because the value contains that time.
       const ttlMs = ttl && ttl <= TTL_MS_MAX ? Math.ceil(ttl) : null
-      return [stored, [HASHED.test(stored) ? [JSON.stringify(key), value] : value, ttlMs]]
+      return [stored, [HASHED.test(stored) ? [JSON.stringify(key), value] : value, ttlMs]] as const
     })
     await inParts(rows, async (part) => {
-      await this.#db.run(SET, { items: part as never }, NO_READS)
+      const [key, [value, ttl] = []] = part[0] ?? []
+      if (part.length === 1) await this.#db.run(SET_ONE, { key, value, ttl } as never, NO_READS)
+      else await this.#db.run(SET, { items: part as never }, NO_READS)
       return []
     })
     return items.map(() => true)

@@ -7,7 +7,6 @@ import type { Ask, Request } from '../program/requests.ts'
 import { checkTtl } from '../program/ttl.ts'
 import { onAbort } from '../session/cancellation.ts'
 import { encodeValue } from '../value.ts'
-import { listValue } from '../wire/parts.ts'
 import { countedBytes } from '../wire/size.ts'
 import type { ExpiryOptions, LoadEntries, LoadEntry, LoadOptions, LoadProgress } from './options.ts'
 import type { Item } from './part.ts'
@@ -44,7 +43,7 @@ export async function load(
       if (end !== null && end - Date.now() > TTL_MS_MAX) {
         throw invalid('the entry expires in more than 10 years; without a time, it never does')
       }
-      const pair = listValue([encodeValue(key, 'the key'), encoded])
+      const pair = [encodeValue(key, 'the key'), encoded] as const
       return { index, entry, pair, bytes: countedBytes(encoded), expiresMs: end }
     } catch (error) {
       writer.reject(DecreeError.from(error), entry, index)

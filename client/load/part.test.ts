@@ -4,7 +4,7 @@ import { halves, type Part, without } from './part.ts'
 
 /** Entries at these places, in the given range. */
 function part(from: number, to: number, ...places: readonly number[]): Part {
-  const pair = encodeValue(null, '')
+  const pair = [encodeValue('k', ''), encodeValue(1, '')] as const
   return {
     range: [from, to],
     items: places.map((index) => ({ index, entry: ['k', 1], pair, expiresMs: null, bytes: 1 })),

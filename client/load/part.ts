@@ -1,4 +1,4 @@
-import type { WireValue } from '../../proto/wire/wire-value.ts'
+import { type Row, type Statements, withRows } from '../program/deep-rows.ts'
 import { encodeValue } from '../value.ts'
 import { listValue } from '../wire/parts.ts'
 import type { LoadEntry } from './options.ts'
@@ -8,8 +8,8 @@ export interface Item {
   /** The place of the entry in the source, from 0. */
   readonly index: number
   readonly entry: LoadEntry
-  /** The list of key and value. */
-  readonly pair: WireValue
+  /** The encoded key and value. */
+  readonly pair: Row
   /** Estimated size of the value, rather too high than too low. */
   readonly bytes: number
   /** In ms since 1970; null: never. */
@@ -53,9 +53,7 @@ export function without({ range: [from, to], items }: Part, ranges: readonly Ran
 }
 
 /** The statements that write the entries of a part, and their parameters. */
-export interface Puts {
-  readonly text: string
-  readonly parameters: Readonly<Record<string, WireValue>>
+export interface Puts extends Statements {
   /** Whether there is a `ttl`, which older servers do not know. */
   readonly usesTtl: boolean
 }
@@ -82,11 +80,12 @@ export const RETURN_EXPIRED = 'return expired;'
 
 /** `ttlMs`: that of all entries. */
 export function putsOf(items: readonly Item[], ttlMs?: number): Puts {
-  const entries = listValue(items.map(({ pair }) => pair))
-  if (ttlMs !== undefined) {
-    return { text: TIMED_PUTS, parameters: { entries, ttl: encodeValue(ttlMs, 'ttlMs') }, usesTtl: true }
+  const rows = items.map(({ pair }) => pair)
+  const puts = (statements: string, more: Puts['parameters']): Puts => {
+    const { text, parameters } = withRows(statements, 'entries', rows)
+    return { text, parameters: { ...parameters, ...more }, usesTtl: statements !== PUTS }
   }
-  if (items.every(({ expiresMs }) => expiresMs === null)) return { text: PUTS, parameters: { entries }, usesTtl: false }
-  const ends = listValue(items.map(({ expiresMs }) => encodeValue(expiresMs, 'ends')))
-  return { text: EXPIRING_PUTS, parameters: { entries, ends }, usesTtl: true }
+  if (ttlMs !== undefined) return puts(TIMED_PUTS, { ttl: encodeValue(ttlMs, 'ttlMs') })
+  if (items.every(({ expiresMs }) => expiresMs === null)) return puts(PUTS, {})
+  return puts(EXPIRING_PUTS, { ends: listValue(items.map(({ expiresMs }) => encodeValue(expiresMs, 'ends'))) })
 }

@@ -44,14 +44,40 @@ export function listOf(value: WireValue | undefined): readonly WireValue[] {
   return items
 }
 
+/** Encoded values by key. */
+export type Reads = ReadonlyMap<string, WireValue | undefined>
+
+/**
+ * The encoded values in the `reads` of a result, by key. The deepest values can only be returned there, because a list or map
+ * around them would exceed the limit on nesting.
+ */
+export function readsOf(answer: ProgramResult): Reads {
+  return new Map(answer.value.reads.map(({ key, value }) => [key, value]))
+}
+
+/** The state of the store that a read saw. */
+export interface State {
+  /** The state includes every transaction up to this revision. */
+  readonly at: bigint
+  /** Whether it includes no later transaction. Only exact states are equal if their revisions are. */
+  readonly isExact: boolean
+}
+
+/**
+ * The state that a read-only program of this library saw. On PostgreSQL, transactions do not commit in the order of their
+ * revisions. That engine marks a state that is not exact by the presence of `notes`, which these programs otherwise lack.
+ */
+export function stateOf(answer: ProgramResult): State {
+  if (answer.$case !== 'committed') throw unexpected('a read')
+  return { at: BigInt(answer.value.revision), isExact: answer.value.notes === undefined }
+}
+
 /** A key's value as encoded on the wire, where ints and floats differ. */
-export interface StoredValue {
+export interface StoredValue extends State {
   /** Undefined if the key does not exist. */
   readonly value: WireValue | undefined
   /** The revision of the key's last write; 0 if the key does not exist. */
   readonly revision: bigint
-  /** The revision of the state in which the key was read. */
-  readonly at: bigint
 }
 
 const READ = 'get $key; return revision $key;'
@@ -60,8 +86,8 @@ const READ = 'get $key; return revision $key;'
 export async function readKey(request: Request, key: WireValue): Promise<StoredValue> {
   const answer = await request(programOf(READ, { key }, false))
   const revision = asInt(answer.value.value)
-  if (answer.$case !== 'committed' || revision === undefined) throw unexpected('a read')
-  return { value: answer.value.reads[0]?.value, revision, at: BigInt(answer.value.revision) }
+  if (revision === undefined) throw unexpected('a read')
+  return { value: answer.value.reads[0]?.value, revision, ...stateOf(answer) }
 }
 
 /**

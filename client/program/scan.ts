@@ -6,7 +6,7 @@ import type { CallOptions, ProgramResult } from '../session/call.ts'
 import { checkText, decodeValue, encodeValue, type Value } from '../value.ts'
 import { asInt, asString } from '../wire/parts.ts'
 import { countedBytes } from '../wire/size.ts'
-import { listOf, needing, programOf, type Request, unexpected } from './requests.ts'
+import { listOf, needing, programOf, type Request, readsOf, type State, stateOf, unexpected } from './requests.ts'
 import { withJson } from './result.ts'
 
 /** An entry of a scan. `revision` is that of the transaction that last wrote the key. */
@@ -63,13 +63,11 @@ export interface FoundEntry {
  * Consecutive entries of a range after the key `after`, all from one state of the store. Fewer than `asked` only at
  * the end of the range.
  */
-export interface Page {
+export interface Page extends State {
   readonly after: string | null
   /** How many entries were asked for. */
   readonly asked: number
   readonly entries: readonly FoundEntry[]
-  /** The revision of that state. */
-  readonly at: bigint
 }
 
 /** Whether the range needs the parts of a scan that came last into the language. */
@@ -155,7 +153,8 @@ export async function* scanPages(
     const parameters = { prefix: encodeValue(prefix, 'prefix'), ...bounds, after: encodeValue(after, 'after') }
     let answer: ProgramResult
     try {
-      const page = request(programOf(program, { ...parameters, limit: encodeValue(asked, 'limit') }))
+      const omitReads = program === text
+      const page = request(programOf(program, { ...parameters, limit: encodeValue(asked, 'limit') }, omitReads))
       answer = await (isBounded(range) ? needing('scans with from, to or reverse', page) : page)
     } catch (error) {
       if (!(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
@@ -169,8 +168,7 @@ export async function* scanPages(
       continue
     }
     const entries = entriesOf(answer)
-    if (answer.$case !== 'committed') throw unexpected('a scan')
-    yield { after, asked, entries, at: BigInt(answer.value.revision) }
+    yield { after, asked, entries, ...stateOf(answer) }
     const last = entries.at(-1)
     if (last === undefined || entries.length < asked) return
     after = last.key
@@ -188,7 +186,7 @@ function fittingOf(entries: readonly FoundEntry[]): number {
 
 function entriesOf(answer: ProgramResult): readonly FoundEntry[] {
   const [found, revisions, ends] = listOf(answer.value.value)
-  const reads = new Map(answer.value.reads.map(({ key, value }) => [key, value]))
+  const reads = readsOf(answer)
   const numbers = listOf(revisions)
   const times = ends === undefined ? [] : listOf(ends)
   return listOf(found).map((pair, index) => {

@@ -153,8 +153,9 @@ export class Attempt implements Transaction {
   }
 
   async #read(key: string): Promise<FoundEntry> {
-    const { value = NULL_VALUE, revision, at } = await readKey(this.#request, encodeValue(key, '$key'))
-    if (!(await this.reads.addKey(key, { revision, at }))) throw this.#conflict()
+    const stored = await this.reads.addKey(key, () => readKey(this.#request, encodeValue(key, '$key')))
+    if (stored === null) throw this.#conflict()
+    const { value = NULL_VALUE, revision } = stored
     // A view would keep the responses to other calls in memory for as long as the transaction runs.
     const entry = { key, value: unshared(value), revision }
     this.#held.set(key, entry)
@@ -172,10 +173,10 @@ export class Attempt implements Transaction {
   ): AsyncGenerator<Found, void, undefined> {
     const { from = null, to = null, reverse = false, keysOnly } = range
     for (let rest = range; ; rest = { ...rest, limit: 2 * rest.limit }) {
-      for await (const { after, asked, entries, at } of scanPages(this.#request, prefix, rest)) {
+      for await (const page of scanPages(this.#request, prefix, rest)) {
+        const { after, asked, entries } = page
         const last = entries.length === asked ? (entries.at(-1)?.key ?? null) : null
-        const read = { prefix, from, to, reverse, after, count: entries.length, last, at }
-        if (!(await this.reads.addRange(read))) throw this.#conflict()
+        if (!(await this.reads.addRange({ prefix, from, to, reverse, after, last }, page))) throw this.#conflict()
         const deleted = await this.#deletedWithOwners(entries, earlier)
         for (const entry of entries) {
           if (!keysOnly) this.#held.set(entry.key, entry)

@@ -1,11 +1,11 @@
-import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
+import { type Row, withRows } from '../program/deep-rows.ts'
 import { programOf, type Request, unexpected } from '../program/requests.ts'
 import { keepingExpiry, keepingPuts, needingTtl } from '../program/ttl.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { decodeValue, encodeValue } from '../value.ts'
-import { isNull, listValue } from '../wire/parts.ts'
+import { isNull } from '../wire/parts.ts'
 import type { ReadSet } from './read-set.ts'
 import type { Write } from './write-set.ts'
 
@@ -41,9 +41,9 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
 
 /** `keeping`: writes the keys that keep their expiry; empty: none does. */
 function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKept = (_key: string) => keeping !== '') {
-  const lasting: WireValue[] = []
-  const kept: WireValue[] = []
-  const timed: WireValue[] = []
+  const lasting: Row[] = []
+  const kept: Row[] = []
+  const timed: Row[] = []
   const keeps = writes.some(({ ttlMs }) => ttlMs === undefined)
   const deleted = new Set<string>()
   for (const { key: name, value, ttlMs } of writes) {
@@ -51,17 +51,19 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
     // A delete also removes owned keys, so it stays in order with the puts that keep an owner. So does a put after it.
     const staysInOrder = keeps && deleted.has(name)
     const key = encodeValue(name, 'key')
-    if (typeof ttlMs === 'number') timed.push(listValue([key, value, encodeValue(ttlMs, 'ttlMs')]))
-    else if ((ttlMs === undefined || staysInOrder) && isKept(name)) kept.push(listValue([key, value]))
-    else lasting.push(listValue([key, value]))
+    if (typeof ttlMs === 'number') timed.push([key, value, encodeValue(ttlMs, 'ttlMs')])
+    else if ((ttlMs === undefined || staysInOrder) && isKept(name)) kept.push([key, value])
+    else lasting.push([key, value])
   }
   // Servers that do not know `ttl` and `expires` accept the program without these parts.
-  return programOf(`${reads.text}${LASTING}${kept.length > 0 ? keeping : ''}${timed.length > 0 ? TIMED : ''}`, {
-    ...reads.parameters,
-    lasting: listValue(lasting),
-    ...(kept.length > 0 ? { kept: listValue(kept) } : {}),
-    ...(timed.length > 0 ? { timed: listValue(timed) } : {}),
-  })
+  const parts = [
+    reads,
+    withRows(LASTING, 'lasting', lasting),
+    ...(kept.length > 0 ? [withRows(keeping, 'kept', kept)] : []),
+    ...(timed.length > 0 ? [withRows(TIMED, 'timed', timed)] : []),
+  ]
+  const parameters = Object.fromEntries(parts.flatMap((part) => Object.entries(part.parameters)))
+  return programOf(parts.map(({ text }) => text).join(''), parameters)
 }
 
 /** Which of the keys that keep their expiry have one. */

@@ -1,4 +1,5 @@
-import { programOf, type Request, type StoredValue } from '../program/requests.ts'
+import { programOf, type Request, type State, type StoredValue, stateOf } from '../program/requests.ts'
+import type { Page } from '../program/scan.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { encodeValue } from '../value.ts'
 import { asString } from '../wire/parts.ts'
@@ -15,6 +16,8 @@ interface RangeRead {
   /** The last key, if more entries may follow it; otherwise null. */
   readonly last: string | null
   readonly at: bigint
+  /** The revisions above `at` that the page contained, by key. Only a state that is not exact has any. */
+  readonly later: Readonly<Record<string, bigint>>
 }
 
 type Committed = Extract<ProgramResult, { readonly $case: 'committed' }>
@@ -29,7 +32,7 @@ for range in $ranges {
   ${scan}
   if len(entries) != range.count { abort range.prefix; }
   if range.last != null && entries[range.count - 1][0] != range.last { abort range.prefix; }
-  for key, value in entries { if revision key > range.at { abort key; } }
+  for key, value in entries { if revision key > range.at { if revision key != range.later[key] { abort key; } } }
 }
 `
 const CHECK = checkBy('entries = scan (range.prefix) after (range.after) limit (range.limit);')
@@ -44,8 +47,8 @@ const CHECK_WITH_BOUNDS = checkBy(`
 `)
 
 /**
- * All reads of a transaction, which must show one state of the store. A read of a newer state is added only if a check
- * proves that all earlier reads are still valid in a newer state.
+ * All reads of a transaction, which must show one state of the store. A read that may be of another state is accepted only
+ * after a check has proved that all reads are valid in the current state.
  */
 export class ReadSet {
   /** The key or prefix where a change was found; empty if there is none. */
@@ -53,8 +56,11 @@ export class ReadSet {
   readonly #request: Request
   readonly #keys = new Map<string, bigint>()
   readonly #ranges: RangeRead[] = []
-  /** The revision of the state that all reads show; null before the first read. */
-  #at: bigint | null = null
+  /** The state that all accepted reads show; null before the first read. */
+  #state: State | null = null
+  /** The number of reads that were added, and the number that the last successful check covered. */
+  #added = 0
+  #checked = 0
   /** Reads are added one at a time. */
   #turn: Promise<unknown> = Promise.resolve()
 
@@ -62,26 +68,24 @@ export class ReadSet {
     this.#request = request
   }
 
-  /**
-   * Adds a key. `revision` is that of its last write, or 0 if the key is absent; `at` is that of the state. Returns false if
-   * something that was read has changed.
-   */
-  addKey(key: string, { revision, at }: Pick<StoredValue, 'revision' | 'at'>): Promise<boolean> {
-    return this.#inTurn(() => {
-      this.#keys.set(key, revision)
-      // The key was last written before the state `#at`, so its value is the same there. For an absent key this is
-      // unknown, because it may have been deleted since.
-      const isOlder = this.#at !== null && at > this.#at && revision > 0n && revision <= this.#at
-      return isOlder ? true : this.#include(at)
-    })
+  /** Reads a key with `read`, and adds it. Returns null if something that was read has changed. */
+  async addKey(key: string, read: () => Promise<StoredValue>): Promise<StoredValue | null> {
+    const before = this.#state
+    const stored = await read()
+    const { revision, at, isExact } = stored
+    this.#keys.set(key, revision)
+    // If the read came after the common state, and the key was last written before that state, its value is the same there.
+    // For an absent key this is unknown, because it may have been deleted since.
+    const isOlder = (state: State) =>
+      (state === before || (state.isExact && at > state.at)) && revision > 0n && revision <= state.at
+    return (await this.#accept({ at, isExact }, isOlder)) ? stored : null
   }
 
-  /** Returns false if something that was read has changed. */
-  addRange(range: RangeRead): Promise<boolean> {
-    return this.#inTurn(() => {
-      this.#ranges.push(range)
-      return this.#include(range.at)
-    })
+  /** Adds a page of a scan. Returns false if something that was read has changed. */
+  addRange(range: Omit<RangeRead, 'count' | 'at' | 'later'>, { entries, at, isExact }: Page): Promise<boolean> {
+    const later = entries.filter(({ revision }) => revision > at).map(({ key, revision }) => [key, revision] as const)
+    this.#ranges.push({ ...range, count: entries.length, at, later: Object.fromEntries(later) })
+    return this.#accept({ at, isExact }, () => false)
   }
 
   /** The program that checks all reads: the text, with which others can begin, and its parameters. */
@@ -97,14 +101,24 @@ export class ReadSet {
     }
   }
 
-  async #include(at: bigint): Promise<boolean> {
-    this.#at ??= at
-    if (at === this.#at) return true
-    const { text, parameters } = this.check
-    const answer = await this.#request(programOf(text, parameters))
-    if (!this.isUnchanged(answer)) return false
-    this.#at = BigInt(answer.value.revision)
-    return true
+  /** Decides on the read that was just added. `isValidIn` tells whether it is known to be valid in another state. */
+  #accept(seen: State, isValidIn: (state: State) => boolean): Promise<boolean> {
+    this.#added += 1
+    const number = this.#added
+    return this.#inTurn(async () => {
+      this.#state ??= seen
+      const state = this.#state
+      const isSame = state === seen || (state.isExact && seen.isExact && state.at === seen.at)
+      if (isSame || number <= this.#checked || isValidIn(state)) return true
+      // The check also covers the reads that are waiting for their turn.
+      const covered = this.#added
+      const { text, parameters } = this.check
+      const answer = await this.#request(programOf(text, parameters))
+      if (!this.isUnchanged(answer)) return false
+      this.#state = stateOf(answer)
+      this.#checked = covered
+      return true
+    })
   }
 
   /** Whether a program that begins with `check` found all reads unchanged. */

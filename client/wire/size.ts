@@ -24,6 +24,25 @@ function count(reader: ValueReader, depth: number): number {
   return bytes
 }
 
+/** Whether some part of the value has more than `levels` lists and maps around it. */
+export function isDeeperThan(levels: number, wire: WireValue): boolean {
+  return hasPartBelow(levels, new ValueReader(wire), 0)
+}
+
+function hasPartBelow(levels: number, reader: ValueReader, depth: number): boolean {
+  if (depth > levels) return true
+  const kind = reader.kind(depth)
+  if (kind !== ValueTag.list && kind !== ValueTag.map) return false
+  const { start, end } = reader
+  // Each level takes at least four bytes, so small parts need not be visited.
+  if (end - start < 4 * (levels - depth)) return false
+  for (let at = reader.item(start, end); at > 0; at = reader.item(at, end)) {
+    if (kind === ValueTag.map) reader.pair()
+    if (hasPartBelow(levels, reader, depth + 1)) return true
+  }
+  return false
+}
+
 const SCALAR_BYTES = 12
 const HEADER_BYTES = 10
 const ITEM_BYTES = 6

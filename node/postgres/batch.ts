@@ -126,6 +126,8 @@ class Batch {
   readonly #ids = new Ids()
   /** The session of a restore that is under way. */
   #restoring: unknown = null
+  /** Set if the batch sees every transaction up to this revision, and possibly some later ones. */
+  #seenAtLeast: number | undefined
 
   /** `isAtOnce`: the transaction is committed before the programs run, which is enough if they only read what it fetched. */
   constructor(connection: Connection, options: BatchOptions, isAtOnce: boolean) {
@@ -141,7 +143,19 @@ class Batch {
     const left = await this.#execute(term, works, tasks)
     if (!this.#isAtOnce) await this.#end(term)
     const answers = [...term.layers.building.answers, ...term.reads.takeAll(), ...this.#certain]
-    return { answers, left, tokens: term.tokens, hasWritten: term.layers.building.entries.size > 0 }
+    const readers = new Set(works.flatMap(({ program, respond }) => (program?.canWrite === false ? [respond] : [])))
+    const marked = answers.map((answer) => (readers.has(answer.respond) ? this.#marked(answer) : answer))
+    return { answers: marked, left, tokens: term.tokens, hasWritten: term.layers.building.entries.size > 0 }
+  }
+
+  /**
+   * Transactions commit in another order than that of their revisions, so a snapshot may match no revision. The result of a
+   * read then has a lower bound as its revision, and is marked by `notes`, which may be empty. See `stateOf` in the client.
+   */
+  #marked(answer: HeldResponse): HeldResponse {
+    const { respond, response } = answer
+    if (this.#seenAtLeast === undefined || response.type !== 'committed') return answer
+    return { respond, response: { ...response, revision: this.#seenAtLeast, notes: response.notes ?? [] } }
   }
 
   /** Returns the requests that did not fit. */
@@ -233,6 +247,9 @@ class Batch {
     this.#view.timeMs = Number(row?.ms)
     const revision = Number(row?.revision) - 1
     this.#view.revision = mayWrite ? revision : Math.max(revision, this.#options.ended)
+    if (row?.xmin === undefined) return
+    const seen = Math.max(Number(row.xmin) - 1, this.#options.ended)
+    if (mayWrite || seen < Number(row.xmax) - 1) this.#seenAtLeast = seen
   }
 
   async #fetch({ keys, sessions, scans }: Wanted): Promise<void> {

@@ -66,6 +66,9 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   const now = millisecondsOf('statement_timestamp()')
   const isOldTombstone = `expires <= ${now} AND value IS NULL`
   const reading = `current_setting('default_transaction_read_only') = 'on' AS reading`
+  const snapshot = ['xmin', 'xmax']
+    .map((bound) => `(base + pg_snapshot_${bound}(pg_current_snapshot())::text::int8) * ${revisions} AS ${bound}`)
+    .join(', ')
   return {
     create: [
       ...(isPostgres ? ['BEGIN', `SELECT pg_advisory_xact_lock(${LOCK})`] : []),
@@ -158,11 +161,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     takeTurn: onlyPostgres(`LOCK TABLE ${name('turn')} IN EXCLUSIVE MODE`),
     /**
      * Returns `store`, `restoring`, `ms`, the server's time, `revision`, a new number for this transaction, and `reading`, whether
-     * the server has become read-only.
+     * the server has become read-only. On PostgreSQL, `xmin` and `xmax` are the bounds of the snapshot, as revisions.
      */
     head: prepared(
       isPostgres
-        ? `SELECT ${ms}, store, ${reading}, restoring, (base + pg_current_xact_id()::text::int8) * ${revisions} + ${first} AS revision FROM ${meta}`
+        ? `SELECT ${ms}, store, ${reading}, restoring, ${snapshot}, (base + pg_current_xact_id()::text::int8) * ${revisions} + ${first} AS revision FROM ${meta}`
         : // YugabyteDB caches numbers of the sequence in each connection, so `nextval` can be behind `base`.
           `UPDATE ${meta} SET base = greatest(base + 1, nextval(${literal(sequence)})) WHERE id = 1
             RETURNING ${ms}, store, restoring, base * ${revisions} + ${first} AS revision`,
@@ -170,7 +173,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /** The same, but all transactions with revisions below `revision` have ended, and this one sees them. */
     readingHead: prepared(
       isPostgres
-        ? `SELECT ${ms}, store, ${reading}, restoring, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision
+        ? `SELECT ${ms}, store, ${reading}, restoring, ${snapshot}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision
             FROM ${meta} WHERE id = 1`
         : `SELECT ${ms}, store, restoring, (base + 1) * ${revisions} AS revision FROM ${meta} WHERE id = 1`,
     ),

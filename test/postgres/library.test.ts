@@ -1,8 +1,8 @@
 import { Client } from 'pg'
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { restoreBackup } from '../../client/admin/backup/restore.ts'
 import { openOwned } from '../../client/in-process/channel.ts'
-import type { Database } from '../../client/index.ts'
+import type { Database, Transaction } from '../../client/index.ts'
 import { connectPostgres, type PostgresOptions } from '../../client/postgres.ts'
 import { dialEngine } from '../../client/postgres-engine.ts'
 import { encodeValue } from '../../client/value.ts'
@@ -170,6 +170,60 @@ describe('a store in PostgreSQL', () => {
     } finally {
       await stranger.end()
     }
+  })
+
+  describe('while an older transaction of the store is open, transact', () => {
+    /** Creates a store with the accounts `a` and `c`, whose read revisions no longer advance. */
+    async function stalled(): Promise<Database> {
+      const [db] = await connections(1)
+      const older = new Client(server.url())
+      await older.connect()
+      onTestFinished(() => older.end())
+      await db!.run('put "a" 100; put "c" 0;')
+      // With a lock on `meta`, the transaction counts as one of the store.
+      await older.query(`BEGIN; SELECT pg_current_xact_id() FROM "store ${schemas}".meta`)
+      return db!
+    }
+    const get = async (tx: Transaction, key: string) => Number(await tx.get(key))
+    const scan = async (tx: Transaction, prefix: string) => {
+      let sum = 0
+      for await (const { value } of tx.scan(prefix)) sum += Number(value)
+      return sum
+    }
+
+    test.each([
+      ['a key that was created', get, 'put "a" 50; put "b" 50;', 'b'],
+      ['a key that was overwritten', get, 'put "a" 50; put "c" 50;', 'c'],
+      ['a scan', scan, 'put "a" 50; put "b" 50;', 'b'],
+    ])('never shows its function two states: %s', async (_, read, transfer, target) => {
+      const db = await stalled()
+      const sums: number[] = []
+      let attempts = 0
+      await db.transact(async (tx) => {
+        const first = await read(tx, 'a')
+        if (attempts++ === 0) await db.run(transfer)
+        sums.push(first + (await read(tx, target)))
+      })
+      expect({ sums, attempts }).toEqual({ sums: [100], attempts: 2 })
+    })
+
+    test('notices that a key was deleted between two reads', async () => {
+      const db = await stalled()
+      let attempts = 0
+      const sum = await db.transact(async (tx) => {
+        const first = await get(tx, 'c')
+        if (attempts++ === 0) await db.run('delete "a"; put "c" 100;')
+        return first + (await get(tx, 'a'))
+      })
+      expect(sum).toBe(100)
+    })
+
+    test('commits after a scan of entries that are newer than the open transaction', async () => {
+      const db = await stalled()
+      await db.put('a', 7)
+      await db.transact(async (tx) => tx.put('sum', await scan(tx, 'a')), { timeoutMs: 5_000 })
+      expect(await db.get('sum')).toBe(7)
+    })
   })
 
   test('has locks and elections', async () => {

@@ -1,4 +1,5 @@
 import { DecreeError } from '../../errors.ts'
+import { withRows } from '../../program/deep-rows.ts'
 import { listOf, programOf, type Request } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
 import { needingTtl } from '../../program/ttl.ts'
@@ -98,9 +99,9 @@ export async function writeOwned(request: Request, writes: readonly Write[], che
     if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
     const isForbidden = error.code === 'not_allowed'
     const hasOneOwner = writes.every(({ owner }) => owner === writes[0]?.owner)
-    if ((isForbidden && hasOneOwner) || error.message.includes('keys that own others')) {
-      return { written: 0, blocked: writes }
-    }
+    // The program checks the rules of ownership itself, so these codes mean that the engine or a node has no owners.
+    const isUnsupported = error.code === 'invalid_argument' || error.code === 'version_mismatch'
+    if ((isForbidden && hasOneOwner) || isUnsupported) return { written: 0, blocked: writes }
     if (!isForbidden && !isTooLarge(error)) throw error
     return inHalves(writes, (half) => writeOwned(request, half, check))
   }
@@ -119,13 +120,15 @@ async function inHalves(
 
 async function run(request: Request, text: string, writes: readonly Write[]): Promise<Outcome> {
   const column = (name: keyof Omit<Write, 'value'>) => listValue(writes.map((write) => encodeValue(write[name], name)))
+  const rows = writes.map(({ key, value }) => [encodeValue(key, 'key'), value] as const)
+  const statements = withRows(text, 'entries', rows)
   const parameters = {
-    entries: listValue(writes.map(({ key, value }) => listValue([encodeValue(key, 'key'), value]))),
+    ...statements.parameters,
     revisions: column('revision'),
     ...(text.includes('$ends') && { ends: column('expiresMs') }),
     ...(text.includes('$owners') && { owners: column('owner') }),
   }
-  const [written, indexes] = listOf((await request(programOf(text, parameters))).value.value)
+  const [written, indexes] = listOf((await request(programOf(statements.text, parameters))).value.value)
   return {
     written: Number(asInt(written)),
     blocked: listOf(indexes).flatMap((index) => writes[Number(asInt(index))] ?? []),

@@ -13,18 +13,23 @@ export interface WholeEntry {
   readonly revision: string
   /** In ms since 1970; null: never. */
   readonly expiresMs: number | null
-  /** The key together with which this one ends; null: there is none. */
+  /** The key together with which this one ends; null: there is none; empty: the access token may not read it. */
   readonly owner: string | null
 }
 
 /** How long a key lives. */
 type End = Pick<WholeEntry, 'expiresMs' | 'owner'>
 
-const READ = 'return entry($key);'
-/** The same on servers that have no such function. */
+/** The value is returned in `reads`, because the deepest values do not fit into a map. */
+const READ = `
+if get $key == null { return null; }
+found = entry($key);
+return {version: found.version, revision: found.revision, expires: found.expires, owner: found.owner};
+`
+/** The same on servers that have no function `entry`. */
 const READ_BEFORE = `
-if !exists $key { return null; }
-return {value: get $key, version: version $key, revision: revision $key, expires: expires $key};
+if get $key == null { return null; }
+return {version: version $key, revision: revision $key, expires: expires $key};
 `
 
 /** Returns null if the key does not exist. */
@@ -38,13 +43,14 @@ export async function readEntry(key: string, signal?: AbortSignal): Promise<Whol
 }
 
 async function readBy(program: string, key: string, signal?: AbortSignal): Promise<WholeEntry | null> {
-  const found = (await read(program, { key }, signal)).get('value') ?? 'null'
+  const answer = await read(program, { key }, signal)
+  const found = answer.get('value') ?? 'null'
   if (found === 'null') return null
   const members = membersOf(found)
   const textOf = (name: string) => members.get(name) ?? 'null'
   return {
     key,
-    json: textOf('value'),
+    json: membersOf(answer.get('reads') ?? '{}').get(key) ?? 'null',
     version: textOf('version'),
     revision: textOf('revision'),
     expiresMs: JSON.parse(textOf('expires')),
@@ -71,6 +77,9 @@ export async function writeEntry(
     const answer = await run(REPLACE, key, revision, json)
     if (answer?.get('value') === 'true') return { revision: answer.get('revision') ?? '' }
     if (answer !== null) return outcomeOfConflict(key, json)
+  }
+  if (expiresMs === null && owner === '') {
+    throw new Error('This key belonged to an owner that your access token may not read, so it cannot be attached again.')
   }
   const headers = revision === null ? { 'if-none-match': '*' } : { 'if-match': `"${revision}"` }
   const end = new URLSearchParams(

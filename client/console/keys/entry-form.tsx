@@ -79,7 +79,7 @@ export function EntryForm({ entry: latest, onSaved }: EntryFormProps) {
         <Field
           label="Expires"
           error={expiresMs === undefined ? 'Enter a period such as 30m, 12h or 7d, or a time to come.' : ''}
-          placeholder={entry.owner === null ? 'never' : `with ${entry.owner}`}
+          placeholder={entry.owner === null ? 'never' : `with ${entry.owner || 'its owner'}`}
           readOnly={isBusy}
           value={expiry}
           onText={(expiry) => change({ expiry })}

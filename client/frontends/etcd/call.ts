@@ -1,7 +1,9 @@
 import type { ResponseHeader } from '../../../proto/gen/etcd.ts'
 import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
+import { stateOf } from '../../program/requests.ts'
 import type { ProgramResult } from '../../session/call.ts'
 import type { PooledSession, SessionPool } from '../shared/session-pool.ts'
+import { compacted } from './errors.ts'
 
 /** What a call needs apart from its request. */
 export interface Call {
@@ -11,6 +13,8 @@ export interface Call {
   /** Fires when the client goes away. */
   readonly signal: AbortSignal
   readonly sessions: SessionPool
+  /** Whether reads fail unless their revision identifies the state that they saw. On PostgreSQL, it may not. */
+  readonly needsExactState?: boolean
 }
 
 /** Messages of one type, in both forms. */
@@ -41,12 +45,19 @@ type Serve<Method> = Method extends {
     : (call: Call, request: Request) => Promise<Response>
   : never
 
-/** Runs a program, and asks for a result without `reads`. Rejects with a `DecreeError`. */
-export function run(call: Call, text: string, parameters: Parameters = {}): Promise<ProgramResult> {
-  return withSession(call, ({ session }) => {
-    const { timeoutMs, signal } = call
-    return session.execute(encodeProgram(text, parameters, true), mayWrite(text), { timeoutMs, signal })
-  })
+/** Runs a program. Its result has `reads` only on request. Rejects with a `DecreeError` or an `EtcdError`. */
+export async function run(
+  call: Call,
+  text: string,
+  parameters: Parameters = {},
+  { reads = false } = {},
+): Promise<ProgramResult> {
+  const { timeoutMs, signal } = call
+  const answer = await withSession(call, ({ session }) =>
+    session.execute(encodeProgram(text, parameters, !reads), mayWrite(text), { timeoutMs, signal }),
+  )
+  if (call.needsExactState && !stateOf(answer).isExact) throw compacted()
+  return answer
 }
 
 export function withSession<T>(

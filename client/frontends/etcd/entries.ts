@@ -1,6 +1,6 @@
 import type { KeyValue } from '../../../proto/gen/etcd.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
-import { unexpected } from '../../program/requests.ts'
+import { type Reads, unexpected } from '../../program/requests.ts'
 import { asInt, asPairs, asString, isNull } from '../../wire/parts.ts'
 import { bytesOf, leaseId, valueBytes } from './keys.ts'
 
@@ -27,15 +27,15 @@ export function keyValue(key: string, { value, version, revision, created, owner
   }
 }
 
-/** What `entry(key)` has given; undefined: there is no such key. */
-export function foundEntry(key: string, entry: WireValue | undefined): KeyValue | undefined {
+/** Decodes a result of `entry(key)`; undefined: there is no such key. If its value is null, the value is in `reads`. */
+export function foundEntry(key: string, entry: WireValue | undefined, reads?: Reads): KeyValue | undefined {
   if (isNull(entry)) return undefined
   const pairs = asPairs(entry)
   if (pairs === undefined) throw unexpected('entry()')
   const properties = new Map(pairs.map((pair) => [pair.key, pair.value]))
   const count = (name: string): number => Number(asInt(properties.get(name)) ?? 0)
   return keyValue(key, {
-    value: properties.get('value'),
+    value: isNull(properties.get('value')) ? reads?.get(key) : properties.get('value'),
     version: count('version'),
     revision: count('revision'),
     created: count('created'),

@@ -1,6 +1,6 @@
 import type { KVDefinition, RangeRequest, RangeResponse, RequestOp, ResponseOp } from '../../../proto/gen/etcd.ts'
 import { DecreeError } from '../../errors.ts'
-import { unexpected } from '../../program/requests.ts'
+import { readsOf, unexpected } from '../../program/requests.ts'
 import { entriesAtOnce } from '../../watch/moment.ts'
 import { type Call, headerAt, headerOf, run, type Serving, withSession } from './call.ts'
 import { foundEntry, keyValue } from './entries.ts'
@@ -12,7 +12,7 @@ import { transact } from './transactions.ts'
 
 // The requests that clients send most have programs of their own. All others are transactions of one operation.
 
-const GET = 'return entry($key);'
+const GET = 'get $key; e = entry($key); if e != null { e.value = null; } return e;'
 const PUT = 'put $key $value;'
 
 export const keyValues = {
@@ -49,8 +49,8 @@ async function range(call: Call, request: RangeRequest): Promise<RangeResponse> 
   if (request.revision > 0n) return rangeOfNow(call, request)
   if (request.rangeEnd.length === 0) {
     const key = keyOf(request.key)
-    const answer = await run(call, GET, { key })
-    const entry = foundEntry(key, answer.value.value)
+    const answer = await run(call, GET, { key }, { reads: true })
+    const entry = foundEntry(key, answer.value.value, readsOf(answer))
     const found = entry === undefined ? [] : [entry]
     return { header: headerOf(answer), ...chosen(request, found, BigInt(found.length)) }
   }
@@ -78,7 +78,7 @@ function rangeAtOnce(call: Call, request: RangeRequest): Promise<RangeResponse> 
 
 /** There is no history: the state of a revision can only be the present one. */
 async function rangeOfNow(call: Call, request: RangeRequest): Promise<RangeResponse> {
-  const response = await range(call, { ...request, revision: 0n })
+  const response = await range({ ...call, needsExactState: true }, { ...request, revision: 0n })
   const now = response.header?.revision ?? 0n
   if (request.revision === now) return response
   throw request.revision > now ? futureRevision() : compacted()

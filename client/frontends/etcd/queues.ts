@@ -1,7 +1,7 @@
 import { status } from '@grpc/grpc-js'
 import type { ElectionDefinition, LeaderKey } from '../../../proto/gen/etcd-election.ts'
 import type { LockDefinition } from '../../../proto/gen/etcd-lock.ts'
-import { listOf } from '../../program/requests.ts'
+import { listOf, readsOf } from '../../program/requests.ts'
 import { isNull } from '../../wire/parts.ts'
 import { type Call, headerOf, run, type Serving, withSession } from './call.ts'
 import { foundEntry, intOf, textIn } from './entries.ts'
@@ -26,6 +26,7 @@ for key, value in scan $queue {
   e = entry(key);
   if first == null || e.created < first[1].created { first = [key, e]; }
 }
+if first != null { get (first[0]); first[1].value = null; }
 return first;`
 
 const LEAVE = 'e = entry($key) ?? {}; if e.created == $created { delete $key; }'
@@ -99,12 +100,12 @@ type Head = Awaited<ReturnType<typeof firstIn>>
 
 /** The head of a queue. `first` is undefined if the queue is empty. */
 async function firstIn(call: Call, queue: string) {
-  const answer = await run(call, FIRST, { queue })
+  const answer = await run(call, FIRST, { queue }, { reads: true })
   const { value } = answer.value
   const header = headerOf(answer)
   if (isNull(value)) return { header, first: undefined }
   const [key, entry] = listOf(value)
-  return { header, first: foundEntry(textIn(key), entry) }
+  return { header, first: foundEntry(textIn(key), entry, readsOf(answer)) }
 }
 
 /** Looks at the head of a queue whenever it may have changed, until `look` returns something. */

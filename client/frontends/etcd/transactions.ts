@@ -11,7 +11,8 @@ import {
   type TxnResponse,
 } from '../../../proto/gen/etcd.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
-import { listOf } from '../../program/requests.ts'
+import { DecreeError } from '../../errors.ts'
+import { listOf, type Reads, readsOf } from '../../program/requests.ts'
 import type { Input } from '../../value.ts'
 import { asBool } from '../../wire/parts.ts'
 import { type Call, headerAt, run } from './call.ts'
@@ -54,29 +55,41 @@ for c in $comparisons {
 operations = $failure;
 if holds { operations = $success; }`
 
-const FIND = `
+/** Returns statements that assign the entry of a key to `e`. */
+type Describe = (key: string) => string
+
+const inline: Describe = (key) => `e = entry(${key});`
+
+/**
+ * Moves the value to the result's `reads`, where it may have any depth. They contain the values from before the transaction, so
+ * a value that the transaction has put stays in the entry. Such a value is never nested.
+ */
+const byReads: Describe = (key) =>
+  `${inline(key)} if e != null && !contains(replaced, ${key}) { get (${key}); e.value = null; }`
+
+const finding = (describe: Describe) => `
     count = 0;
     found = [];
     for piece in o.range {
       for k, v in scan (piece[0]) from (piece[1]) to (piece[2]) {
         count += 1;
-        if count <= o.limit { found = append(found, [k, entry(k)]); }
+        if count <= o.limit { ${describe('k')} found = append(found, [k, e]); }
       }
     }
     results = append(results, [count, found]);`
 
-const READ = `
-  if o.does == "get" { results = append(results, entry(o.key)); }
-  else if o.does == "range" {${FIND}
+const reading = (describe: Describe) => `
+  if o.does == "get" { ${describe('o.key')} results = append(results, e); }
+  else if o.does == "range" {${finding(describe)}
   }`
 
-const WRITE = `
+const writing = (describe: Describe) => `${reading(describe)}
   else if o.does == "put" {
     e = null;
-    if o.reads { e = entry(o.key); }
+    if o.reads { ${describe('o.key')} }
     if o.needs && e == null { abort "key"; }
     v = o.value;
-    if o.keepsValue { v = e.value; }
+    if o.keepsValue { v = entry(o.key).value; } else { replaced = append(replaced, o.key); }
     if o.keepsLease { put (o.key) v ttl keep; }
     else {
       if o.lease != null && !exists (o.lease) { abort "lease"; }
@@ -85,19 +98,23 @@ const WRITE = `
     results = append(results, e);
   }
   else if o.does == "delete" {
-    results = append(results, entry(o.key));
+    ${describe('o.key')}
+    results = append(results, e);
     delete (o.key);
   }
-  else {${FIND}
+  else {${finding(describe)}
     for piece in o.range { delete scan (piece[0]) from (piece[1]) to (piece[2]); }
   }`
 
 const textOf = (operations: string) =>
-  `${COMPARE}\nresults = [];\nfor o in operations {${operations}\n}\nreturn [holds, results];`
+  `${COMPARE}\nresults = [];\nreplaced = [];\nfor o in operations {${operations}\n}\nreturn [holds, results];`
+
+/** The second text costs more for each entry. It is for results with deeply nested values. */
+const textsOf = (operations: typeof reading) => [textOf(operations(inline)), textOf(operations(byReads))] as const
 
 /** Programs that cannot write need no session, and no decree. */
-const READING = textOf(READ)
-const WRITING = textOf(READ + WRITE)
+const READING = textsOf(reading)
+const WRITING = textsOf(writing)
 
 const ABORTED = new Map([
   ['lease', leaseNotFound],
@@ -114,17 +131,23 @@ export async function transact(call: Call, request: TxnRequest): Promise<TxnResp
   const branches = [success, failure].map((operations) => operations.map(operationOf))
   for (const branch of branches) checkPuts(branch)
   const writes = branches.flat().some(({ does }) => does !== 'get' && does !== 'range')
-  const answer = await run(call, writes ? WRITING : READING, {
+  const [text, deepText] = writes ? WRITING : READING
+  const parameters = {
     comparisons: request.compare.map(comparisonOf),
     success: branches[0] ?? [],
     failure: branches[1] ?? [],
+  }
+  const answer = await run(call, text, parameters).catch((error: unknown) => {
+    if (!(error instanceof DecreeError) || error.code !== 'limit_exceeded' || error.outcome !== 'none') throw error
+    return run(call, deepText, parameters, { reads: true })
   })
   if (answer.$case === 'aborted') throw (ABORTED.get(textIn(answer.value.value)) ?? keyNotFound)()
   const header = headerAt(answer.value.revision)
   const [holds, results] = listOf(answer.value.value)
   const succeeded = asBool(holds) === true
   const operations = succeeded ? success : failure
-  const responses = listOf(results).map((result, index) => responseOf(header, operations[index], result))
+  const reads = readsOf(answer)
+  const responses = listOf(results).map((result, index) => responseOf(header, operations[index], result, reads))
   return { header, succeeded, responses }
 }
 
@@ -210,20 +233,20 @@ function comparisonOf({ key, rangeEnd, result, target, targetUnion }: Compare): 
   }
 }
 
-function responseOf(header: TxnResponse['header'], operation: RequestOp | undefined, result: WireValue): ResponseOp {
+function responseOf(header: TxnResponse['header'], operation: RequestOp | undefined, result: WireValue, reads: Reads): ResponseOp {
   const request = operation?.request
   switch (request?.$case) {
     case 'requestRange': {
-      const { kvs, count } = entriesIn(request.value, result)
+      const { kvs, count } = entriesIn(request.value, result, reads)
       return { response: { $case: 'responseRange', value: { header, ...chosen(request.value, kvs, count) } } }
     }
     case 'requestPut': {
       const { key, prevKv } = request.value
-      const before = prevKv ? foundEntry(keyOf(key), result) : undefined
+      const before = prevKv ? foundEntry(keyOf(key), result, reads) : undefined
       return { response: { $case: 'responsePut', value: { header, prevKv: before } } }
     }
     case 'requestDeleteRange': {
-      const { kvs, count } = entriesIn(request.value, result)
+      const { kvs, count } = entriesIn(request.value, result, reads)
       const prevKvs = request.value.prevKv ? kvs : []
       return { response: { $case: 'responseDeleteRange', value: { header, deleted: count, prevKvs } } }
     }
@@ -236,15 +259,16 @@ function responseOf(header: TxnResponse['header'], operation: RequestOp | undefi
 function entriesIn(
   { key, rangeEnd }: Pick<RangeRequest, 'key' | 'rangeEnd'>,
   result: WireValue,
+  reads: Reads,
 ): { readonly kvs: KeyValue[]; readonly count: bigint } {
   if (rangeEnd.length === 0) {
-    const kvs = [foundEntry(keyOf(key), result) ?? []].flat()
+    const kvs = [foundEntry(keyOf(key), result, reads) ?? []].flat()
     return { kvs, count: BigInt(kvs.length) }
   }
   const [count, found] = listOf(result)
   const kvs = listOf(found).flatMap((pair) => {
     const [name, entry] = listOf(pair)
-    return foundEntry(textIn(name), entry) ?? []
+    return foundEntry(textIn(name), entry, reads) ?? []
   })
   return { kvs, count: intOf(count) }
 }

@@ -3,7 +3,7 @@ import { limits } from '../../../lang/limits.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { DecreeError } from '../../errors.ts'
 import { formatValue } from '../../json/value.ts'
-import { listOf } from '../../program/requests.ts'
+import { listOf, type Reads, readsOf } from '../../program/requests.ts'
 import { asString } from '../../wire/parts.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { runCall } from './calls.ts'
@@ -13,11 +13,12 @@ import { HttpError, invalid } from './problem.ts'
 import type { Api } from './schema-types.ts'
 import { jsonResponse, responses, some, TIMEOUT, text } from './schemas.ts'
 
-/** Returns up to `$limit` items: `[key, value, version, revision]` of an entry. */
+/** Returns up to `$limit` items: `[key, version, revision]` of an entry. The values are in the result's `reads`. */
 const FLAT = `
 items = [];
 for key, value in scan $prefix after $after limit $limit {
-  items = append(items, [key, value, version key, revision key]);
+  get key;
+  items = append(items, [key, version key, revision key]);
 }
 return items;
 `
@@ -38,7 +39,7 @@ for step in $steps {
     for key, value in found {
       at = key;
       parts = split(slice(key, $prefixLength), $delimiter);
-      if len(parts) == 1 { items = append(items, [key, value, version key, revision key]); }
+      if len(parts) == 1 { get key; items = append(items, [key, version key, revision key]); }
       else {
         start = $prefix + parts[0] + $delimiter;
         room = $keyBytes - len(bytes(start));
@@ -109,9 +110,9 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
     if (query.key !== undefined) return readEntry(sessions, query.key, request, reply)
     // One more than wanted shows whether there is a next page.
     const items = await fitting(query.limit + 1, async (count) => {
-      const answer = await runCall(sessions, request, reply, programFor(query, count))
+      const answer = await runCall(sessions, request, reply, { ...programFor(query, count), reads: true })
       const found = listOf(answer.value.value)
-      return { shown: found.slice(0, query.limit), hasMore: found.length === count }
+      return { shown: found.slice(0, query.limit), values: readsOf(answer), hasMore: found.length === count }
     })
     return reply.type('application/json').send(pageJson(items))
   })
@@ -120,6 +121,7 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
 /** What a page has, and whether there is more. */
 interface Items {
   readonly shown: readonly WireValue[]
+  readonly values: Reads
   readonly hasMore: boolean
 }
 
@@ -160,7 +162,7 @@ function skipping(after: string, prefix: string, delimiter: string): string {
   return start + LAST[4].repeat(Math.floor(room / 4)) + LAST[room % 4]
 }
 
-function pageJson({ shown, hasMore }: Items): string {
+function pageJson({ shown, values, hasMore }: Items): string {
   const entries: string[] = []
   const prefixes: string[] = []
   let last = 'null'
@@ -170,7 +172,9 @@ function pageJson({ shown, hasMore }: Items): string {
       last = JSON.stringify(prefix)
       prefixes.push(last)
     } else {
-      const [key, value, version, revision] = listOf(item).map((part) => formatValue(part, 'compact'))
+      const parts = listOf(item)
+      const [key, version, revision] = parts.map((part) => formatValue(part, 'compact'))
+      const value = formatValue(values.get(asString(parts[0]) ?? ''), 'compact')
       last = String(key)
       entries.push(`{"key":${key},"value":${value},"version":${version},"revision":${revision}}`)
     }

@@ -1,0 +1,45 @@
+import { limits } from '../../lang/limits.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
+import { encodeValue } from '../value.ts'
+import { listValue, NULL_VALUE } from '../wire/parts.ts'
+import { isDeeperThan } from '../wire/size.ts'
+
+/** An entry that a program writes: its key, its value, and any further columns. */
+export type Row = readonly [key: WireValue, value: WireValue, ...more: WireValue[]]
+
+/** The text of a program, or of some of its statements, and the encoded parameters. */
+export interface Statements {
+  readonly text: string
+  readonly parameters: Readonly<Record<string, WireValue>>
+}
+
+/** The list of rows and the row itself are around each value. */
+const ROW_VALUE_NESTING_MAX = limits.valueNestingMax - 2
+
+/**
+ * Passes rows to `text`, which reads them as the list `$name`. The nesting of a parameter is limited like that of a stored
+ * value, but the nesting of a variable is not. So a value that is too deep for its row becomes a separate parameter, and the
+ * program puts it back into the row.
+ */
+export function withRows(text: string, name: string, rows: readonly Row[]): Statements {
+  const deep: Record<string, WireValue> = {}
+  const indexes: number[] = []
+  const shallow = rows.map((row, index) => {
+    if (!isDeeperThan(ROW_VALUE_NESTING_MAX, row[1])) return listValue(row)
+    deep[`${name}${indexes.length}`] = row[1]
+    indexes.push(index)
+    return listValue(row.with(1, NULL_VALUE))
+  })
+  const parameters = { [name]: listValue(shallow) }
+  if (indexes.length === 0) return { text, parameters }
+  const values = Object.keys(deep).map((each) => `$${each}`)
+  const assemble = `
+all_rows = $${name};
+deep_values = [${values.join()}];
+for deep_index in range(len(deep_values)) { all_rows[$${name}Indexes[deep_index]][1] = deep_values[deep_index]; }
+`
+  return {
+    text: assemble + text.replaceAll(`$${name}`, 'all_rows'),
+    parameters: { ...parameters, ...deep, [`${name}Indexes`]: encodeValue(indexes, 'indexes') },
+  }
+}
