@@ -35,6 +35,18 @@ describe('scan', () => {
   })
   afterAll(() => db.close())
 
+  test('selects nothing with an empty `to`, not even the writes of a transaction', async () => {
+    expect(await keysOf(db.scan('many/', { to: '' }))).toEqual([])
+    expect(await keysOf(db.scan('many/', { to: '', reverse: true }))).toEqual([])
+    const inTransaction = await db.transact(async (tx) => {
+      tx.put('many/', 1)
+      const keys = await keysOf(tx.scan('many/', { to: '' }))
+      tx.delete('many/')
+      return keys
+    })
+    expect(inTransaction).toEqual([])
+  })
+
   test('gives key, value and revision of every entry of the prefix, in the order of keys', async () => {
     const { revision } = await db.put('user/a', [1])
     expect(await all(db.scan('user/'))).toEqual([

@@ -143,19 +143,21 @@ class Batch {
     const left = await this.#execute(term, works, tasks)
     if (!this.#isAtOnce) await this.#end(term)
     const answers = [...term.layers.building.answers, ...term.reads.takeAll(), ...this.#certain]
-    const readers = new Set(works.flatMap(({ program, respond }) => (program?.canWrite === false ? [respond] : [])))
-    const marked = answers.map((answer) => (readers.has(answer.respond) ? this.#marked(answer) : answer))
-    return { answers: marked, left, tokens: term.tokens, hasWritten: term.layers.building.entries.size > 0 }
+    return { answers, left, tokens: term.tokens, hasWritten: term.layers.building.entries.size > 0 }
   }
 
   /**
    * Transactions commit in another order than that of their revisions, so a snapshot may match no revision. The result of a
    * read then has a lower bound as its revision, and is marked by `notes`, which may be empty. See `stateOf` in the client.
    */
-  #marked(answer: HeldResponse): HeldResponse {
-    const { respond, response } = answer
-    if (this.#seenAtLeast === undefined || response.type !== 'committed') return answer
-    return { respond, response: { ...response, revision: this.#seenAtLeast, notes: response.notes ?? [] } }
+  #marking(work: Work): Work {
+    const revision = this.#seenAtLeast
+    if (revision === undefined || work.program?.canWrite !== false) return work
+    const respond: Respond = (response, encoded) =>
+      response.type === 'committed'
+        ? work.respond({ ...response, revision, notes: response.notes ?? [] })
+        : work.respond(response, encoded)
+    return { ...work, respond }
   }
 
   /** Returns the requests that did not fit. */
@@ -174,7 +176,7 @@ class Batch {
       for (const work of waiting) {
         this.#ids.begin(work)
         try {
-          if (budget.isSpent || !execute(term, work, this.#options.nowMs, context)) left.push(work)
+          if (budget.isSpent || !execute(term, this.#marking(work), this.#options.nowMs, context)) left.push(work)
         } catch (error) {
           if (!(error instanceof NotFetched)) throw error
           this.#explore(term, work)

@@ -61,6 +61,16 @@ describe('a store in PostgreSQL', () => {
     expect([await db!.has('n'), (await db!.delete('n')).existed, await db!.has('n')]).toEqual([true, true, false])
   })
 
+  test('loads, scans and rewrites the most deeply nested values', async () => {
+    const [db] = await connections(1)
+    const deep = JSON.parse(`${'['.repeat(31)}1${']'.repeat(31)}`)
+    await db!.load(Object.entries({ 'k/a': 1, 'k/deep': deep, 'k/z': 2 }))
+    await db!.transact(async (tx) => {
+      for await (const { key, value } of tx.scan('k/')) tx.put(`copy/${key}`, value)
+    })
+    expect([...(await db!.getMany(['copy/k/a', 'copy/k/deep', 'copy/k/z'])).values()]).toEqual([1, deep, 2])
+  })
+
   test('loads and scans more than one page of entries, in the order of their keys', async () => {
     const [db] = await connections(1)
     const keys = Array.from({ length: 3_000 }, (_, n) => `k/${n}/\u{10ffff}`)

@@ -1,4 +1,4 @@
-import { type ClientDuplexStream, credentials, type ServiceError } from '@grpc/grpc-js'
+import { type ClientDuplexStream, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
 import {
   type KeyChange,
   StoreClient,
@@ -18,9 +18,11 @@ export class Watcher {
   readonly #client: StoreClient
   readonly #call: ClientDuplexStream<WatchRequest, WatchResponse>
 
-  constructor(address: string, prefix: string, after?: number) {
+  constructor(address: string, prefix: string, after?: number, token?: string) {
     this.#client = new StoreClient(address, credentials.createInsecure())
-    this.#call = this.#client.watch()
+    const metadata = new Metadata()
+    if (token !== undefined) metadata.set('authorization', `Bearer ${token}`)
+    this.#call = this.#client.watch(metadata)
     this.#call.on('data', (response: WatchResponse) => {
       this.responses += 1
       this.batches.push(...response.batches)

@@ -1,5 +1,6 @@
 import { compareKeys } from '../../../lang/values.ts'
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
+import { MARKED_MS } from '../../../proto/wire/entries-format.ts'
 import type { BackupFile } from './reader.ts'
 
 /**
@@ -41,5 +42,23 @@ export async function* pairs<A extends { readonly key: string }, B extends { rea
     }
   } finally {
     await Promise.all([first.return(undefined), second.return(undefined)])
+  }
+}
+
+/** Like `entriesOf`, but leaves out the owners that were being deleted when the backup was taken, and their keys. */
+export async function* liveEntriesOf(
+  backup: Pick<BackupFile, 'read'>,
+  prefix: string,
+): AsyncGenerator<readonly PatchEntry[], void, undefined> {
+  let marked: Set<string> | undefined
+  for await (const page of entriesOf(backup, prefix)) {
+    if (marked === undefined && page.some(({ owner }) => owner !== '')) {
+      // An owner can be anywhere in the backup.
+      marked = new Set()
+      for await (const found of backup.read()) {
+        for (const { key, expiresMs } of found) if (expiresMs === MARKED_MS) marked.add(key)
+      }
+    }
+    yield page.filter(({ owner, expiresMs }) => expiresMs !== MARKED_MS && marked?.has(owner) !== true)
   }
 }

@@ -3,7 +3,7 @@ import { formatValue } from '../../json/value.ts'
 import { programOf, type Request, unexpected } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
 import { asInt, NULL_VALUE } from '../../wire/parts.ts'
-import { entriesOf, pairs, single } from '../backup/entries.ts'
+import { liveEntriesOf, pairs, single } from '../backup/entries.ts'
 import type { BackupFile } from '../backup/reader.ts'
 import { shiftedEntry } from '../backup/source.ts'
 import { type EntryWithOwner, pagesWithOwners } from './owners.ts'
@@ -30,7 +30,7 @@ export async function* comparePrefix(
   const timeMs = await timeOf(request)
   const hasExpired = ({ expiresMs = 0 }: Pick<FoundEntry, 'expiresMs'>) => expiresMs !== 0 && expiresMs <= timeMs()
   // With the times at which they expire in this cluster.
-  const savedEntries = single(entriesOf(backup, prefix), (entries) => {
+  const savedEntries = single(liveEntriesOf(backup, prefix), (entries) => {
     return entries.map((entry) => shiftedEntry(entry, aheadMs))
   })
   const presentEntries = single(pagesWithOwners(request, prefix), (entries) => entries)

@@ -1,6 +1,6 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import { invalid } from '../../arguments.ts'
-import { entriesOf } from '../backup/entries.ts'
+import { liveEntriesOf } from '../backup/entries.ts'
 import { type BackupFile, openBackup } from '../backup/reader.ts'
 import { entriesText } from '../words.ts'
 import { comparePrefix } from './differences.ts'
@@ -75,7 +75,7 @@ async function confirmDoubtfulBackup(
   prefix: string,
   { confirm }: PrefixMode,
 ): Promise<void> {
-  const entries = entriesOf(backup, prefix)
+  const entries = liveEntriesOf(backup, prefix)
   const isEmpty = (await entries.next()).done === true
   await entries.return()
   const isForeign = programs.cluster !== undefined && programs.cluster !== backup.head.cluster

@@ -66,10 +66,11 @@ const EXPIRING = forEachUnchanged(`
   if end == 0 { ${put()} } else if end > now() { ${put('ttl end - now()')} }
 `)
 const DELETING = forEachUnchanged(`if len(owned(key)) > 0 { ${BLOCK} } else { ${put()} }`)
+/** An owner that the token may not read is an empty string, which `!=` does not tell from null. */
 const attaching = (statements: string) =>
   forEachUnchanged(`
   owner = $owners[next];
-  if !exists owner || entry(owner).owner != null || len(owned(key)) > 0 { ${BLOCK} } else { ${statements} }
+  if !exists owner || (entry(owner).owner ?? false) != false || len(owned(key)) > 0 { ${BLOCK} } else { ${statements} }
 `)
 
 /** Writes entries that have no owner. An entry whose time has passed is not written. */
@@ -99,8 +100,9 @@ export async function writeOwned(request: Request, writes: readonly Write[], che
     if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
     const isForbidden = error.code === 'not_allowed'
     const hasOneOwner = writes.every(({ owner }) => owner === writes[0]?.owner)
-    // The program checks the rules of ownership itself, so these codes mean that the engine or a node has no owners.
-    const isUnsupported = error.code === 'invalid_argument' || error.code === 'version_mismatch'
+    // An engine or node without owners rejects the whole program, whereas errors of a statement have a position.
+    const { position } = error.cause instanceof DecreeError ? error.cause : error
+    const isUnsupported = position === undefined && ['invalid_argument', 'version_mismatch'].includes(error.code)
     if ((isForbidden && hasOneOwner) || isUnsupported) return { written: 0, blocked: writes }
     if (!isForbidden && !isTooLarge(error)) throw error
     return inHalves(writes, (half) => writeOwned(request, half, check))

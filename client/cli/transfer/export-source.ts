@@ -1,7 +1,6 @@
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
-import { MARKED_MS } from '../../../proto/wire/entries-format.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
-import { entriesOf } from '../../admin/backup/entries.ts'
+import { liveEntriesOf } from '../../admin/backup/entries.ts'
 import { openBackup } from '../../admin/backup/reader.ts'
 import { withConnection } from '../../admin/diagnosis.ts'
 import { type EntryWithOwner, pagesWithOwners } from '../../admin/prefix/owners.ts'
@@ -69,26 +68,10 @@ function inPages(request: Request, prefix: string, why: DecreeError): ExportSour
   }
 }
 
-/** Leaves out the owners that were being deleted when the backup was taken, and their keys. `all` reads the whole backup. */
-async function* withoutHalfDeleted(
-  pages: AsyncIterable<readonly ExportedEntry[]>,
-  all: () => AsyncIterable<readonly ExportedEntry[]>,
-): AsyncGenerator<readonly ExportedEntry[]> {
-  let marked: Set<string> | undefined
-  for await (const page of pages) {
-    if (marked === undefined && page.some(({ owner }) => owner)) {
-      marked = new Set()
-      for await (const found of all())
-        for (const { key, expiresMs } of found) if (expiresMs === MARKED_MS) marked.add(key)
-    }
-    yield page.filter(({ owner = '', expiresMs }) => expiresMs !== MARKED_MS && marked?.has(owner) !== true)
-  }
-}
-
 export function fromBackup(path: string): WithSource {
   return async (prefix, act) => {
     const backup = await openBackup(path)
-    const entries = () => withoutHalfDeleted(entriesOf(backup, prefix), () => entriesOf(backup, ''))
+    const entries = () => liveEntriesOf(backup, prefix)
     const hasExpiring = async () => {
       if (!backup.head.expires) return false
       for await (const found of entries()) if (found.some(({ expiresMs }) => expiresMs !== 0)) return true

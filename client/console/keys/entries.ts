@@ -22,13 +22,15 @@ type End = Pick<WholeEntry, 'expiresMs' | 'owner'>
 
 /** The value is returned in `reads`, because the deepest values do not fit into a map. */
 const READ = `
-if get $key == null { return null; }
+if !exists $key { return null; }
+get $key;
 found = entry($key);
 return {version: found.version, revision: found.revision, expires: found.expires, owner: found.owner};
 `
 /** The same on servers that have no function `entry`. */
 const READ_BEFORE = `
-if get $key == null { return null; }
+if !exists $key { return null; }
+get $key;
 return {version: version $key, revision: revision $key, expires: expires $key};
 `
 
@@ -79,7 +81,9 @@ export async function writeEntry(
     if (answer !== null) return outcomeOfConflict(key, json)
   }
   if (expiresMs === null && owner === '') {
-    throw new Error('This key belonged to an owner that your access token may not read, so it cannot be attached again.')
+    throw new Error(
+      'This key belonged to an owner that your access token may not read, so it cannot be attached again.',
+    )
   }
   const headers = revision === null ? { 'if-none-match': '*' } : { 'if-match': `"${revision}"` }
   const end = new URLSearchParams(

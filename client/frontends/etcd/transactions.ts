@@ -32,13 +32,14 @@ import { chosen, isSorted } from './order.ts'
 import { type KeyRange, rangeOf, scansOf } from './ranges.ts'
 
 // One text serves all transactions, so the cluster compiles it once. Its parameters are lists of comparisons and
-// operations. Values are compared as the bytes that clients get, whatever a program has stored.
+// operations. Values are compared as the bytes that clients get, whatever a program has stored. An owner that the token may
+// not read is an empty string, which `==` does not tell from null.
 
 const COMPARE = `
 holds = true;
 for c in $comparisons {
   e = entry(c.key);
-  if c.property == "owner" && e != null && e.owner == "" { abort "rights"; }
+  if c.property == "owner" && e != null && (e.owner ?? false) == "" { abort "rights"; }
   v = c.absent;
   if e != null { v = e[c.property] ?? c.unknown; }
   if c.property == "value" && e != null {
@@ -233,7 +234,12 @@ function comparisonOf({ key, rangeEnd, result, target, targetUnion }: Compare): 
   }
 }
 
-function responseOf(header: TxnResponse['header'], operation: RequestOp | undefined, result: WireValue, reads: Reads): ResponseOp {
+function responseOf(
+  header: TxnResponse['header'],
+  operation: RequestOp | undefined,
+  result: WireValue,
+  reads: Reads,
+): ResponseOp {
   const request = operation?.request
   switch (request?.$case) {
     case 'requestRange': {

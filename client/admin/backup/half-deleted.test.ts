@@ -1,0 +1,71 @@
+import { createWriteStream, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { MARKED_MS } from '../../../proto/wire/entries-format.ts'
+import { openLocal } from '../../local.ts'
+import { runClient } from '../../testing/run-client.ts'
+import { encodeValue } from '../../value.ts'
+import { writeBackup } from './backup.ts'
+import { shiftedEntry } from './source.ts'
+
+let directory: string
+let file: string
+
+/** The backup was taken while the owner `s/gone` and its keys were being deleted. */
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'decree-half-deleted-'))
+  file = join(directory, 'backup.gz')
+  const entries = [
+    { key: 'k/gone', owner: 's/gone' },
+    { key: 'k/live', owner: 's/live' },
+    { key: 's/gone', expiresMs: MARKED_MS },
+    { key: 's/live' },
+  ].map((entry) => ({
+    value: encodeValue(1, ''),
+    version: 0,
+    slot: 1,
+    revision: 1,
+    created: 1,
+    expiresMs: 0,
+    owner: '',
+    ...entry,
+  }))
+  const head = { cluster: 'c', slot: 1, revision: 1, timeMs: Date.now(), expires: true, tokens: false, tracked: true }
+  const pieces = async function* () {
+    yield { state: { ...head, entries: entries.length }, entries }
+  }
+  await writeBackup(pieces(), createWriteStream(file))
+})
+
+afterAll(() => rmSync(directory, { recursive: true }))
+
+test.each([
+  ['', ['k/live', 's/live']],
+  ['k/', ['k/live']],
+])('an export of %j from a backup leaves out a half-deleted owner and its keys', async (prefix, keys) => {
+  const { stdout } = await runClient(['export', prefix, '--from', file])
+  expect(stdout.match(/[ks]\/\w+/g)).toEqual(keys)
+})
+
+test('correcting expiry times neither moves nor creates the mark of a half-deleted owner', () => {
+  const shifted = (expiresMs: number, ms: number) => shiftedEntry({ expiresMs }, ms).expiresMs
+  expect([shifted(MARKED_MS, 500), shifted(MARKED_MS, -500), shifted(0, 500)]).toEqual([MARKED_MS, MARKED_MS, 0])
+  expect([shifted(100, 500), shifted(100, -500)]).toEqual([600, MARKED_MS + 1])
+})
+
+test.each([
+  ['is absent', '', ['k/live', 's/live']],
+  ['was created again', 'put "s/gone" 2;', ['k/live', 's/gone', 's/live']],
+])('a restore of a prefix leaves out the keys of a half-deleted owner that %s', async (name, program, keys) => {
+  const data = join(directory, name)
+  const run = async (text: string) => {
+    await using db = await openLocal({ directory: data })
+    return (await db.run(text)).value
+  }
+  await run(program)
+  for (const prefix of ['s/', 'k/']) {
+    expect(await runClient(['restore', file, prefix, '--directory', data])).toMatchObject({ status: 0 })
+  }
+  expect(await run('keys = []; for key, value in scan "" { keys += [key]; } return keys;')).toEqual(keys)
+})

@@ -1,0 +1,41 @@
+import { administer } from '../../client/admin.ts'
+import { serveEtcd } from '../../client/frontends/etcd/server.ts'
+import { createApp } from '../../client/frontends/http/app.ts'
+import { connect } from '../../client/index.ts'
+import { startServer } from '../../client/server.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
+
+const SILENT = { info: () => {}, warn: () => {}, error: () => {} }
+
+/** Starts a node in this process, with its HTTP API and its etcd port, and connects to it. */
+export async function startWithFrontends() {
+  const [address = '', etcdAddress = ''] = await freeAddresses(2)
+  const server = await startServer({ myIp: address, nodeIps: [address], memory: true, logLevel: 'silent' })
+  const db = await connect(address)
+  const options = { address: etcdAddress, servers: [address], tls: null, origins: [], connectionsMax: 99, version: '1' }
+  const closeEtcd = await serveEtcd(options, SILENT, null)
+  const http = await createApp(options, SILENT)
+  return {
+    address,
+    db,
+    http,
+    admin: administer({ servers: address }),
+    /** Calls etcd's JSON API, and returns the body of the response. */
+    async etcd(path: string, request: object, token = ''): Promise<unknown> {
+      const headers = { connection: 'close', ...(token !== '' && { authorization: token }) }
+      const body = JSON.stringify(request)
+      return (await fetch(`http://${etcdAddress}/v3/${path}`, { method: 'POST', headers, body })).json()
+    },
+    async stop(): Promise<void> {
+      await Promise.all([db.close(), http.close(), closeEtcd()])
+      await server.stop()
+    },
+  }
+}
+
+export type NodeWithFrontends = Awaited<ReturnType<typeof startWithFrontends>>
+
+/** Encodes a key or value for etcd's JSON API. */
+export function base64(text: string): string {
+  return Buffer.from(text).toString('base64')
+}
