@@ -1,10 +1,14 @@
 import { Client } from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { restoreBackup } from '../../client/admin/backup/restore.ts'
+import { gently } from '../../client/admin/prefix/programs.ts'
+import { writeOwned } from '../../client/admin/prefix/writes.ts'
+import { connectSession } from '../../client/connect.ts'
 import { openOwned } from '../../client/in-process/channel.ts'
 import type { Database, Transaction } from '../../client/index.ts'
 import { connectPostgres, type PostgresOptions } from '../../client/postgres.ts'
 import { dialEngine } from '../../client/postgres-engine.ts'
+import { programOf } from '../../client/program/requests.ts'
 import { encodeValue } from '../../client/value.ts'
 import { type EngineOptions, PostgresEngine } from '../../node/postgres/index.ts'
 import { type Engine, REVISIONS, statementsFor } from '../../node/postgres/statements.ts'
@@ -110,6 +114,19 @@ describe('a store in PostgreSQL', () => {
       expect(Number(ended[0].value) + Number(ended[1].value), `round ${round}`).toBe(1)
       await all[0]!.run('delete "a"; delete "b";')
     }
+  })
+
+  test('rejects owned keys in a way that a restore of a prefix recognizes', async () => {
+    const engine = await PostgresEngine.open({ url: server.url(), schema: 'without owners' })
+    const session = await connectSession('postgres:1', undefined, dialEngine(engine))
+    onTestFinished(() => {
+      session.close()
+      return engine.stop()
+    })
+    const request = gently(session)
+    await request(programOf('put "owner" 1;', {}))
+    const writes = [{ key: 'k', value: encodeValue(1, ''), revision: 0n, expiresMs: 0, owner: 'owner' }]
+    expect(await writeOwned(request, writes, false)).toEqual({ written: 0, blocked: writes })
   })
 
   test('lets keys expire', async () => {
