@@ -126,6 +126,8 @@ class Batch {
   readonly #ids = new Ids()
   /** The session of a restore that is under way. */
   #restoring: unknown = null
+  /** Set if the batch sees every transaction up to this revision, and possibly some later ones. */
+  #seenAtLeast: number | undefined
 
   /** `isAtOnce`: the transaction is committed before the programs run, which is enough if they only read what it fetched. */
   constructor(connection: Connection, options: BatchOptions, isAtOnce: boolean) {
@@ -144,6 +146,20 @@ class Batch {
     return { answers, left, tokens: term.tokens, hasWritten: term.layers.building.entries.size > 0 }
   }
 
+  /**
+   * Transactions commit in another order than that of their revisions, so a snapshot may match no revision. The result of a
+   * read then has a lower bound as its revision, and is marked by `notes`, which may be empty. See `stateOf` in the client.
+   */
+  #marking(work: Work): Work {
+    const revision = this.#seenAtLeast
+    if (revision === undefined || work.program?.canWrite !== false) return work
+    const respond: Respond = (response, encoded) =>
+      response.type === 'committed'
+        ? work.respond({ ...response, revision, notes: response.notes ?? [] })
+        : work.respond(response, encoded)
+    return { ...work, respond }
+  }
+
   /** Returns the requests that did not fit. */
   async #execute(term: Term, works: readonly Work[], tasks: readonly Task[]): Promise<readonly Work[]> {
     const left: Work[] = []
@@ -160,7 +176,7 @@ class Batch {
       for (const work of waiting) {
         this.#ids.begin(work)
         try {
-          if (budget.isSpent || !execute(term, work, this.#options.nowMs, context)) left.push(work)
+          if (budget.isSpent || !execute(term, this.#marking(work), this.#options.nowMs, context)) left.push(work)
         } catch (error) {
           if (!(error instanceof NotFetched)) throw error
           this.#explore(term, work)
@@ -233,6 +249,9 @@ class Batch {
     this.#view.timeMs = Number(row?.ms)
     const revision = Number(row?.revision) - 1
     this.#view.revision = mayWrite ? revision : Math.max(revision, this.#options.ended)
+    if (row?.xmin === undefined) return
+    const seen = Math.max(Number(row.xmin) - 1, this.#options.ended)
+    if (mayWrite || seen < Number(row.xmax) - 1) this.#seenAtLeast = seen
   }
 
   async #fetch({ keys, sessions, scans }: Wanted): Promise<void> {
