@@ -52,3 +52,6 @@ function adviceOnKey(value: Value): string {
   if (typeName(value) === 'map') return '; write (x.name) for a key that a map contains'
   return typeName(value) === 'list' ? '; the entries of a scan are read by for key, value in scan prefix' : ''
 }
+
+/** Stands for the owner of a key if the access token may not read that owner. It is not a valid key. */
+export const HIDDEN_OWNER = '\0'

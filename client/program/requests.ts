@@ -63,13 +63,10 @@ export interface State {
   readonly isExact: boolean
 }
 
-/**
- * The state that a read-only program of this library saw. On PostgreSQL, transactions do not commit in the order of their
- * revisions. That engine marks a state that is not exact by the presence of `notes`, which these programs otherwise lack.
- */
+/** The state that a read-only program saw. */
 export function stateOf(answer: ProgramResult): State {
   if (answer.$case !== 'committed') throw unexpected('a read')
-  return { at: BigInt(answer.value.revision), isExact: answer.value.notes === undefined }
+  return { at: BigInt(answer.value.revision), isExact: answer.value.inexact !== true }
 }
 
 /** A key's value as encoded on the wire, where ints and floats differ. */

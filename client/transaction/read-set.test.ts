@@ -1,7 +1,5 @@
 import { expect, test } from 'vitest'
-import { compile } from '../../lang/program.ts'
 import type { Request, StoredValue } from '../program/requests.ts'
-import { pageText } from '../program/scan.ts'
 import { NULL_VALUE } from '../wire/parts.ts'
 import { ReadSet } from './read-set.ts'
 
@@ -10,8 +8,10 @@ function readSet(isExact: boolean) {
   let checks = 0
   const request: Request = async () => {
     checks += 1
-    const notes = isExact ? undefined : { notes: [] }
-    return { $case: 'committed', value: { revision: 10, reads: [], value: NULL_VALUE, complete: true, notes } }
+    return {
+      $case: 'committed',
+      value: { revision: 10, reads: [], value: NULL_VALUE, complete: true, inexact: !isExact },
+    }
   }
   const reads = new ReadSet(request)
   const add = (key: string, revision: bigint) =>
@@ -35,10 +35,4 @@ test('concurrent reads of inexact states share one check, even if their keys are
   const { add, checks } = readSet(false)
   await Promise.all(Array.from({ length: 100 }, (_, n) => add(`k${n}`, 1n)))
   expect(checks()).toBe(1)
-})
-
-test('the programs of a transaction have no notes, which would make their states look inexact', () => {
-  const ranges = [{}, { keysOnly: true }, { from: 'a', reverse: true }] as const
-  const check = new ReadSet(() => Promise.reject(new Error('not called'))).check.text
-  for (const text of [check, ...ranges.map((range) => pageText(range))]) expect(compile(text).notes).toEqual([])
 })

@@ -1,7 +1,7 @@
 import type { CallContext } from '../builtins/builtin.ts'
 import type { Facts } from '../compile/check.ts'
 import { exceeded, TokenError } from '../errors.ts'
-import { endOfScan, later } from '../keys.ts'
+import { endOfScan, HIDDEN_OWNER, later } from '../keys.ts'
 import { costs, limits } from '../limits.ts'
 import { DECODED_RATIO_MAX, decodedBytes, spendRead, valueBytes } from '../size.ts'
 import type { Value } from '../value.ts'
@@ -145,7 +145,7 @@ export class Frame implements CallContext {
 
   /**
    * What is known of a key. Properties that it lacks are left out, and so is `created` if it is not known. An owner that the
-   * program may not read is an empty string, so that the key does not look permanent.
+   * program may not read is `HIDDEN_OWNER`, so that the key does not look permanent.
    */
   entry(key: string, at: number): Value {
     const entry = this.#entry(key, at)
@@ -156,7 +156,7 @@ export class Frame implements CallContext {
     // In the order of their names, as in all maps.
     if (created !== undefined) properties.set('created', BigInt(created))
     if (expiresMs !== undefined) properties.set('expires', BigInt(expiresMs))
-    if (owner !== undefined) properties.set('owner', this.#guard?.mayRead(owner) === false ? '' : owner)
+    if (owner !== undefined) properties.set('owner', this.#guard?.mayRead(owner) === false ? HIDDEN_OWNER : owner)
     properties.set('revision', BigInt(this.#revisionOf(entry)))
     properties.set('value', value)
     properties.set('version', BigInt(version))

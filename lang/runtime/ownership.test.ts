@@ -36,7 +36,7 @@ describe('a key with an owner', () => {
       return store().run('return entry("a").owner;', {}, { guard }).value
     }
     expect(ownerFor(['a', 'session'])).toBe('session')
-    expect(ownerFor(['a'])).toBe('')
+    expect(ownerFor(['a'])).toBe('\0')
   })
 
   test('is looked at only until the program costs too much', () => {

@@ -1,7 +1,7 @@
 import type { Guard } from '../../lang/index.ts'
+import { HIDDEN_OWNER } from '../../lang/keys.ts'
 import { KeyChangeTag, WatchBatchTag, WatchResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { WatchResponse } from '../../proto/gen/decree/v1/store.ts'
-import { HIDDEN_OWNER } from '../../proto/wire/entries-format.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 
 /** The tags that lead from a `WatchResponse` to the owners of its changes. */

@@ -39,6 +39,8 @@ export type Result =
       readonly value: Value
       /** False if the recorded result of a repeated request was too large to be kept. */
       readonly complete: boolean
+      /** True if a read may have seen transactions after `revision`. Only PostgreSQL has such states. */
+      readonly inexact?: boolean
       readonly notes?: readonly Note[]
     }
   | {
@@ -62,13 +64,14 @@ export function encodeWhole(result: Result): Uint8Array {
   return encoded(WireResponse, { number: NO_NUMBER, kind: { $case: 'failed', value } })
 }
 
-function writeCommitted(writer: BinaryWriter, { revision, reads, value, complete, notes }: Committed): void {
+function writeCommitted(writer: BinaryWriter, { revision, reads, value, complete, notes, inexact }: Committed): void {
   writer.uint32(ResponseTag.committed).fork()
   if (revision !== 0) writer.uint32(CommittedTag.revision).uint64(revision)
   writeReads(writer, reads)
   writeValueField(writer, CommittedTag.value, value)
   if (complete) writer.uint32(CommittedTag.complete).bool(true)
   if (notes !== undefined) Notes.encode({ notes: [...notes] }, writer.uint32(CommittedTag.notes).fork()).join()
+  if (inexact) writer.uint32(CommittedTag.inexact).bool(true)
   writer.join()
 }
 

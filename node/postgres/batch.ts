@@ -147,15 +147,15 @@ class Batch {
   }
 
   /**
-   * Transactions commit in another order than that of their revisions, so a snapshot may match no revision. The result of a
-   * read then has a lower bound as its revision, and is marked by `notes`, which may be empty. See `stateOf` in the client.
+   * Transactions do not commit in the order of their revisions, so a snapshot may match no revision. The result of a
+   * read then has a lower bound as its revision, and is marked as `inexact`.
    */
   #marking(work: Work): Work {
     const revision = this.#seenAtLeast
     if (revision === undefined || work.program?.canWrite !== false) return work
     const respond: Respond = (response, encoded) =>
       response.type === 'committed'
-        ? work.respond({ ...response, revision, notes: response.notes ?? [] })
+        ? work.respond({ ...response, revision, inexact: true })
         : work.respond(response, encoded)
     return { ...work, respond }
   }

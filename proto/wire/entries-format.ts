@@ -33,6 +33,3 @@ export function isKnownFormat(format: number): boolean {
  * the entry, the mark survives a change of leader, snapshots and backups. It sorts first in the index of expiring keys.
  */
 export const MARKED_MS = 1
-
-/** The `owner` of a watched change if the access token may not read the owner. It is not a valid key. */
-export const HIDDEN_OWNER = '\0'

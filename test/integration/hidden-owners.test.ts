@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { administer } from '../../client/admin.ts'
 import { connect } from '../../client/index.ts'
 import { runClient } from '../../client/testing/run-client.ts'
-import { HIDDEN_OWNER } from '../../proto/wire/entries-format.ts'
+import { HIDDEN_OWNER } from '../../lang/keys.ts'
 import { base64, type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 import { waitFor } from '../support/wait.ts'
 import { Watcher } from '../support/watcher.ts'
@@ -78,6 +78,6 @@ describe('with a token that may not read the owner of a key', () => {
       expect(await tx.get('a/owned')).not.toBeNull()
       tx.put('a/owned', 3)
     })
-    expect((await db.run('return [get "a/owned", entry("a/owned").owner];')).value).toEqual([3, ''])
+    expect((await db.run('return [get "a/owned", entry("a/owned").owner];')).value).toEqual([3, HIDDEN_OWNER])
   })
 })

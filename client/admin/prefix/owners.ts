@@ -1,4 +1,3 @@
-import { HIDDEN_OWNER } from '../../../proto/wire/entries-format.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { DecreeError } from '../../errors.ts'
 import { expiryPages } from '../../program/expiry-pages.ts'
@@ -59,9 +58,6 @@ export async function* pagesWithOwners(
     return answer
   }
   for await (const { entries } of scanPages(notingOwners, prefix, {}, PAGE)) {
-    yield entries.map((entry, index) => {
-      const owner = asString(owners[index])
-      return { ...entry, owner: owner === '' ? HIDDEN_OWNER : (owner ?? '') }
-    })
+    yield entries.map((entry, index) => ({ ...entry, owner: asString(owners[index]) ?? '' }))
   }
 }

@@ -66,11 +66,10 @@ const EXPIRING = forEachUnchanged(`
   if end == 0 { ${put()} } else if end > now() { ${put('ttl end - now()')} }
 `)
 const DELETING = forEachUnchanged(`if len(owned(key)) > 0 { ${BLOCK} } else { ${put()} }`)
-/** An owner that the token may not read is an empty string, which `!=` does not tell from null. */
 const attaching = (statements: string) =>
   forEachUnchanged(`
   owner = $owners[next];
-  if !exists owner || (entry(owner).owner ?? false) != false || len(owned(key)) > 0 { ${BLOCK} } else { ${statements} }
+  if !exists owner || entry(owner).owner != null || len(owned(key)) > 0 { ${BLOCK} } else { ${statements} }
 `)
 
 /** Writes entries that have no owner. An entry whose time has passed is not written. */

@@ -1,3 +1,4 @@
+import { HIDDEN_OWNER } from '../../../lang/keys.ts'
 import { ask, Problem } from '../api/ask.ts'
 import { isSameValue, membersOf } from '../api/json-text.ts'
 import { read, TIMEOUT_MS } from '../api/read.ts'
@@ -13,7 +14,7 @@ export interface WholeEntry {
   readonly revision: string
   /** In ms since 1970; null: never. */
   readonly expiresMs: number | null
-  /** The key together with which this one ends; null: there is none; empty: the access token may not read it. */
+  /** The key together with which this one ends; null: there is none; `HIDDEN_OWNER`: the access token may not read it. */
   readonly owner: string | null
 }
 
@@ -80,7 +81,7 @@ export async function writeEntry(
     if (answer?.get('value') === 'true') return { revision: answer.get('revision') ?? '' }
     if (answer !== null) return outcomeOfConflict(key, json)
   }
-  if (expiresMs === null && owner === '') {
+  if (expiresMs === null && owner === HIDDEN_OWNER) {
     throw new Error(
       'This key belonged to an owner that your access token may not read, so it cannot be attached again.',
     )

@@ -1,4 +1,5 @@
 import { useEffect, useMemo, useRef } from 'preact/hooks'
+import { HIDDEN_OWNER } from '../../../lang/keys.ts'
 import { indented } from '../api/json-text.ts'
 import { beginningOf, formsWithWork, useForm } from '../forms.ts'
 import { onSubmitted } from '../ui/action.ts'
@@ -79,7 +80,9 @@ export function EntryForm({ entry: latest, onSaved }: EntryFormProps) {
         <Field
           label="Expires"
           error={expiresMs === undefined ? 'Enter a period such as 30m, 12h or 7d, or a time to come.' : ''}
-          placeholder={entry.owner === null ? 'never' : `with ${entry.owner || 'its owner'}`}
+          placeholder={
+            entry.owner === null ? 'never' : `with ${entry.owner === HIDDEN_OWNER ? 'its owner' : entry.owner}`
+          }
           readOnly={isBusy}
           value={expiry}
           onText={(expiry) => change({ expiry })}

@@ -1,3 +1,4 @@
+import { HIDDEN_OWNER } from '../../../lang/keys.ts'
 import {
   type Compare,
   type KeyValue,
@@ -39,7 +40,7 @@ const COMPARE = `
 holds = true;
 for c in $comparisons {
   e = entry(c.key);
-  if c.property == "owner" && e != null && (e.owner ?? false) == "" { abort "rights"; }
+  if c.property == "owner" && e != null && e.owner == ${JSON.stringify(HIDDEN_OWNER)} { abort "rights"; }
   v = c.absent;
   if e != null { v = e[c.property] ?? c.unknown; }
   if c.property == "value" && e != null {
