@@ -2,6 +2,7 @@ import type { Http2Server, ServerHttp2Session } from 'node:http2'
 import type { Socket } from 'node:net'
 import { type Server, ServerCredentials } from '@grpc/grpc-js'
 import { STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
+import { onOpenStream } from './open-streams.ts'
 
 /** Hands a connection over to grpc-js. `onSession` is called immediately, unless the client has not offered HTTP/2 in its TLS handshake. */
 export type Inject = (socket: Socket, onSession: (session: ServerHttp2Session) => void) => void
@@ -11,6 +12,11 @@ export function injectorFor(server: Server): Inject {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure())
   const http2 = newestHttp2Server(server)
   http2.updateSettings({ initialWindowSize: STREAM_WINDOW_BYTES })
+  http2.on('session', (session) => {
+    // The only listener so far is that of Node.js, which forwards every stream to the server. grpc-js cannot handle closed ones.
+    session.removeAllListeners('stream')
+    onOpenStream(session, (stream, headers) => http2.emit('stream', stream, headers))
+  })
   return (socket, onSession) => {
     http2.on('session', onSession)
     injector.injectConnection(socket)

@@ -5,6 +5,7 @@ import { status } from '@grpc/grpc-js'
 import { distrustOf, type Trust, trustOf } from '../../proto/transport/tls/trust.ts'
 import type { NodeIdentity } from '../tls/identity.ts'
 import { endsOf } from './connection.ts'
+import { onOpenStream } from './open-streams.ts'
 import { type Protocol, readOpening } from './opening.ts'
 
 /** How a node protects its connections. */
@@ -105,9 +106,8 @@ export class SecureListener {
       'grpc-status': status.UNAUTHENTICATED,
       'grpc-message': encodeURI(`This node refuses the connection: ${why}.`),
     }
-    performServerHandshake(socket)
-      .on('error', () => socket.destroy())
-      .on('stream', (stream) => stream.on('error', () => undefined).respond(response, { endStream: true }))
+    const session = performServerHandshake(socket).on('error', () => socket.destroy())
+    onOpenStream(session, (stream) => stream.respond(response, { endStream: true }))
     const timer = setTimeout(() => socket.destroy(), REFUSAL_MS)
     socket.once('close', () => clearTimeout(timer))
   }

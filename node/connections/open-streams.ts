@@ -1,0 +1,16 @@
+import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
+
+/**
+ * Calls `serve` for each stream of the session that is still open. Node.js also emits a stream whose reset arrived together with its
+ * headers, and responding to such a stream throws.
+ */
+export function onOpenStream(
+  session: ServerHttp2Session,
+  serve: (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void,
+): void {
+  session.on('stream', (stream, headers) => {
+    // An error also closes the stream, which is handled.
+    stream.on('error', () => undefined)
+    if (!stream.closed && !stream.destroyed) serve(stream, headers)
+  })
+}
