@@ -1,5 +1,6 @@
 import { LIMITS } from '../limits.ts'
 import type { Line } from './channel.ts'
+import { Silence } from './silence.ts'
 
 /** The interval of the checks, in ms. */
 const CHECK_MS = 500
@@ -14,6 +15,7 @@ const PROBE = { number: 0, timeoutMs: 0, kind: undefined } as const
 export class Liveness {
   readonly #line: Line
   readonly #onSilent: () => void
+  readonly #connectionBytes: () => number
   readonly #timer: NodeJS.Timeout | undefined
   /**
    * The sizes of the requests that may still be in transit, oldest first. Requests arrive in order, so after n responses at least the
@@ -21,14 +23,16 @@ export class Liveness {
    */
   readonly #inTransit: number[] = []
   #receivedBytes = 0
-  #silentMs = 0
+  #arrivedBytes = 0
+  #silence = new Silence()
   /** How long the probe may wait behind earlier requests on a slow network. */
   #uploadMs = 0
 
-  /** `onSilent` is called when the node has not responded to a probe in time. */
-  constructor(line: Line, onSilent: () => void) {
+  /** `onSilent` is called when the node has not responded to a probe in time. `connectionBytes` counts the data of all lines. */
+  constructor(line: Line, onSilent: () => void, connectionBytes: () => number) {
     this.#line = line
     this.#onSilent = onSilent
+    this.#connectionBytes = connectionBytes
     if (line.proxiedBytes !== undefined) this.#timer = setInterval(() => this.#check(), CHECK_MS).unref()
   }
 
@@ -51,11 +55,22 @@ export class Liveness {
     const receivedBytes = this.#line.proxiedBytes?.()
     const isSilent = receivedBytes === this.#receivedBytes && this.#inTransit.length > 0
     this.#receivedBytes = receivedBytes ?? 0
-    this.#silentMs = isSilent ? this.#silentMs + CHECK_MS : 0
-    if (this.#silentMs === LIMITS.proxyProbeMs) {
-      this.#uploadMs = Math.floor(this.#inTransit.reduce((sum, bytes) => sum + bytes) / LIMITS.slowBytesPerMs)
-      this.sent(0)
-      this.#line.write({ hello: undefined, session: 0, acked: 0, requests: [PROBE] })
-    } else if (this.#silentMs + CHECK_MS > LIMITS.proxySilentMs + this.#uploadMs) this.#onSilent()
+    const otherBytes = this.#connectionBytes() - this.#arrivedBytes
+    this.#arrivedBytes += otherBytes
+    if (!isSilent) this.#silence = new Silence()
+    else if (this.#silence.ms < LIMITS.proxyProbeMs) {
+      // Other data must not postpone the probe, because it may also delay the response to the probe.
+      this.#silence.add(CHECK_MS, 0)
+      if (this.#silence.ms >= LIMITS.proxyProbeMs) this.#probe()
+    } else {
+      this.#silence.add(CHECK_MS, otherBytes)
+      if (this.#silence.ms + CHECK_MS > LIMITS.proxySilentMs + this.#uploadMs) this.#onSilent()
+    }
+  }
+
+  #probe(): void {
+    this.#uploadMs = Math.floor(this.#inTransit.reduce((sum, bytes) => sum + bytes) / LIMITS.slowBytesPerMs)
+    this.sent(0)
+    this.#line.write({ hello: undefined, session: 0, acked: 0, requests: [PROBE] })
   }
 }

@@ -172,11 +172,12 @@ export class Stream {
       ended: (ending) => this.#ended(line, ending),
     })
     this.#line = line
-    this.#liveness = new Liveness(line, () => {
+    const onSilent = () => {
       const error = new DecreeError('unreachable', `${this.address} accepts requests, but no node responds to them`)
       this.#ended(line, { error, fatal: false, arrived: true })
       line.cancel()
-    })
+    }
+    this.#liveness = new Liveness(line, onSilent, () => this.arrivedBytes)
     return line
   }
 

@@ -5,6 +5,7 @@ import { LIMITS } from '../limits.ts'
 import type { Ending, Line } from '../session/channel.ts'
 import type { Connection } from '../session/connection.ts'
 import { RENEWALS_MAX } from '../session/renewable-session.ts'
+import { Silence } from '../session/silence.ts'
 import type { Stream } from '../session/stream.ts'
 import { serversOf } from './servers.ts'
 
@@ -111,20 +112,20 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     line = opened
     isServed = false
     write(opened)
-    lookAfter(server, arrivedFrom(server), 0)
+    lookAfter(server, new Silence())
   }
 
   /** Behind a proxy, the other data on the connection may come from another node than the one that serves the watches. */
   const arrivedFrom = (server: Stream): number => line?.proxiedBytes?.() ?? server.arrivedBytes
 
   /** Gives the server up when it has been silent for too long. If this process was blocked, that counts as one interval. */
-  const lookAfter = (server: Stream, arrived: number, silentMs: number): void => {
-    const before = responses
+  const lookAfter = (server: Stream, silence: Silence): void => {
+    const before = { responses, ownBytes: arrivedFrom(server), allBytes: server.arrivedBytes }
     timer = setTimeout(() => {
-      const arrivedBytes = arrivedFrom(server)
-      const isSilent = responses === before && arrivedBytes - arrived < LIMITS.watchPartBytes
-      const silenceMs = isSilent ? silentMs + LIMITS.watchLookMs : 0
-      if (silenceMs < LIMITS.watchSilentMs) return lookAfter(server, arrivedBytes, silenceMs)
+      const ownBytes = arrivedFrom(server) - before.ownBytes
+      if (responses > before.responses || ownBytes >= LIMITS.watchPartBytes) return lookAfter(server, new Silence())
+      silence.add(LIMITS.watchLookMs, server.arrivedBytes - before.allBytes - ownBytes)
+      if (silence.ms < LIMITS.watchSilentMs) return lookAfter(server, silence)
       const message = `${server.address} has sent no changes and no sign of life for ${LIMITS.watchSilentMs / 1_000} s`
       lost(server, { error: new DecreeError('unreachable', message), fatal: false, arrived: true })
     }, LIMITS.watchLookMs)

@@ -558,6 +558,17 @@ describe('the server of the watches', () => {
     expect(nodes.calls.map(({ isOver }) => isOver)).toEqual([true, false])
   })
 
+  test('behind a proxy is kept while a large response occupies a slow connection', async () => {
+    const { nodes } = await watching('k')
+    nodes.call.send('k', 5, [])
+    nodes.proxiedBytes = 0
+    for (let elapsedMs = 0; elapsedMs < 20_000; elapsedMs += 250) {
+      nodes.arrivedBytes += 250 * LIMITS.slowBytesPerMs
+      await vi.advanceTimersByTimeAsync(250)
+    }
+    expect(nodes.calls.map(({ isOver }) => isOver)).toEqual([false])
+  })
+
   test('is replaced when nothing has arrived for three seconds', async () => {
     const { nodes, seen } = await watching('k')
     nodes.call.send('k', 5, [])

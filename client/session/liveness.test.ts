@@ -1,0 +1,33 @@
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { LIMITS } from '../limits.ts'
+import { Liveness } from './liveness.ts'
+
+beforeEach(() => void vi.useFakeTimers())
+afterEach(() => void vi.useRealTimers())
+
+/** Returns when a line without data is probed and when it is given up, while its connection receives other data at this rate. */
+function silentLine(bytesPerMs: number) {
+  const startMs = Date.now()
+  const elapsedMs = () => Date.now() - startMs
+  const times = { probed: [] as number[], givenUp: Number.POSITIVE_INFINITY }
+  const line = { write: () => times.probed.push(elapsedMs()), cancel: () => {}, proxiedBytes: () => 0 }
+  const onSilent = () => {
+    times.givenUp = elapsedMs()
+    liveness.close()
+  }
+  const liveness = new Liveness(line, onSilent, () => elapsedMs() * bytesPerMs)
+  liveness.sent(10)
+  vi.advanceTimersByTime(60_000)
+  return times
+}
+
+describe('a silent line behind a proxy', () => {
+  it.each([
+    ['idle', 0, 3_000],
+    ['lightly used', 1, 3_000],
+    ['slow and saturated', LIMITS.slowBytesPerMs, 36_500],
+    ['fast and busy', 10_000, 3_500],
+  ])('is probed once and then given up if the connection is %s', (_, bytesPerMs, givenUp) => {
+    expect(silentLine(bytesPerMs)).toEqual({ probed: [LIMITS.proxyProbeMs], givenUp })
+  })
+})

@@ -1,0 +1,23 @@
+import { STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
+import { LIMITS } from '../limits.ts'
+
+/**
+ * Measures one period in which a line receives nothing. Its data may be queued behind that of the other line on the same connection,
+ * so the time that a slow network needs for the other data does not count. The queue holds at most one flow-control window. Further
+ * data is no excuse, because behind a proxy it may come from another node.
+ */
+export class Silence {
+  #ms = 0
+  #excusableBytes = STREAM_WINDOW_BYTES
+
+  get ms(): number {
+    return this.#ms
+  }
+
+  /** Adds an interval in which the connection received `otherBytes`. */
+  add(intervalMs: number, otherBytes: number): void {
+    const bytes = Math.min(Math.max(0, otherBytes), this.#excusableBytes)
+    this.#excusableBytes -= bytes
+    this.#ms += Math.max(0, intervalMs - Math.floor(bytes / LIMITS.slowBytesPerMs))
+  }
+}
