@@ -11,6 +11,7 @@ import type { AddressInfo, Socket } from 'node:net'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { TokensResponse } from '../../proto/gen/decree/v1/store.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
+import { receiveBackup } from '../admin/backup/source.ts'
 import { LeaderClient } from '../admin/leader-client.ts'
 import { LIMITS } from '../limits.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
@@ -34,6 +35,8 @@ async function proxyTo(node: FakeServer) {
     address: '',
     /** If set, new streams are rejected with this HTTP status. */
     httpStatus: undefined as number | undefined,
+    /** If set, new streams are rejected as Envoy does when it has no route. */
+    lacksRoute: false,
     bodyBytesMax: Number.POSITIVE_INFINITY,
     opened: 0,
     rejected: 0,
@@ -68,6 +71,9 @@ async function proxyTo(node: FakeServer) {
     downstream = outer.session
     outer.on('error', () => undefined)
     if (proxy.httpStatus !== undefined) return reject(outer, proxy.httpStatus)
+    if (proxy.lacksRoute) {
+      return outer.respond({ 'content-type': 'application/grpc', 'grpc-status': 12 }, { endStream: true })
+    }
     const inner = upstream.request(headers).on('error', () => undefined)
     const isLive = () => !frozen.has(outer) && !outer.destroyed && !outer.closed
     let bodyBytes = 0
@@ -210,5 +216,16 @@ describe('the HTTP status of a proxy', () => {
     onTestFinished(() => leader.close())
     const result = await leader.attempt<TokensResponse>((client, ...rest) => client.listTokens({}, ...rest))
     expect(result).toMatchObject(expected)
+  })
+
+  it.each([{ httpStatus: 404 }, { lacksRoute: true }])('%j is not taken for an older node', async (rejection) => {
+    const proxy = Object.assign(await proxyTo(await serve()), rejection)
+    const access = { servers: [proxy.address], credentials: PLAIN_CREDENTIALS }
+    const leader = new LeaderClient(access)
+    onTestFinished(() => leader.close())
+    const result = await leader.attempt<TokensResponse>((client, ...rest) => client.listTokens({}, ...rest))
+    expect.soft(result).toMatchObject({ isTemporary: true, error: { code: 'unreachable' } })
+    const backup = receiveBackup(access, { addresses: access.servers, revision: 0 })
+    await expect(backup.next()).rejects.toThrow('HTTP status 404')
   })
 })

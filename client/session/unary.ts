@@ -19,12 +19,19 @@ export function unary<R>(
     const made = call(metadata, { deadline: Date.now() + timeoutMs }, (error, response) => {
       release?.()
       if (error === null) resolve(response)
-      // grpc-js reports a proxy's 404 as UNIMPLEMENTED, but the proxy may have a route to the node again in a moment.
-      else if (error.code !== status.UNIMPLEMENTED || isGrpcRejection(error)) reject(error)
-      else reject(Object.assign(error, { code: status.UNAVAILABLE }))
+      else reject(correctMissingRoute(error))
     })
     const release = signal && onAbort(signal, () => made.cancel())
   })
+}
+
+/**
+ * Changes UNIMPLEMENTED to UNAVAILABLE if it comes from a proxy, which may have a route to the node again in a moment. grpc-js derives
+ * that status from HTTP status 404, and Envoy sends it without a message. A node always adds a message.
+ */
+export function correctMissingRoute(error: ServiceError): ServiceError {
+  if (error.code !== status.UNIMPLEMENTED || (error.details !== '' && isGrpcRejection(error))) return error
+  return Object.assign(error, { code: status.UNAVAILABLE, details: error.details || 'Received HTTP status code 404' })
 }
 
 /** Whether a gRPC server has sent this status instead of a response. Otherwise grpc-js may have derived it from a proxy's HTTP status. */

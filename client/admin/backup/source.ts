@@ -5,10 +5,17 @@ import { DecreeError } from '../../errors.ts'
 import { OWN_CONNECTION_OPTIONS } from '../../limits.ts'
 import { onAbort } from '../../session/cancellation.ts'
 import { plainTrouble } from '../../session/network-trouble.ts'
+import { correctMissingRoute } from '../../session/unary.ts'
 import { askOne, askStatus, type ClusterAccess } from '../ask.ts'
 import { withCluster } from '../diagnosis.ts'
 import { judge } from '../health.ts'
 import { timeAheadMs } from '../remarks.ts'
+
+/**
+ * The longest wait for the next piece, in ms. A proxy answers pings itself, so only this limit detects a node that hangs behind it.
+ * It allows for a node that must catch up first, and for the largest message at 1 Mbit/s.
+ */
+const PIECE_MS_MAX = 90_000
 
 /** The nodes that can make a backup, the best one first, and the revision that it must include. */
 interface Sources {
@@ -56,15 +63,30 @@ async function* receiveFrom(access: ClusterAccess, address: string, revision: nu
   const client = new AdminClient(address, access.credentials, OWN_CONNECTION_OPTIONS)
   const call = client.backup({ revision })
   const release = access.signal && onAbort(access.signal, () => call.cancel())
+  let isSilent = false
+  const giveUp = () => {
+    isSilent = true
+    call.cancel()
+  }
+  let timer = setTimeout(giveUp, PIECE_MS_MAX)
   try {
-    for await (const piece of call) yield shifted(piece as BackupPiece, -aheadMs)
+    for await (const piece of call) {
+      // The time that the consumer takes does not count.
+      clearTimeout(timer)
+      yield shifted(piece as BackupPiece, -aheadMs)
+      timer = setTimeout(giveUp, PIECE_MS_MAX)
+    }
   } catch (error) {
-    const { code, details } = error as ServiceError
+    if (isSilent) {
+      throw new DecreeError('unreachable', `${address} made no backup: it sent nothing for ${PIECE_MS_MAX / 1_000} s`)
+    }
+    const { code, details } = correctMissingRoute(error as ServiceError)
     const isOld = code === codes.UNIMPLEMENTED
     const why = isOld ? 'it runs an older version; update it first' : plainTrouble(details)
     const reason = code === codes.PERMISSION_DENIED ? 'not_allowed' : 'unreachable'
     throw new DecreeError(reason, `${address} made no backup: ${why}`, { cause: error })
   } finally {
+    clearTimeout(timer)
     release?.()
     call.cancel()
     client.close()

@@ -1,0 +1,47 @@
+import { Server, type ServerWritableStream } from '@grpc/grpc-js'
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { AdminService, type BackupPiece, type BackupRequest } from '../../../proto/gen/decree/v1/store.ts'
+import { listen } from '../../../proto/testing/addresses.ts'
+import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
+import { nextTurn } from '../../../proto/util/timers.ts'
+import { receiveBackup } from './source.ts'
+
+afterEach(() => void vi.useRealTimers())
+
+const PIECE: BackupPiece = { state: undefined, entries: [] }
+
+/** Receives the first piece of a backup from a server that answers pings, but sends further pieces only through `send`. */
+async function beginBackup() {
+  const server = new Server()
+  onTestFinished(() => server.forceShutdown())
+  const calls: ServerWritableStream<BackupRequest, BackupPiece>[] = []
+  const send = () => calls[0]?.write(PIECE)
+  const backup = (call: (typeof calls)[number]) => {
+    calls.push(call)
+    send()
+  }
+  server.addService({ backup: AdminService.backup }, { backup })
+  const addresses = [await listen(server)]
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  const pieces = receiveBackup({ servers: addresses, credentials: PLAIN_CREDENTIALS }, { addresses, revision: 0 })
+  await pieces.next()
+  return { pieces, send }
+}
+
+describe('a backup', () => {
+  it('fails if the node sends nothing, although the connection is alive', async () => {
+    const { pieces } = await beginBackup()
+    const next = pieces.next()
+    await nextTurn()
+    vi.advanceTimersByTime(90_000)
+    await expect(next).rejects.toMatchObject({ code: 'unreachable', message: expect.stringContaining('for 90 s') })
+  })
+
+  it('does not count the time that its consumer takes', async () => {
+    const { pieces, send } = await beginBackup()
+    vi.advanceTimersByTime(200_000)
+    send()
+    expect(await pieces.next()).toMatchObject({ done: false })
+    await pieces.return(undefined)
+  })
+})
