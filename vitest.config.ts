@@ -12,13 +12,16 @@ const ALL = ['{lang,node,client,proto,test,bench}/**/*.test.ts']
 const SLOW = [
   'test/!(quick|conformance)/**/*.test.ts',
   'test/conformance/node.test.ts',
-  'client/{local,server}.test.ts',
-  'client/cli/{certificates,copy}/**/*.test.ts',
-  'client/admin/prefix/*.test.ts',
+  'client/{keyv,local,server}.test.ts',
+  'client/{admin/prefix,cli/certificates,cli/copy,cli/top}/**/*.test.ts',
+  'client/{cli/command,in-process/advance,load/load,transaction/transact}.test.ts',
   'node/conformance/**/*.test.ts',
-  'node/metrics/pages.test.ts',
   'node/store/crash.test.ts',
   'bench/**/*.test.ts',
+  // These wait for the timers of real sockets and threads.
+  'client/session/{home,names,session-trouble}.test.ts',
+  'node/{connections/connections,forward/forwarder,metrics/pages,parser/parser,server/http-thread}.test.ts',
+  'proto/transport/http2/outgoing.test.ts',
 ]
 
 /** The files that only `npm run test:all` runs. */

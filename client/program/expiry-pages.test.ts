@@ -14,8 +14,9 @@ test.each([
   store.put('a', 1n)
   const server = await serve((met) => {
     const { kind } = met.request
-    const isNew = kind?.$case === 'program' && kind.value.text.includes('expires')
-    met.reply(isNew ? failed(code, 'a node is too old') : store.execute(met))
+    const text = kind?.$case === 'program' ? kind.value.text : ''
+    if (text.includes('owned(')) met.reply(failed('unknown_name', 'there is no function owned'))
+    else met.reply(text.includes('expires') ? failed(code, 'a node is too old') : store.execute(met))
   })
   const run = (...args: readonly string[]) => runClient(['--server-ip', server.address, 'export', ...args])
   expect(await run()).toEqual({
