@@ -19,18 +19,28 @@ export const keyNotFound = invalid('key not found')
 export const valueProvided = invalid('value is provided')
 export const leaseProvided = invalid('lease is provided')
 export const duplicateKey = invalid('duplicate key given in txn request')
+export const tooManyOperations = invalid('too many operations in txn request')
+export const invalidSortOption = invalid('invalid sort option')
+export const reservedKey = (prefix: string) => invalid(`keys that start with ${prefix} are reserved for leases`)()
 export const tooLarge = invalid('request is too large')
 export const authenticationFailed = invalid('authentication failed, invalid user ID or password')
 export const permissionDenied = () => new EtcdError(status.PERMISSION_DENIED, 'permission denied')
 export const compacted = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision has been compacted')
 export const futureRevision = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision is a future revision')
 export const leaseNotFound = (code = status.NOT_FOUND) => new EtcdError(code, 'requested lease not found')
+/** A transaction was committed, but its result cannot be read. Clients take this error to mean that it may have had an effect. */
+export const resultLost = () => new EtcdError(status.UNAVAILABLE, 'request timed out')
 export const leaseExists = () => new EtcdError(status.FAILED_PRECONDITION, 'lease already exists')
 export const leaseTooLong = () => new EtcdError(status.OUT_OF_RANGE, 'too large lease TTL')
 
 export const noLeader = () => new EtcdError(status.UNKNOWN, 'no leader', 'election: ')
 export const notLeader = () => new EtcdError(status.UNKNOWN, 'not leader', 'election: ')
 export const noLeaderKey = () => new EtcdError(status.UNKNOWN, '"leader" field must be provided', '')
+
+/** Whether a program exceeded a limit and wrote nothing, so that the request can be served in another way. */
+export function isTooLarge(error: unknown): boolean {
+  return error instanceof DecreeError && error.code === 'limit_exceeded' && error.outcome === 'none'
+}
 
 /** What Decree does not do in etcd's way. `instead`: a sentence that says how it is done. */
 export function unserved(what: string, instead: string): EtcdError {

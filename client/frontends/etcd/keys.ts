@@ -2,31 +2,46 @@ import { isUtf8 } from 'node:buffer'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { formatValue } from '../../json/value.ts'
 import { asBytes, asString } from '../../wire/parts.ts'
-import { emptyKey } from './errors.ts'
+import { emptyKey, reservedKey } from './errors.ts'
 
 // Keys and values of etcd are bytes. Those that are text are the same text in Decree, so that programs can use them.
 
-/** Stands for the byte 0 in a key. The 255 characters behind it stand for other bytes that belong to no character. */
-const FIRST = 0x10ff00
+/** The escape for the byte 0 in a key. The 255 code points after it are escapes for bytes that are not valid UTF-8. */
+export const FIRST_ESCAPE = 0x10ff00
 const SPECIAL = /[\u{10ff00}-\u{10ffff}]/u
 const SPECIALS = /([\u{10ff00}-\u{10ffff}])/u
 
-/** The key that the bytes stand for. Bytes that are no UTF-8, and zero bytes, sort behind all other characters. */
+/** The stored key for a client's key. Throws an `EtcdError` if the key is empty or reserved for leases. */
 export function keyOf(bytes: Buffer): string {
   if (bytes.length === 0) throw emptyKey()
-  return textOf(bytes)
+  const key = textOf(bytes)
+  if (key.startsWith(LEASES)) throw reservedKey(LEASES)
+  return key
 }
 
-/** As `keyOf`, for a prefix, which may be empty. */
+/** The stored form of any bytes. Escapes sort after all other characters, unlike their bytes: see byte-order.ts. */
 export function textOf(bytes: Buffer): string {
   if (isPlain(bytes)) return bytes.toString()
   let text = ''
   for (let at = 0; at < bytes.length; ) {
-    const length = [1, 2, 3, 4].find((each) => isPlain(bytes.subarray(at, at + each))) ?? 0
-    text += length === 0 ? String.fromCodePoint(FIRST + (bytes[at] ?? 0)) : bytes.toString('utf8', at, at + length)
+    const length = plainLength(bytes, at)
+    text += length === 0 ? escapeOf(bytes[at] ?? 0) : bytes.toString('utf8', at, at + length)
     at += Math.max(1, length)
   }
   return text
+}
+
+/** The character that is stored for a byte that is not part of a plain character. */
+export function escapeOf(byte: number): string {
+  return String.fromCodePoint(FIRST_ESCAPE + byte)
+}
+
+/** The length in bytes of the plain character at this offset, or 0 if the byte there needs an escape. */
+export function plainLength(bytes: Buffer, at: number): number {
+  const byte = bytes[at] ?? 0
+  if (byte < 0x80) return byte === 0 ? 0 : 1
+  const length = byte < 0xe0 ? 2 : byte < 0xf0 ? 3 : 4
+  return isPlain(bytes.subarray(at, at + length)) ? length : 0
 }
 
 /** Whether the bytes are text without the characters that stand for bytes. */
@@ -38,7 +53,7 @@ export function isPlain(bytes: Buffer): boolean {
 export function bytesOf(key: string): Buffer {
   if (!SPECIAL.test(key)) return Buffer.from(key)
   const parts = key.split(SPECIALS).map((part) => {
-    const code = (part.codePointAt(0) ?? 0) - FIRST
+    const code = (part.codePointAt(0) ?? 0) - FIRST_ESCAPE
     return code >= 0 ? Buffer.of(code) : Buffer.from(part)
   })
   return Buffer.concat(parts)

@@ -1,70 +1,131 @@
-import type { KVDefinition, RangeRequest, RangeResponse, RequestOp, ResponseOp } from '../../../proto/gen/etcd.ts'
-import { DecreeError } from '../../errors.ts'
+import { status } from '@grpc/grpc-js'
+import type {
+  KVDefinition,
+  RangeRequest,
+  RangeResponse,
+  ResponseOp,
+  TxnRequest,
+  TxnResponse,
+} from '../../../proto/gen/etcd.ts'
 import { readsOf, unexpected } from '../../program/requests.ts'
 import { entriesAtOnce } from '../../watch/moment.ts'
 import { type Call, headerAt, headerOf, run, type Serving, withSession } from './call.ts'
+import { compareAndSwap } from './compare-and-swap.ts'
 import { foundEntry, keyValue } from './entries.ts'
-import { compacted, futureRevision } from './errors.ts'
+import { compacted, EtcdError, futureRevision, tooLarge } from './errors.ts'
+import { History, lacksHistory, revisionOf } from './history.ts'
 import { keyOf, storedValue } from './keys.ts'
 import { chosen } from './order.ts'
 import { isIn, prefixOf, rangeOf } from './ranges.ts'
 import { transact } from './transactions.ts'
+import { isSerializable, readSerializably } from './txn-history.ts'
+import type { Operation } from './txn-plan.ts'
+import type { Found } from './txn-responses.ts'
+import { checkKey, checkPut, checkRange, checkTransaction } from './validation.ts'
 
-// The requests that clients send most have programs of their own. All others are transactions of one operation.
+// The most frequent requests have dedicated programs. Other writes are transactions of one operation, and other reads use the
+// node's history. Servers without a history answer those reads with programs too.
 
 const GET = 'get $key; e = entry($key); if e != null { e.value = null; } return e;'
 const PUT = 'put $key $value;'
 
 export const keyValues = {
-  range,
+  async range(call, request) {
+    checkRange(request)
+    const revision = revisionOf(request)
+    if (request.rangeEnd.length === 0 && revision === 0 && !request.serializable) return readKey(call, request)
+    try {
+      const { entries, count, current } = await new History(call, request.serializable).read(request, revision)
+      return { header: headerAt(current), ...chosen(request, entries, count) }
+    } catch (error) {
+      // The revision of the first page can leave the history while later pages are read.
+      const isOvertaken = revision === 0 && error instanceof EtcdError && error.code === status.OUT_OF_RANGE
+      if (!isOvertaken && !lacksHistory(error)) throw error
+      return rangeWithoutHistory(call, request)
+    }
+  },
 
   async put(call, request) {
+    checkPut(request)
     const { key, value, lease, prevKv, ignoreValue, ignoreLease } = request
     if (lease !== 0n || prevKv || ignoreValue || ignoreLease) {
-      const response = await only(call, { $case: 'requestPut', value: request })
+      const { header, response } = await only(call, { $case: 'requestPut', value: request })
       if (response?.$case !== 'responsePut') throw unexpected('a put')
-      return response.value
+      return { ...response.value, header }
     }
     const answer = await run(call, PUT, { key: keyOf(key), value: storedValue(value) })
     return { header: headerOf(answer), prevKv: undefined }
   },
 
   async deleteRange(call, request) {
-    const response = await only(call, { $case: 'requestDeleteRange', value: request })
+    checkKey(request)
+    const { header, response } = await only(call, { $case: 'requestDeleteRange', value: request })
     if (response?.$case !== 'responseDeleteRange') throw unexpected('a delete')
-    return response.value
+    return { ...response.value, header }
   },
 
-  txn: transact,
+  async txn(call, request) {
+    checkTransaction(request)
+    if (isSerializable(request)) {
+      try {
+        return await readSerializably(new History(call, true), request)
+      } catch (error) {
+        if (!lacksHistory(error)) throw error
+      }
+    }
+    return (await compareAndSwap(call, request)) ?? runTransaction(call, request)
+  },
 
-  /** There is nothing to compact. */
+  /** Changes nothing, because the history is limited by age and size. */
   async compact(call, { revision }) {
     const header = headerOf(await run(call, ''))
+    if (revision < 0n) throw compacted()
     if (revision > header.revision) throw futureRevision()
     return { header }
   },
 } satisfies Serving<typeof KVDefinition>
 
-async function range(call: Call, request: RangeRequest): Promise<RangeResponse> {
+function runTransaction(call: Call, request: TxnRequest): Promise<TxnResponse> {
+  const history = new History(call)
+  return transact(call, request, history, async (range): Promise<Found> => {
+    try {
+      return await history.read(range, revisionOf(range))
+    } catch (error) {
+      if (!lacksHistory(error)) throw error
+      const response = await rangeWithoutHistory(call, range)
+      return { entries: response.kvs, count: response.count, response }
+    }
+  })
+}
+
+/** Runs a transaction of one operation. */
+async function only(call: Call, request: Operation): Promise<Pick<TxnResponse, 'header'> & ResponseOp> {
+  const { header, responses } = await runTransaction(call, { compare: [], success: [{ request }], failure: [] })
+  return { header, response: responses[0]?.response }
+}
+
+async function readKey(call: Call, request: RangeRequest): Promise<RangeResponse> {
+  const key = keyOf(request.key)
+  const answer = await run(call, GET, { key }, { reads: true })
+  const entry = foundEntry(key, answer.value.value, readsOf(answer))
+  const found = entry === undefined ? [] : [entry]
+  return { header: headerOf(answer), ...chosen(request, found, BigInt(found.length)) }
+}
+
+async function rangeWithoutHistory(call: Call, request: RangeRequest): Promise<RangeResponse> {
   if (request.revision > 0n) return rangeOfNow(call, request)
-  if (request.rangeEnd.length === 0) {
-    const key = keyOf(request.key)
-    const answer = await run(call, GET, { key }, { reads: true })
-    const entry = foundEntry(key, answer.value.value, readsOf(answer))
-    const found = entry === undefined ? [] : [entry]
-    return { header: headerOf(answer), ...chosen(request, found, BigInt(found.length)) }
-  }
+  if (request.rangeEnd.length === 0) return readKey(call, request)
   try {
-    const response = await only(call, { $case: 'requestRange', value: request })
+    const { header, response } = await only(call, { $case: 'requestRange', value: request })
     if (response?.$case !== 'responseRange') throw unexpected('a range')
-    return response.value
+    return { ...response.value, header }
   } catch (error) {
-    if (!(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
+    if (!(error instanceof EtcdError) || error.message !== tooLarge().message) throw error
     return rangeAtOnce(call, request)
   }
 }
 
-/** A range that is too large for the result of a program. */
+/** Reads a range that is too large for a program. */
 function rangeAtOnce(call: Call, request: RangeRequest): Promise<RangeResponse> {
   const keys = rangeOf(request.key, request.rangeEnd)
   const { timeoutMs, signal } = call
@@ -76,16 +137,10 @@ function rangeAtOnce(call: Call, request: RangeRequest): Promise<RangeResponse> 
   })
 }
 
-/** There is no history: the state of a revision can only be the present one. */
+/** Without a history, only the current revision can be read. */
 async function rangeOfNow(call: Call, request: RangeRequest): Promise<RangeResponse> {
-  const response = await range({ ...call, needsExactState: true }, { ...request, revision: 0n })
+  const response = await rangeWithoutHistory({ ...call, needsExactState: true }, { ...request, revision: 0n })
   const now = response.header?.revision ?? 0n
   if (request.revision === now) return response
   throw request.revision > now ? futureRevision() : compacted()
-}
-
-/** Runs a transaction of one operation. */
-async function only(call: Call, request: NonNullable<RequestOp['request']>): Promise<ResponseOp['response']> {
-  const { responses } = await transact(call, { compare: [], success: [{ request }], failure: [] })
-  return responses[0]?.response
 }

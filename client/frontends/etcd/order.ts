@@ -1,34 +1,60 @@
 import {
   type KeyValue,
   type RangeRequest,
+  type RangeResponse,
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
 } from '../../../proto/gen/etcd.ts'
 
-/** Whether all entries of the range are needed before the first ones can be chosen. */
-export function isSorted(request: RangeRequest): boolean {
-  const { sortOrder, sortTarget, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request
-  const bounds = [minModRevision, maxModRevision, minCreateRevision, maxCreateRevision]
-  return sortOrder === SortOrder.DESCEND || sortTarget !== SortTarget.KEY || bounds.some((bound) => bound !== 0n)
+/** The entries of a range that determine the response. */
+export interface Needed {
+  /** The number of entries, in key order; infinite if any entry may be in the response. */
+  readonly limit: number
+  /** Whether these are the last entries of the range instead of the first. */
+  readonly isReverse: boolean
+  readonly needsValues: boolean
 }
 
-/** What a client gets of the entries in its range, which are in key order. `count`: how many the range has. */
+export function neededFor(request: RangeRequest): Needed {
+  const { sortOrder, sortTarget, keysOnly, countOnly } = request
+  const all = { limit: Infinity, isReverse: false, needsValues: !keysOnly || sortTarget === SortTarget.VALUE }
+  if (countOnly) return { ...all, limit: 0, needsValues: false }
+  if (request.limit <= 0n || hasFilters(request)) return all
+  const limit = Number(request.limit)
+  if (sortTarget === SortTarget.KEY) return { ...all, limit, isReverse: sortOrder === SortOrder.DESCEND }
+  // With a sort target but no order, etcd sorts only the first keys: one more than the limit.
+  return sortOrder === SortOrder.NONE ? { ...all, limit: limit + 1 } : all
+}
+
+/** The needed entries among some entries of the range, sorted by key in the direction in which they are needed. */
+export function firstByKey(entries: readonly KeyValue[], { limit, isReverse }: Needed): KeyValue[] {
+  const direction = isReverse ? -1 : 1
+  return entries.toSorted((one, other) => direction * one.key.compare(other.key)).slice(0, limit)
+}
+
+/** The response to a range. `entries` include the needed ones, in any order. `count` is the number of keys in the range. */
 export function chosen(
   request: RangeRequest,
   entries: readonly KeyValue[],
   count: bigint,
-): { readonly kvs: KeyValue[]; readonly more: boolean; readonly count: bigint } {
+): Omit<RangeResponse, 'header'> {
   const { limit, sortOrder, sortTarget, keysOnly, countOnly } = request
   if (countOnly) return { kvs: [], more: false, count }
-  let kvs = entries.filter((entry) => isWithin(request, entry))
-  const hasMore = limit > 0n && (isSorted(request) ? BigInt(kvs.length) : count) > limit
-  if (sortTarget !== SortTarget.KEY) kvs.sort(ORDERS[sortTarget])
-  if (sortOrder === SortOrder.DESCEND) kvs.reverse()
+  let kvs = firstByKey(entries, neededFor(request)).filter((entry) => passesFilters(request, entry))
+  const more = limit > 0n && (hasFilters(request) ? BigInt(kvs.length) : count) > limit
+  const direction = sortOrder === SortOrder.DESCEND ? -1 : 1
+  const order = ORDERS[sortTarget]
+  // Ties stay in ascending key order in both directions.
+  if (order !== undefined) kvs.sort((one, other) => direction * order(one, other))
   if (limit > 0n) kvs = kvs.slice(0, Number(limit))
-  return { kvs: keysOnly ? kvs.map((entry) => ({ ...entry, value: Buffer.alloc(0) })) : kvs, more: hasMore, count }
+  return { kvs: keysOnly ? kvs.map((entry) => ({ ...entry, value: Buffer.alloc(0) })) : kvs, more, count }
 }
 
-function isWithin(
+function hasFilters({ minModRevision, maxModRevision, minCreateRevision, maxCreateRevision }: RangeRequest): boolean {
+  return minModRevision !== 0n || maxModRevision !== 0n || minCreateRevision !== 0n || maxCreateRevision !== 0n
+}
+
+function passesFilters(
   { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision }: RangeRequest,
   { modRevision, createRevision }: KeyValue,
 ): boolean {
@@ -49,8 +75,9 @@ const by =
     Number(one[property] - other[property])
 
 const ORDERS: { readonly [target: number]: Order } = {
+  [SortTarget.KEY]: (one, other) => one.key.compare(other.key),
   [SortTarget.VERSION]: by('version'),
   [SortTarget.CREATE]: by('createRevision'),
   [SortTarget.MOD]: by('modRevision'),
-  [SortTarget.VALUE]: (one, other) => Buffer.compare(one.value, other.value),
+  [SortTarget.VALUE]: (one, other) => one.value.compare(other.value),
 }

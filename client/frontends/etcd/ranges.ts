@@ -1,87 +1,70 @@
+import { limits } from '../../../lang/limits.ts'
 import { compareKeys } from '../../../lang/values.ts'
-import { unserved } from './errors.ts'
+import { spansFrom } from './byte-order.ts'
 import { isPlain, keyOf, LEASES, textOf } from './keys.ts'
+import { afterKey, afterPrefix, END, fitsKey, type Span, scanOf, subtract } from './spans.ts'
 
-/** Keys with a prefix, behind which they go on with a text from `from` up to before `to` (empty: all). */
-type Piece = readonly [prefix: string, from: string, to: string]
+/** One stored key, or the spans of stored keys that a range consists of. */
+export type KeyRange = string | readonly Span[]
 
-/** One key, or the pieces that a range consists of. */
-export type KeyRange = string | readonly Piece[]
+const LEASE_KEYS: readonly Span[] = [[LEASES, afterPrefix(LEASES)]]
 
-/** The keys from `key` up to before `end`, in etcd's way of saying it. Keys of leases are left out. */
+/**
+ * The keys whose bytes sort from `key` (inclusive) to `end` (exclusive), without the keys of leases. As in etcd, an empty
+ * `end` selects only `key`, and a single zero byte is no bound.
+ */
 export function rangeOf(key: Buffer, end: Buffer): KeyRange {
   if (end.length === 0) return keyOf(key)
-  const first = isZero(key) ? Buffer.alloc(0) : key
-  if (endOfPrefix(first).equals(end)) return withoutLeases([textOf(first), '', ''])
-  const from = boundOf(first)
-  if (isZero(end)) return withoutLeases(['', from, ''])
-  const to = boundOf(end)
-  if (compareKeys(from, to) >= 0) return []
-  const prefix = commonPrefix(from, to)
-  return withoutLeases([prefix, from.slice(prefix.length), to.slice(prefix.length)])
+  // Further bytes cannot affect a comparison with a key.
+  const shorten = (bound: Buffer) => bound.subarray(0, limits.keyBytesMax + 1)
+  return subtract(spansBetween(shorten(key), shorten(end)), LEASE_KEYS)
 }
 
-/** The prefix, `from` and `to` of a scan for each piece. */
-export function scansOf(pieces: readonly Piece[]): readonly (readonly (string | null)[])[] {
-  return pieces.map(([prefix, from, to]) => [prefix, from, to === '' ? null : to])
+/** The spans of a range, including a range of one key. */
+export function spansOf(range: KeyRange): readonly Span[] {
+  if (typeof range !== 'string') return range
+  return fitsKey(range) ? [[range, afterKey(range)]] : []
 }
 
-/** Whether the range has the key. */
+/** Whether the range contains the stored key. */
 export function isIn(range: KeyRange, key: string): boolean {
   if (typeof range === 'string') return key === range
-  return range.some(([prefix, from, to]) => {
-    const rest = key.slice(prefix.length)
-    return key.startsWith(prefix) && compareKeys(rest, from) >= 0 && (to === '' || compareKeys(rest, to) < 0)
-  })
+  return range.some(([from, to]) => compareKeys(key, from) >= 0 && compareKeys(key, to) < 0)
 }
 
-/** The beginning that all keys of the range have. */
+/** A prefix that all keys of the range have. */
 export function prefixOf(range: KeyRange): string {
   if (typeof range === 'string') return range
-  return range
-    .map(([prefix, from, to]) => prefix + (to === '' ? '' : commonPrefix(from, to)))
-    .reduce(commonPrefix, range[0]?.[0] ?? '')
+  return scanOf([range[0]?.[0] ?? '', range.at(-1)?.[1] ?? END])[0]
+}
+
+function spansBetween(from: Buffer, to: Buffer): readonly Span[] {
+  if (isZero(to)) return isZero(from) ? [['', END]] : spansFrom('', from)
+  if (from.compare(to) >= 0) return []
+  if (isPrefixRange(from, to)) {
+    const prefix = textOf(from)
+    return fitsKey(prefix) ? [[prefix, afterPrefix(prefix)]] : []
+  }
+  const common = commonLength(from, to)
+  const prefix = textOf(from.subarray(0, common))
+  return subtract(spansFrom(prefix, from.subarray(common)), spansFrom(prefix, to.subarray(common)))
+}
+
+/** Whether the range selects a prefix that is stored in the same way whatever bytes follow it. */
+function isPrefixRange(from: Buffer, to: Buffer): boolean {
+  const last = from.length - 1
+  if (to.length !== from.length || to[last] !== (from[last] ?? 0) + 1) return false
+  return from.compare(to, 0, last, 0, last) === 0 && ((from[last] ?? 0) < 0x80 || isPlain(from))
+}
+
+/** The number of bytes that both bounds start with, without a UTF-8 sequence that later bytes could complete. */
+function commonLength(one: Buffer, other: Buffer): number {
+  let length = 0
+  while (length < one.length && one[length] === other[length]) length += 1
+  const lead = one.subarray(0, length).findLastIndex((byte) => byte >= 0xc0)
+  return lead >= 0 && length - lead <= 3 ? lead : length
 }
 
 function isZero(bytes: Buffer): boolean {
   return bytes.length === 1 && bytes[0] === 0
-}
-
-/** The first bytes behind all that start with the prefix, as clients compute them; one zero byte: there are none. */
-function endOfPrefix(prefix: Buffer): Buffer {
-  const last = prefix.findLastIndex((byte) => byte < 0xff)
-  if (last < 0) return Buffer.of(0)
-  const end = Buffer.from(prefix.subarray(0, last + 1))
-  end[last] = (end[last] ?? 0) + 1
-  return end
-}
-
-/** A bound as text. A zero byte at its end means the keys behind the one before it. */
-function boundOf(bytes: Buffer): string {
-  if (isPlain(bytes)) return bytes.toString()
-  const key = bytes.subarray(0, -1)
-  if (bytes.at(-1) === 0 && isPlain(key)) return `${key.toString()}\u0001`
-  throw unserved('range whose bounds are not UTF-8', 'Read the prefix that both bounds have in common.')
-}
-
-function commonPrefix(one: string, other: string): string {
-  let length = 0
-  while (length < one.length && one[length] === other[length]) length += 1
-  // Not within a character of two units.
-  if (/[\ud800-\udbff]/.test(one[length - 1] ?? '')) length -= 1
-  return one.slice(0, length)
-}
-
-/** The first text behind all keys of leases. */
-const BEHIND_LEASES = `${LEASES.slice(0, -1)}0`
-
-function withoutLeases([prefix, from, to]: Piece): readonly Piece[] {
-  if (prefix.startsWith(LEASES)) return []
-  if (!LEASES.startsWith(prefix)) return [[prefix, from, to]]
-  const [first, behind] = [LEASES.slice(prefix.length), BEHIND_LEASES.slice(prefix.length)]
-  const pieces: readonly Piece[] = [
-    [prefix, from, to === '' || compareKeys(first, to) < 0 ? first : to],
-    [prefix, compareKeys(from, behind) < 0 ? behind : from, to],
-  ]
-  return pieces.filter((piece) => piece[2] === '' || compareKeys(piece[1], piece[2]) < 0)
 }

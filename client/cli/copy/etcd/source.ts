@@ -9,7 +9,7 @@ import {
   RangeRequest,
 } from '../../../../proto/gen/etcd.ts'
 import { invalid } from '../../../arguments.ts'
-import { isPlain, keyOf, LEASES, leaseKey, storedValue } from '../../../frontends/etcd/keys.ts'
+import { isPlain, LEASES, leaseKey, storedValue, textOf } from '../../../frontends/etcd/keys.ts'
 import { encodeValue } from '../../../value.ts'
 import { countedBytes } from '../../../wire/size.ts'
 import type { DataSource } from '../data-source.ts'
@@ -115,7 +115,7 @@ const SHOWN_MAX = 200
 /** Throws a DecreeError if Decree cannot have such an entry. */
 function entryOf({ key, value, version, createRevision, modRevision, lease }: KeyValue): BackupEntry {
   const entry = {
-    key: keyOf(key),
+    key: textOf(key),
     value: encodeValue(storedValue(value), 'the value'),
     version: Number(version) - 1,
     revision: Number(modRevision),

@@ -1,0 +1,79 @@
+import {
+  type RangeRequest,
+  type ResponseOp,
+  Compare_CompareResult as Sign,
+  Compare_CompareTarget as Target,
+  type TxnRequest,
+  type TxnResponse,
+} from '../../../proto/gen/etcd.ts'
+import { asBool, isNull } from '../../wire/parts.ts'
+import { type Call, headerAt, run } from './call.ts'
+import { numberIn } from './comparisons.ts'
+import { foundEntry } from './entries.ts'
+import { isTooLarge, leaseNotFound } from './errors.ts'
+import { keyOf, leaseKey, storedValue } from './keys.ts'
+import { chosen } from './order.ts'
+import { innerHeader } from './txn-responses.ts'
+
+// Nearly all writes of Kubernetes have one form: if a key has a certain mod_revision, put or delete it, and otherwise perhaps
+// read it. A dedicated program does that with a fraction of the parameters and steps of the general one.
+
+const SWAP = `
+if revision $key != $revision { if $reads { return entry($key) ?? false; } return false; }
+lease = $lease;
+if lease != null && !exists lease { abort null; }
+put $key $value ttl lease;`
+
+/** Runs a valid transaction if it has that form. Otherwise returns undefined, and nothing was written. */
+export async function compareAndSwap(call: Call, request: TxnRequest): Promise<TxnResponse | undefined> {
+  const swap = swapIn(request)
+  if (swap === undefined) return undefined
+  const { read, ...parameters } = swap
+  const answer = await run(call, SWAP, { ...parameters, reads: read !== undefined }).catch((error: unknown) => {
+    if (!isTooLarge(error)) throw error
+  })
+  if (answer === undefined) return undefined
+  if (answer.$case === 'aborted') throw leaseNotFound()
+  const { revision, value } = answer.value
+  const header = innerHeader(revision)
+  const succeeded = isNull(value)
+  let response: ResponseOp['response']
+  if (succeeded && swap.value !== null) response = { $case: 'responsePut', value: { header, prevKv: undefined } }
+  else if (succeeded) {
+    response = { $case: 'responseDeleteRange', value: { header, deleted: swap.revision === 0n ? 0n : 1n, prevKvs: [] } }
+  } else if (read !== undefined) {
+    const entries = asBool(value) === false ? [] : [foundEntry(swap.key, value) ?? []].flat()
+    response = { $case: 'responseRange', value: { header, ...chosen(read, entries, BigInt(entries.length)) } }
+  }
+  return { header: headerAt(revision), succeeded, responses: response === undefined ? [] : [{ response }] }
+}
+
+interface Swap {
+  readonly key: string
+  readonly revision: bigint
+  /** Null deletes the key. */
+  readonly value: string | Buffer | null
+  readonly lease: string | null
+  /** The read of the failure branch. */
+  readonly read: RangeRequest | undefined
+}
+
+function swapIn({ compare, success, failure }: TxnRequest): Swap | undefined {
+  const [comparison] = compare
+  if (comparison === undefined || compare.length > 1 || success.length > 1 || failure.length > 1) return undefined
+  const isSameKey = ({ key, rangeEnd }: { readonly key: Buffer; readonly rangeEnd?: Buffer }) =>
+    key.equals(comparison.key) && !rangeEnd?.length
+  if (comparison.target !== Target.MOD || comparison.result !== Sign.EQUAL || !isSameKey(comparison)) return undefined
+
+  const [write, read] = [success[0]?.request, failure[0]?.request]
+  if (read !== undefined && (read.$case !== 'requestRange' || !isSameKey(read.value) || read.value.revision > 0n)) {
+    return undefined
+  }
+  if (write?.$case !== 'requestPut' && write?.$case !== 'requestDeleteRange') return undefined
+  if (!isSameKey(write.value) || write.value.prevKv) return undefined
+  const common = { key: keyOf(comparison.key), revision: numberIn(comparison), read: read?.value }
+  if (write.$case === 'requestDeleteRange') return { ...common, value: null, lease: null }
+  const { value, lease, ignoreValue, ignoreLease } = write.value
+  if (ignoreValue || ignoreLease) return undefined
+  return { ...common, value: storedValue(value), lease: lease === 0n ? null : leaseKey(lease) }
+}

@@ -1,0 +1,67 @@
+import {
+  type Compare,
+  type KeyValue,
+  Compare_CompareResult as Sign,
+  Compare_CompareTarget as Target,
+} from '../../../proto/gen/etcd.ts'
+import type { Input } from '../../value.ts'
+import { LEASES, leaseKey } from './keys.ts'
+
+// Like etcd, these functions accept a comparison with an unknown sign, which holds, or with an unknown target, which is equal.
+
+const SIGNS: { readonly [sign: number]: string } = {
+  [Sign.EQUAL]: '=',
+  [Sign.NOT_EQUAL]: '!',
+  [Sign.LESS]: '<',
+  [Sign.GREATER]: '>',
+}
+
+/** For each numeric target, its field in requests and entries, and its name in the programs. */
+const NUMBERS: {
+  readonly [target: number]: readonly [field: 'version' | 'createRevision' | 'modRevision' | 'lease', property: string]
+} = {
+  [Target.VERSION]: ['version', 'version'],
+  [Target.CREATE]: ['createRevision', 'created'],
+  [Target.MOD]: ['modRevision', 'revision'],
+  [Target.LEASE]: ['lease', 'lease'],
+}
+
+/** The number that the key is compared with. An operand that was given for another target counts as zero. */
+export function numberIn({ target, targetUnion }: Compare): bigint {
+  return targetUnion?.$case === NUMBERS[target]?.[0] && typeof targetUnion?.value === 'bigint' ? targetUnion.value : 0n
+}
+
+function valueIn({ targetUnion }: Compare): Buffer {
+  return targetUnion?.$case === 'value' ? targetUnion.value : Buffer.alloc(0)
+}
+
+/** A comparison, without its keys, as a parameter of the programs. */
+export function encodeComparison(comparison: Compare): { readonly [name: string]: Input } {
+  const { result, target } = comparison
+  const sign = SIGNS[result] ?? null
+  if (target === Target.VALUE) return { sign, property: 'value', with: valueIn(comparison) }
+  const number = numberIn(comparison)
+  return { sign, property: NUMBERS[target]?.[1] ?? null, with: target === Target.LEASE ? leaseText(number) : number }
+}
+
+/** A text that sorts like the signed id: its hexadecimal digits, after a "p" unless the id is negative. */
+function leaseText(id: bigint): string {
+  return (id < 0n ? '' : 'p') + leaseKey(id).slice(LEASES.length)
+}
+
+/** Evaluates a comparison outside a program. `entries` are all entries of its range. */
+export function holdsFor(comparison: Compare, entries: readonly KeyValue[]): boolean {
+  const { result, target } = comparison
+  const field = NUMBERS[target]?.[0]
+  return (entries.length > 0 ? entries : [undefined]).every((entry) => {
+    if (target === Target.VALUE) return entry !== undefined && hasSign(entry.value.compare(valueIn(comparison)), result)
+    return hasSign(Number(((field && entry?.[field]) ?? 0n) - numberIn(comparison)), result)
+  })
+}
+
+function hasSign(difference: number, sign: Sign): boolean {
+  if (sign === Sign.EQUAL) return difference === 0
+  if (sign === Sign.NOT_EQUAL) return difference !== 0
+  if (sign === Sign.LESS) return difference < 0
+  return sign !== Sign.GREATER || difference > 0
+}

@@ -1,0 +1,162 @@
+import { HIDDEN_OWNER } from '../../../lang/keys.ts'
+import { Lru } from '../../../lang/lru.ts'
+import type { RowsQuery } from '../../../proto/gen/decree/v1/store.ts'
+import type { KeyValue, RangeRequest } from '../../../proto/gen/etcd.ts'
+import { DecreeError } from '../../errors.ts'
+import { type RowsPage, readRows } from '../../history/read.ts'
+import type { PooledSession } from '../shared/session-pool.ts'
+import { type Call, withSession } from './call.ts'
+import { keyValue } from './entries.ts'
+import { compacted, futureRevision, tooLarge } from './errors.ts'
+import { LIMITS } from './limits.ts'
+import { firstByKey, neededFor } from './order.ts'
+import { rangeOf, spansOf } from './ranges.ts'
+import { afterKey, END, type Span, scanOf, subtract } from './spans.ts'
+
+/** A range in one state. */
+export interface RangeState {
+  /** The entries that the response needs, and possibly more, in any order. */
+  readonly entries: readonly KeyValue[]
+  readonly count: bigint
+  /** The latest revision when the read began. */
+  readonly current: number
+  /** Whether the access token may not read the lease of an entry. */
+  readonly hasHiddenLeases: boolean
+}
+
+/** More spans are read by several queries, because a node limits the size of a query and a span can take 3 KiB. */
+const QUERY_SPANS_MAX = 80
+const PAGE_ENTRIES_MAX = 10_000
+/** The approximate memory of an entry without its key and value. */
+const ENTRY_BYTES = 200
+
+/**
+ * The number of keys that follow a page, by revision and range. Without it, each page of a list would count the whole rest
+ * again. The counts are kept per session pool, which serves one cluster.
+ */
+const remainingCounts = new WeakMap<Call['sessions'], Lru<number>>()
+const REMAINING_COUNTS_BYTES = 1024 * 1024
+
+const ZERO = Buffer.of(0)
+
+/** Whether a read failed because the server keeps no history. */
+export function lacksHistory(error: unknown): boolean {
+  return error instanceof DecreeError && error.code === 'version_mismatch'
+}
+
+/** Reads ranges from a node's recent history for one request, and limits their total size. */
+export class History {
+  readonly #call: Call
+  readonly #isLocal: boolean
+  #bytes = 0
+
+  /** With `isLocal`, reads need no majority and may be stale. */
+  constructor(call: Call, isLocal = false) {
+    this.#call = call
+    this.#isLocal = isLocal
+  }
+
+  async currentRevision(): Promise<number> {
+    return (await this.#query([], {})).revision
+  }
+
+  async isAvailable(): Promise<boolean> {
+    try {
+      await this.currentRevision()
+      return true
+    } catch (error) {
+      if (lacksHistory(error)) return false
+      throw error
+    }
+  }
+
+  /**
+   * Reads the range of a request at `at`, or at the current revision if that is 0, without the keys in `excluded`. Rejects with
+   * an `EtcdError`, or with an error for which `lacksHistory` is true.
+   */
+  async read(request: RangeRequest, at: number, excluded: readonly (readonly Span[])[] = []): Promise<RangeState> {
+    const needed = neededFor(request)
+    const { limit, isReverse, needsValues } = needed
+    const counts = excluded.length === 0 ? this.#remainingCounts() : undefined
+    const knownCount = counts?.get(countName(at, request.key, request.rangeEnd))
+    let [revision, count, hasHiddenLeases] = [at, knownCount ?? 0, false]
+    let current: number | undefined
+    let entries: KeyValue[] = []
+
+    const all = excluded.reduce(subtract, spansOf(rangeOf(request.key, request.rangeEnd)))
+    const unread = [{ spans: all, isCounted: knownCount !== undefined }]
+    for (let next = unread.pop(); next !== undefined; next = unread.pop()) {
+      const spans = next.spans.slice(0, QUERY_SPANS_MAX)
+      if (spans.length < next.spans.length) unread.push({ ...next, spans: next.spans.slice(QUERY_SPANS_MAX) })
+      const page = await this.#query(spans, {
+        revision,
+        limit: Math.min(entries.length < limit ? limit - entries.length : limit, PAGE_ENTRIES_MAX),
+        reverse: isReverse,
+        keysOnly: !needsValues,
+        count: !next.isCounted,
+      })
+      revision = page.revision
+      current ??= at === 0 ? page.revision : page.current
+      count += page.count
+      for (const row of page.entries) {
+        entries.push(this.#charge(keyValue(row.key, row)))
+        hasHiddenLeases ||= row.owner === HIDDEN_OWNER
+      }
+      if (entries.length >= limit) entries = firstByKey(entries, needed)
+
+      const lastRead = page.entries.at(-1)?.key
+      if (!page.more || lastRead === undefined) continue
+      let rest = subtract(spans, [isReverse ? [lastRead, END] : ['', afterKey(lastRead)]])
+      // Even when the limit is reached, a key that is stored later may sort before the last entry.
+      const last = entries[limit - 1]?.key
+      if (last !== undefined) rest = subtract(rest, spansOf(isReverse ? rangeOf(ZERO, last) : rangeOf(last, ZERO)))
+      if (rest.length > 0) unread.push({ spans: rest, isCounted: true })
+    }
+
+    const last = entries[limit - 1]?.key
+    if (last !== undefined && !isReverse && count > limit) {
+      const name = countName(revision, Buffer.concat([last, ZERO]), request.rangeEnd)
+      counts?.add(name, count - limit, name.length + ENTRY_BYTES)
+    }
+    return { entries, count: BigInt(count), current: current ?? revision, hasHiddenLeases }
+  }
+
+  #charge(entry: KeyValue): KeyValue {
+    this.#bytes += ENTRY_BYTES + entry.key.length + entry.value.length
+    if (this.#bytes > LIMITS.connectionMbMax * 1e6) throw tooLarge()
+    return entry
+  }
+
+  #remainingCounts(): Lru<number> {
+    const counts = remainingCounts.get(this.#call.sessions) ?? new Lru<number>(REMAINING_COUNTS_BYTES)
+    remainingCounts.set(this.#call.sessions, counts)
+    return counts
+  }
+
+  async #query(spans: readonly Span[], options: Partial<RowsQuery>): Promise<RowsPage> {
+    const { sessions, token, timeoutMs, signal } = this.#call
+    const ranges = spans.map((span) => {
+      const [prefix, , to] = scanOf(span)
+      return { prefix, from: span[0], to: to === null ? '' : span[1] }
+    })
+    const read = ({ session }: PooledSession) =>
+      readRows(session, { ...options, ranges, local: this.#isLocal }, { timeoutMs, signal })
+    try {
+      // `withSession` fails immediately while the cluster has no leader.
+      return await (this.#isLocal ? sessions.with(token, read) : withSession(this.#call, read))
+    } catch (error) {
+      if (error instanceof DecreeError && error.code === 'compacted') throw compacted()
+      if (error instanceof DecreeError && error.code === 'future_revision') throw futureRevision()
+      throw error
+    }
+  }
+}
+
+function countName(revision: number, key: Buffer, end: Buffer): string {
+  return `${revision} ${key.length} ${key.toString('latin1')}${end.toString('latin1')}`
+}
+
+/** The revision that a range names; 0 for the current one. */
+export function revisionOf({ revision }: RangeRequest): number {
+  return Math.max(0, Math.min(Number(revision), Number.MAX_SAFE_INTEGER))
+}

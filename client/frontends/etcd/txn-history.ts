@@ -1,0 +1,89 @@
+import {
+  RangeRequest,
+  Compare_CompareTarget as Target,
+  type TxnRequest,
+  type TxnResponse,
+} from '../../../proto/gen/etcd.ts'
+import { holdsFor } from './comparisons.ts'
+import { futureRevision, permissionDenied, resultLost } from './errors.ts'
+import { type History, revisionOf } from './history.ts'
+import { bytesOf } from './keys.ts'
+import { isIn, spansOf } from './ranges.ts'
+import type { Span } from './spans.ts'
+import { planOf, type Step } from './txn-plan.ts'
+import { type Found, hasWritten, type Outcome, responseTo, revisionBefore } from './txn-responses.ts'
+
+// The parts of transactions that are read from the history instead of by a program.
+
+const WHOLE = RangeRequest.fromJSON({})
+
+/**
+ * Adds the entries to the outcome of a program that returned none. An operation sees the state before the transaction, except
+ * for the keys that earlier operations wrote. Those are deleted, or have the state after the transaction.
+ */
+export async function withEntries(history: History, outcome: Outcome): Promise<Outcome> {
+  const before = revisionBefore(outcome)
+  const written: (readonly Span[])[] = []
+  const putKeys: string[] = []
+
+  const readAsSeen = async (request: RangeRequest, { keys }: Step): Promise<Found> => {
+    const parts = [await history.read(request, before, written)]
+    for (const key of putKeys.filter((each) => isIn(keys, each))) {
+      parts.push(await history.read({ ...request, key: bytesOf(key), rangeEnd: WHOLE.rangeEnd }, outcome.revision))
+    }
+    return {
+      entries: parts.flatMap(({ entries }) => entries),
+      count: parts.reduce((sum, { count }) => sum + count, 0n),
+    }
+  }
+
+  const found = new Map(outcome.found)
+  try {
+    for (const [step, bare] of outcome.found) {
+      const { operation, keys } = step
+      if (operation.$case === 'requestRange') {
+        if (operation.value.revision <= 0n) found.set(step, await readAsSeen(operation.value, step))
+      } else if (operation.value.prevKv && bare.count > 0n) {
+        found.set(step, await readAsSeen({ ...WHOLE, ...operation.value }, step))
+      }
+      if (hasWritten(step, bare)) written.push(spansOf(keys))
+      if (operation.$case === 'requestPut' && typeof keys === 'string') putKeys.push(keys)
+    }
+  } catch (error) {
+    // Other errors would tell the client that nothing was written.
+    throw before < outcome.revision ? resultLost() : error
+  }
+  return { ...outcome, found }
+}
+
+/** Whether the transaction consists of serializable ranges, which one node must answer without a majority. */
+export function isSerializable({ success, failure }: TxnRequest): boolean {
+  const operations = [...success, ...failure].map(({ request }) => request)
+  return operations.length > 0 && operations.every((each) => each?.$case === 'requestRange' && each.value.serializable)
+}
+
+/** Runs such a transaction on one state of the local node. */
+export async function readSerializably(history: History, request: TxnRequest): Promise<TxnResponse> {
+  const plan = planOf(request)
+  const revision = await history.currentRevision()
+  let succeeded = true
+  for (const comparison of request.compare) {
+    const { key, rangeEnd, target } = comparison
+    const { entries, hasHiddenLeases } = await history.read(
+      { ...WHOLE, key, rangeEnd, keysOnly: target !== Target.VALUE },
+      revision,
+    )
+    if (target === Target.LEASE && hasHiddenLeases) throw permissionDenied()
+    succeeded = holdsFor(comparison, entries)
+    if (!succeeded) break
+  }
+  const taken = [true, succeeded, !succeeded]
+  const found = new Map<Step, Found>()
+  for (const step of plan.steps) {
+    if (!taken[step.branch] || step.operation.$case !== 'requestRange') continue
+    const range = step.operation.value
+    if (range.revision > revision) throw futureRevision()
+    found.set(step, await history.read(range, revisionOf(range) || revision))
+  }
+  return responseTo(request, plan, { revision, taken, found })
+}

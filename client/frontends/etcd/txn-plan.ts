@@ -1,0 +1,114 @@
+import { limits } from '../../../lang/limits.ts'
+import type { RequestOp, TxnRequest } from '../../../proto/gen/etcd.ts'
+import type { Input } from '../../value.ts'
+import { encodeComparison } from './comparisons.ts'
+import { tooLarge } from './errors.ts'
+import { keyOf, leaseKey, storedValue } from './keys.ts'
+import { neededFor } from './order.ts'
+import { type KeyRange, rangeOf } from './ranges.ts'
+import { scanOf } from './spans.ts'
+
+/** A range, a put or a delete. */
+export type Operation = Exclude<NonNullable<RequestOp['request']>, { readonly $case: 'requestTxn' }>
+
+export interface Step {
+  readonly operation: Operation
+  readonly keys: KeyRange
+  /** The step runs only if this branch is taken. */
+  readonly branch: number
+}
+
+/**
+ * A transaction without nesting, because programs have no recursion. Branch 0 is always taken. The success branch of the
+ * condition with the index `i` is `2 * i + 1`, and its failure branch is `2 * i + 2`.
+ */
+export interface Plan {
+  /** The comparisons of the transaction and of each nested one, as a parameter of the programs. */
+  readonly conditions: readonly Input[]
+  /** The operations of all branches, in the order of the request. */
+  readonly steps: readonly Step[]
+  readonly successBranches: ReadonlyMap<TxnRequest, number>
+}
+
+/** Throws an `EtcdError` if a key is reserved, or if the ranges need more scans than a request can contain. */
+export function planOf(request: TxnRequest): Plan {
+  const conditions: Input[] = []
+  const steps: Step[] = []
+  const successBranches = new Map<TxnRequest, number>()
+  let boundsLength = 0
+
+  const keysOf = ({ key, rangeEnd }: { readonly key: Buffer; readonly rangeEnd: Buffer }): KeyRange => {
+    const keys = rangeOf(key, rangeEnd)
+    if (typeof keys !== 'string') for (const [from] of keys) boundsLength += from.length
+    if (boundsLength > limits.parametersBytesMax) throw tooLarge()
+    return keys
+  }
+  const addBranch = (operations: readonly RequestOp[], branch: number): void => {
+    for (const { request: operation } of operations) {
+      if (operation?.$case === 'requestTxn') addTransaction(operation.value, branch)
+      else if (operation?.$case === 'requestPut') steps.push({ operation, keys: keyOf(operation.value.key), branch })
+      else if (operation !== undefined) steps.push({ operation, keys: keysOf(operation.value), branch })
+    }
+  }
+  const addTransaction = (transaction: TxnRequest, branch: number): void => {
+    const success = 2 * conditions.length + 1
+    const comparisons = transaction.compare.map((each) => ({ ...encodeKeys(keysOf(each)), ...encodeComparison(each) }))
+    conditions.push({ branch, comparisons })
+    successBranches.set(transaction, success)
+    addBranch(transaction.success, success)
+    addBranch(transaction.failure, success + 1)
+  }
+
+  addTransaction(request, 0)
+  return { conditions, steps, successBranches }
+}
+
+function encodeKeys(keys: KeyRange): { readonly [name: string]: Input } {
+  return typeof keys === 'string' ? { key: keys } : { scans: keys.map(scanOf) }
+}
+
+/**
+ * Which entries the program returns:
+ *
+ * - `few`: all, but it aborts when it reads a large range, which would delay other programs.
+ * - `none`: none. It only checks the access token, and the entries are read from the history afterwards.
+ * - `all`: as many as the limits of programs allow.
+ */
+export type Returned = 'few' | 'none' | 'all'
+
+/** With `few`, a range of this many keys is too large. */
+const LARGE_RANGE_KEYS = 1_000
+
+/** The steps as a parameter of the programs. */
+export function encodeStep({ operation, keys, branch }: Step, returned: Returned, hasDeletes: boolean): Input {
+  const wanted = (limit: number) => (returned === 'none' ? 0 : Math.min(limit, Number.MAX_SAFE_INTEGER))
+  const scanMax = { few: LARGE_RANGE_KEYS, none: 0, all: null }[returned]
+  const common = { branch, ...encodeKeys(keys), reads: typeof keys === 'string' }
+  switch (operation.$case) {
+    case 'requestRange': {
+      const { limit, isReverse } = neededFor(operation.value)
+      return { ...common, limit: wanted(isReverse ? Infinity : limit), scanMax }
+    }
+    case 'requestDeleteRange': {
+      const { prevKv } = operation.value
+      // The program always counts the deleted keys.
+      const bound = prevKv && returned === 'few' ? scanMax : null
+      return { ...common, does: 'delete', limit: wanted(prevKv ? Infinity : 0), scanMax: bound }
+    }
+    case 'requestPut': {
+      const { value, lease, prevKv, ignoreValue, ignoreLease } = operation.value
+      return {
+        ...common,
+        does: 'put',
+        reads: prevKv || ignoreValue || ignoreLease,
+        limit: wanted(prevKv ? 1 : 0),
+        value: storedValue(value),
+        lease: lease === 0n ? null : leaseKey(lease),
+        keepsValue: ignoreValue,
+        keepsLease: ignoreLease,
+        // The history does not contain a value that was put and deleted by the same transaction.
+        mustRemain: returned === 'none' && hasDeletes,
+      }
+    }
+  }
+}

@@ -1,0 +1,130 @@
+import { HIDDEN_OWNER } from '../../../lang/keys.ts'
+import { LEASES } from './keys.ts'
+
+// A few constant texts serve all transactions, so the cluster compiles each of them once. txn-plan.ts describes their
+// parameters. They return `[taken, results]`: whether each branch was taken, and `[count, [[key, entry], …]]` for each
+// operation that ran.
+
+/** The reasons for which the programs abort. They also abort with the index of an operation that must fail. */
+export const ABORTS = { key: 'key', lease: 'lease', rights: 'rights', large: 'large' } as const
+
+/** The operands of the scan `s`. */
+const SCAN = 'scan (s[0]) from (s[1]) to (s[2])'
+
+/**
+ * Assigns the compared property of the entry `e`, which is empty for an absent key, to `v`. Values are compared as the bytes
+ * that clients get. Only `text` can tell the type of every value, but it fails for large ones, so it is used only after a type
+ * error.
+ */
+const PROPERTY = `
+  if c.property == "revision" { v = e.revision ?? 0; }
+  else if c.property == "version" { v = (e.version ?? -1) + 1; }
+  else if c.property == "created" { v = 0; if len(e) > 0 { v = e.created ?? 1; } }
+  else if c.property == "value" {
+    if len(e) == 0 { holds = false; break; }
+    v = e.value;
+    if $comparesAnyType {
+      t = text(v);
+      if !starts(t, "\\"") && !starts(t, "{\\"$bytes\\"") { v = t; }
+    }
+    if slice(v, 0, 0) == [] { v = text(v); }
+    if slice(v, 0, 0) == "" { v = bytes(v); }
+  }
+  else if c.property == "lease" {
+    if e.owner == ${JSON.stringify(HIDDEN_OWNER)} { abort "${ABORTS.rights}"; }
+    v = "0000000000000000";
+    if starts(e.owner ?? "", "${LEASES}") { v = slice(e.owner, ${LEASES.length}); }
+    if v < "8" { v = "p" + v; }
+  }
+  else { v = 0; }`
+
+/** As in etcd, all comparisons see the state before the transaction, including those of nested transactions. */
+const COMPARE = `
+taken = [true];
+for condition in $conditions {
+  holds = taken[condition.branch];
+  for c in condition.comparisons {
+    if !holds { break; }
+    names = [];
+    for s in c.scans ?? [] { for k, v in ${SCAN} { names += [k]; } }
+    if names == [] { names = [c.key]; }
+    for k in names {
+      e = {};
+      if k != null { e = entry(k) ?? {}; }
+      ${PROPERTY}
+      if c.sign == "=" { holds = v == c.with; }
+      else if c.sign == "!" { holds = v != c.with; }
+      else if c.sign == "<" { holds = v < c.with; }
+      else if c.sign == ">" { holds = v > c.with; }
+      if !holds { break; }
+    }
+  }
+  taken += [holds, taken[condition.branch] && !holds];
+}`
+
+/** Adds the entry of the existing key `k` to `found`. */
+const INLINE = 'found += [[k, entry(k)]];'
+
+/**
+ * Moves the value to the result's `reads`, where it may have any depth. They contain the values from before the transaction, so
+ * a value that the transaction has put stays in the entry. Such a value is never nested.
+ */
+const BY_READS = 'e = entry(k); if !contains(replaced, k) { get k; e.value = null; } found += [[k, e]];'
+
+/** Only ASCII keys count towards the limit, because other keys may be stored out of byte order. */
+const read = (addEntry: string) => `
+  k = o.key;
+  if o.reads ?? false { if exists k { count = 1; if o.limit > 0 { ${addEntry} } } }
+  ordered = 0;
+  for s in o.scans ?? [] {
+    if o.scanMax == null { rows = ${SCAN}; }
+    else {
+      rows = ${SCAN} limit o.scanMax;
+      if o.scanMax > 0 && len(rows) == o.scanMax { abort "${ABORTS.large}"; }
+    }
+    count += len(rows);
+    if o.limit > 0 {
+      for k, v in rows {
+        if len(k) < len(bytes(k)) { ${addEntry} }
+        else if ordered < o.limit { ordered += 1; ${addEntry} }
+      }
+    }
+  }`
+
+const WRITE = `
+  if o.does == "put" {
+    if o.keepsValue || o.keepsLease { if count == 0 { abort "${ABORTS.key}"; } }
+    if o.lease != null && !exists (o.lease) { abort "${ABORTS.lease}"; }
+    v = o.value;
+    if o.keepsValue { v = entry(k).value; } else { replaced += [k]; }
+    if o.keepsLease { put k v ttl keep; } else { put k v ttl o.lease; }
+    if o.mustRemain { remaining += [k]; }
+  }
+  else if o.does == "delete" {
+    if o.key != null { delete k; }
+    for s in o.scans ?? [] { delete ${SCAN}; }
+  }`
+
+/** etcd reports the errors of puts before those of ranges, so a failing range aborts the program only at the end. */
+const textOf = (operation: string) => `${COMPARE}
+results = [];
+replaced = [];
+remaining = [];
+failing = null;
+for o in $operations {
+  if taken[o.branch] {
+    count = 0;
+    found = [];
+    failing = failing ?? o.failing;
+    ${operation}
+    results += [[count, found]];
+  }
+}
+if failing != null { abort failing; }
+for k in remaining { if !exists k { abort "${ABORTS.large}"; } }
+return [taken, results];`
+
+const textsOf = (write: string) => ({ inline: textOf(read(INLINE) + write), byReads: textOf(read(BY_READS) + write) })
+
+/** Programs that cannot write need no session and no decree. `byReads` costs more, but can return deeply nested values. */
+export const PROGRAMS = { reading: textsOf(''), writing: textsOf(WRITE) } as const
