@@ -98,7 +98,8 @@ beforeEach(async () => void (await Promise.all([etcd.clear(), decree.clear()])))
 async function expectSame(request: KvRequest | ((server: Server) => KvRequest)): Promise<unknown> {
   const requests = [etcd, decree].map((server) => (typeof request === 'function' ? request(server) : request))
   const [expected, actual] = await Promise.all([etcd.send(requests[0]!), decree.send(requests[1]!)])
-  if (!isDeepStrictEqual(actual, expected)) expect(actual, inspect(requests[1], { depth: 20, breakLength: Infinity, compact: true })).toEqual(expected)
+  if (!isDeepStrictEqual(actual, expected))
+    expect(actual, inspect(requests[1], { depth: 20, breakLength: Infinity, compact: true })).toEqual(expected)
   return actual
 }
 

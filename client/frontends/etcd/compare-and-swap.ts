@@ -10,7 +10,7 @@ import { asBool, isNull } from '../../wire/parts.ts'
 import { type Call, headerAt, run } from './call.ts'
 import { numberIn } from './comparisons.ts'
 import { foundEntry } from './entries.ts'
-import { isTooLarge, leaseNotFound } from './errors.ts'
+import { isTooLarge, leaseNotFound, resultLost } from './errors.ts'
 import { keyOf, leaseKey, storedValue } from './keys.ts'
 import { chosen } from './order.ts'
 import { innerHeader } from './txn-responses.ts'
@@ -34,7 +34,9 @@ export async function compareAndSwap(call: Call, request: TxnRequest): Promise<T
   })
   if (answer === undefined) return undefined
   if (answer.$case === 'aborted') throw leaseNotFound()
-  const { revision, value } = answer.value
+  const { revision, value, complete } = answer.value
+  // After a retry, the cluster may no longer have the result, whose absence would look like success.
+  if (!complete) throw resultLost()
   const header = innerHeader(revision)
   const succeeded = isNull(value)
   let response: ResponseOp['response']

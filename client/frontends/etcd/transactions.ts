@@ -6,7 +6,7 @@ import type { ProgramResult } from '../../session/call.ts'
 import { asBool, asInt, asString } from '../../wire/parts.ts'
 import { type Call, run } from './call.ts'
 import { foundEntry, intOf, textIn } from './entries.ts'
-import { EtcdError, isTooLarge, keyNotFound, leaseNotFound, permissionDenied, tooLarge } from './errors.ts'
+import { EtcdError, isTooLarge, keyNotFound, leaseNotFound, permissionDenied, resultLost, tooLarge } from './errors.ts'
 import type { History } from './history.ts'
 import { withEntries } from './txn-history.ts'
 import { encodeStep, type Plan, planOf, type Returned, type Step } from './txn-plan.ts'
@@ -97,6 +97,7 @@ async function execute(
     const failing = steps[Number(asInt(reason))]
     throw (failing && earlier.get(failing)) ?? ABORT_ERRORS.get(textIn(reason))?.() ?? unexpected('a transaction')
   }
+  if (!answer.value.complete) throw resultLost()
   const [branches, results] = listOf(answer.value.value).map(listOf)
   const taken = (branches ?? []).map((isTaken) => asBool(isTaken) === true)
   const reads = readsOf(answer)

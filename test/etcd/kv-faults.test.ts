@@ -1,0 +1,111 @@
+import { status } from '@grpc/grpc-js'
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { DecreeError } from '../../client/errors.ts'
+import type { Call } from '../../client/frontends/etcd/call.ts'
+import { keyValues } from '../../client/frontends/etcd/kv.ts'
+import { encodeProgram } from '../../client/program/program.ts'
+import type { ProgramResult } from '../../client/session/call.ts'
+import { encodeValue } from '../../client/value.ts'
+import type { Program } from '../../proto/gen/decree/v1/store.ts'
+import { Compare_CompareTarget as Target } from '../../proto/gen/etcd.ts'
+import { type FreshNode, startFreshNode } from '../conformance/fresh-node.ts'
+import { compare, put, range, remove, txn } from './kv-requests.ts'
+
+let node: FreshNode
+
+beforeAll(async () => {
+  node = await startFreshNode()
+})
+
+afterAll(() => node.stop())
+
+beforeEach(async () => void (await run('delete scan ""; put "a" "1"; put "b" "2"; put "c" "3";')))
+
+const run = (text: string) => node.session.execute(encodeProgram(text), true)
+const fill = () => run('for n in range(1000, 2100) { put ("n" + str(n)) "x"; }')
+
+type Execute = (program: Program) => Promise<ProgramResult>
+
+/** A call whose requests to the node pass through `intercept`. Without a leader, only `sessions.with` works. */
+function callWith(intercept: (program: Program, execute: Execute) => Promise<ProgramResult>, hasLeader = true): Call {
+  const execute = (program: Program, mayWrite: boolean) =>
+    intercept(program, (changed) => node.session.execute(changed, mayWrite))
+  const use = (act: (pooled: object) => unknown) => act({ session: { execute } })
+  const sessions = {
+    with: (_: string, act: () => unknown) => use(act),
+    run: (_: string, __: number, act: () => unknown) =>
+      hasLeader ? use(act) : Promise.reject(new DecreeError('unreachable', 'no leader')),
+  }
+  return { token: '', timeoutMs: 5_000, signal: new AbortController().signal, sessions } as unknown as Call
+}
+
+const keysOf = ({ kvs }: { readonly kvs: readonly { readonly key: Buffer }[] }) => kvs.map(({ key }) => `${key}`)
+
+describe('on a server without a history', () => {
+  const call = callWith((program, execute) => execute({ ...program, rows: undefined }))
+
+  test('a range with a limit follows the order of bytes', async () => {
+    await fill()
+    await keyValues.put(call, put('n\0').value)
+    const response = await keyValues.range(call, range('n', 'o', { limit: 2n, serializable: true }).value)
+    expect([keysOf(response), response.count, response.more]).toEqual([['n\0', 'n1000'], 1_101n, true])
+  })
+
+  test('a transaction can read the current revision, and writes nothing if it reads an older one', async () => {
+    const { revision } = (await keyValues.put(call, put('a', 'new').value)).header!
+    const readAt = (revision: bigint) =>
+      keyValues.txn(call, txn([], [range('a', 'z', { revision, limit: 1n }), remove('b')]).value)
+    await expect(readAt(revision - 1n)).rejects.toThrow('has been compacted')
+    expect((await readAt(revision)).responses).toMatchObject([
+      { response: { value: { kvs: [{ value: Buffer.from('new') }], count: 3n, more: true } } },
+      { response: { value: { deleted: 1n } } },
+    ])
+  })
+})
+
+test('serializable reads need no leader', async () => {
+  const call = callWith((program, execute) => {
+    expect(program.rows).toMatchObject({ local: true })
+    return execute(program)
+  }, false)
+  const read = range('a', '', { serializable: true })
+  expect(keysOf(await keyValues.range(call, read.value))).toEqual(['a'])
+  const { responses } = await keyValues.txn(call, txn([compare('absent')], [read]).value)
+  expect(responses).toMatchObject([{ response: { value: { count: 1n } } }])
+})
+
+test('only the first page of a list counts the keys', async () => {
+  let counts = 0
+  const call = callWith((program, execute) => {
+    if (program.rows?.count === true) counts += 1
+    return execute(program)
+  })
+  const first = await keyValues.range(call, range('a', 'z', { limit: 1n }).value)
+  const pageAfter = (key: string) =>
+    keyValues.range(call, range(`${key}\0`, 'z', { limit: 1n, revision: first.header!.revision }).value)
+  expect([first, await pageAfter('a'), await pageAfter('b')].map(({ count }) => count)).toEqual([3n, 2n, 1n])
+  expect(counts).toBe(1)
+})
+
+describe('a transaction whose result is lost fails with an unknown outcome', () => {
+  const unknown = { code: status.UNAVAILABLE, message: 'etcdserver: request timed out' }
+
+  test.each([Target.MOD, Target.CREATE])('if the cluster did not store the result (target %i)', async (target) => {
+    const call = callWith(async (program, execute) => {
+      const answer = await execute(program)
+      if (answer.$case !== 'committed') return answer
+      return { ...answer, value: { ...answer.value, value: encodeValue(null, 'null'), complete: false } }
+    })
+    const request = txn([compare('a', { target })], [put('a')], [range('a')])
+    await expect(keyValues.txn(call, request.value)).rejects.toMatchObject(unknown)
+  })
+
+  test('if the history no longer has the previous values', async () => {
+    await fill()
+    const call = callWith(async (program, execute) => {
+      if (program.rows?.revision) throw new DecreeError('compacted', 'too old')
+      return execute(program)
+    })
+    await expect(keyValues.deleteRange(call, remove('n', 'o', true).value)).rejects.toMatchObject(unknown)
+  })
+})
