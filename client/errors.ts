@@ -15,6 +15,7 @@ export type { Note, Position }
  * - Arguments: `invalid_argument`.
  * - Connection and cluster: `timeout`, `cancelled`, `unreachable`, `overloaded`, `session_expired`, `settled`,
  *   `closed`.
+ * - Reads at a revision: `compacted`, `future_revision`.
  * - Conflicts with other callers, from `transact` only: `conflict`.
  * - Incompatible software: `protocol_error`, `version_mismatch`.
  * - A bug or a fault in Decree: `internal`.

@@ -168,6 +168,7 @@ export function requestIdOf({ kind, session = 0, number }: Call): string {
 export function programBytes(program: Program): number {
   let bytes = 32 + Buffer.byteLength(program.text)
   for (const { name, value } of program.parameters) bytes += 16 + name.length + valueBytes(value)
+  for (const { prefix, from, to } of program.rows?.ranges ?? []) bytes += 16 + Buffer.byteLength(prefix + from + to)
   return bytes
 }
 

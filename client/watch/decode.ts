@@ -35,17 +35,19 @@ function decodeSharedChange(change: KeyChange): WatchChange {
   return decoded
 }
 
-function decodeChange({ key, value, version, revision }: KeyChange): WatchChange {
+function decodeChange({ key, value, version, revision, previous }: KeyChange): WatchChange {
   return {
     key,
     value: value === undefined ? null : decodeValue(value),
     version: BigInt(version),
     revision: BigInt(revision),
+    ...(previous && { previous: previous.value === undefined ? null : decodeValue(previous.value) }),
   }
 }
 
-function copyChange({ key, value, version, revision }: WatchChange): WatchChange {
-  return withJson({ key, value: copyValue(value), version, revision })
+function copyChange({ key, value, version, revision, previous }: WatchChange): WatchChange {
+  const copy = { key, value: copyValue(value), version, revision }
+  return withJson(previous === undefined ? copy : { ...copy, previous: copyValue(previous) })
 }
 
 /** Several times as fast as decoding the value again, and as `structuredClone`. */

@@ -16,6 +16,9 @@ export interface Fed {
   readonly after: number
   /** The cluster that has given out this revision; undefined: not known. */
   cluster: string | undefined
+  /** See `WatchBegin` in store.proto. */
+  readonly exact?: boolean
+  readonly previous?: boolean
   received(part: WatchBatch): void
   /** There are no changes up to this revision other than those received. */
   progressed(revision: number): void
@@ -67,6 +70,9 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   let responses = 0
   /** The last revision that a response has named, and the number of that response. */
   let progress = { revision: 0, response: 0 }
+  /** Callbacks for the request for progress that is in flight, and for the next one. */
+  let asked: ((revision: number) => void)[] = []
+  const toAsk: typeof asked = []
   let failures = 0
   /** The cluster of the latest line. */
   let latestCluster: string | undefined
@@ -88,14 +94,17 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     const begin = [...begins].flatMap((id): readonly WatchBegin[] => {
       const begun = all.get(id)
       if (begun === undefined) return []
-      const { prefix, after, cluster } = begun.fed
-      return [{ id, prefix, after, cluster }]
+      const { prefix, after, cluster, exact, previous } = begun.fed
+      return [{ id, prefix, after, cluster, ...(exact && { exact }), ...(previous && { previous }) }]
     })
     for (let from = 0; from < begin.length || ends.length > 0; from += BEGINS_MAX) {
       to.write({ begin: begin.slice(from, from + BEGINS_MAX), end: ends })
       ends = []
     }
     begins.clear()
+    if (asked.length > 0 || toAsk.length === 0) return
+    asked = toAsk.splice(0)
+    to.write({ begin: [], end: [], progress: true })
   }
 
   const open = (): void => {
@@ -143,10 +152,17 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     }
     for (const part of batches) {
       // A value may wait in a backlog for long, and must not keep the whole response in memory.
-      for (const change of part.changes) change.value &&= unshared(change.value)
+      for (const change of part.changes) {
+        change.value &&= unshared(change.value)
+        if (change.previous?.value !== undefined) change.previous.value = unshared(change.previous.value)
+      }
       for (const id of [part.watch, ...part.also]) deliver(id, part)
     }
-    if (revision > 0) progress = { revision, response: responses }
+    if (revision === 0) return
+    progress = { revision, response: responses }
+    if (batches.length > 0) return
+    for (const report of asked.splice(0)) report(revision)
+    if (toAsk.length > 0) flushSoon()
   }
 
   const deliver = (id: number, part: WatchBatch): void => {
@@ -210,12 +226,30 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     clearTimeout(timer)
     timer = undefined
     ends = []
+    asked = []
     const last = line
     line = undefined
     last?.cancel()
   }
 
   return {
+    /** The latest revision that a server has reported for all watches that had their first batch; 0: none yet. */
+    get revision(): number {
+      return progress.revision
+    },
+
+    /** Asks the server for its revision. `report` is not called if the call ends first, or if too many requests wait. */
+    requestProgress(report: (revision: number) => void): void {
+      if (toAsk.length < LIMITS.watchesMax) toAsk.push(report)
+      flushSoon()
+    },
+
+    /** Tells the watch of its progress now. */
+    credit(id: number): void {
+      const begun = all.get(id)
+      if (begun !== undefined) credit(begun)
+    },
+
     /** Serves the watch. Returns the id by which it is removed. */
     add(fed: Fed): number {
       lastId += 1

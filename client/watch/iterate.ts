@@ -13,11 +13,12 @@ export function iterate(watches: Watches, prefix: string, options: WatchOptions)
   } catch (error) {
     return { [Symbol.asyncIterator]: () => failing(error) }
   }
-  const { after, signal } = options
+  const { after, signal, previous } = options
   const start = {
     after: after === undefined ? watches.now(signal) : Promise.resolve(Number(after)),
     showsFirst: after !== undefined,
     signal,
+    previous,
   }
   let begun: ReturnType<typeof iterationOf> | undefined = iterationOf(watches.begin(prefix, start))
   return {

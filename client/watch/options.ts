@@ -9,6 +9,8 @@ export interface WatchOptions {
    * all entries. Default: only changes from now on.
    */
   readonly after?: bigint | number | undefined
+  /** Whether changes include the values that they replace, as `previous`. Default false. */
+  readonly previous?: boolean | undefined
   /** When it fires, the iteration fails with `cancelled`. */
   readonly signal?: AbortSignal | undefined
 }
@@ -22,6 +24,11 @@ export interface WatchChange<T = Value> {
   readonly version: bigint
   /** The revision of the transaction that made the change. */
   readonly revision: bigint
+  /**
+   * With the option `previous`: the value that this transaction replaced, or null if the key did not exist. Absent if the node's
+   * history does not contain the change, for example after a long outage.
+   */
+  readonly previous?: T | null
 }
 
 /** What one transaction has changed, or several if `merged` or `reset` is set. */
@@ -45,7 +52,8 @@ export function checkWatch(prefix: unknown, options: WatchOptions): void {
     throw invalid(`the prefix has ${bytes} bytes, but keys have at most ${limits.keyBytesMax}`)
   }
   if (prefix.includes('\0')) throw invalid('the prefix has a U+0000, which no key has')
-  const { after } = options
+  const { after, previous = false } = options
+  if (typeof previous !== 'boolean') throw invalid('previous must be true or false')
   if (after === undefined) return
   const isRevision = typeof after === 'bigint' || typeof after === 'number'
   if (isRevision && after >= 0 && Number.isSafeInteger(Number(after))) return

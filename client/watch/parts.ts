@@ -34,13 +34,13 @@ export class Parts {
     // The usual case: a transaction, which changes each key once.
     if (!merged && !reset && !more && this.#changes.size === 0) {
       let bytes = 0
-      for (const { key, value } of changes) bytes += CHANGE_BYTES + key.length + valueBytes(value)
+      for (const change of changes) bytes += changeBytes(change)
       return { revision, changes, merged, reset, bytes }
     }
     this.#merged ||= merged
     this.#reset ||= reset
     for (const change of changes) {
-      this.#bytes += CHANGE_BYTES + change.key.length + valueBytes(change.value)
+      this.#bytes += changeBytes(change)
       // Deleting it first moves a key that has changed again to the end.
       this.#changes.delete(change.key)
       this.#changes.set(change.key, change)
@@ -65,6 +65,10 @@ export class Parts {
     this.#reset = false
     this.#bytes = 0
   }
+}
+
+function changeBytes({ key, value, previous }: KeyChange): number {
+  return CHANGE_BYTES + key.length + valueBytes(value) + (previous?.value?.length ?? 0)
 }
 
 /** What a change takes in addition to its key and value. */

@@ -17,6 +17,12 @@ export interface Subscriber {
   end(error: DecreeError): void
 }
 
+/** What a watch wants from the server. */
+export interface Interest {
+  readonly prefix: string
+  readonly previous: boolean
+}
+
 /** The backlogs are checked whenever this many bytes have arrived, because the check looks at all subscribers. */
 const CHECK_BYTES = LIMITS.watchBytesMax / 64
 
@@ -33,6 +39,7 @@ const FIRST_RECEIVERS = new WeakMap<WatchBatch, Subscription>()
  */
 export class Subscription implements Fed {
   readonly prefix: string
+  readonly previous: boolean
   readonly batches = new BatchList()
   readonly subscribers = new Set<Subscriber>()
   /** All changes up to this revision have arrived. */
@@ -51,10 +58,11 @@ export class Subscription implements Fed {
   /** The size of all batches and parts at the last check of the backlogs. */
   #checkedBytes = 0
 
-  constructor(feed: Feed, pacer: Pacer, prefix: string, showsFirst: boolean | undefined) {
+  constructor(feed: Feed, pacer: Pacer, { prefix, previous }: Interest, showsFirst: boolean | undefined) {
     this.#feed = feed
     this.#pacer = pacer
     this.prefix = prefix
+    this.previous = previous
     this.#showsFirst = showsFirst
   }
 
@@ -81,7 +89,8 @@ export class Subscription implements Fed {
     if (batch !== undefined) this.#complete(batch)
     if (batch !== undefined && part.also.length > 0) {
       const first = FIRST_RECEIVERS.get(part)
-      if (first?.prefix === this.prefix && first.#state === 'served') return this.#join(first)
+      const isAlike = first?.prefix === this.prefix && first.previous === this.previous
+      if (isAlike && first.#state === 'served') return this.#join(first)
       FIRST_RECEIVERS.set(part, this)
     }
     this.#checkBacklogs()
@@ -140,7 +149,7 @@ export class Subscription implements Fed {
 
   /** Moves a reader that lags far behind the other ones to a separate, paused subscription. */
   #detach(subscriber: Subscriber): void {
-    const own = new Subscription(this.#feed, this.#pacer, this.prefix, undefined)
+    const own = new Subscription(this.#feed, this.#pacer, this, undefined)
     own.after = this.after
     own.cluster = this.cluster
     own.#state = 'paused'

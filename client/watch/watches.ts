@@ -12,20 +12,23 @@ export interface WatchStart {
   readonly after: Promise<number>
   /** Whether the first batch is shown even if it has no changes. */
   readonly showsFirst: boolean
+  /** Whether changes include the entries that they replace. Default false. */
+  readonly previous?: boolean | undefined
   readonly signal?: AbortSignal | undefined
 }
 
 /** All watches of a connection. */
 export class Watches {
   readonly #session: Connection
-  readonly #feed: Feed
+  readonly feed: Feed
   readonly #pacer = new Pacer()
   readonly #all = new Set<Watching>()
+  readonly #onClose = new Set<(error: DecreeError) => void>()
   #isClosed = false
 
   constructor(session: Connection, events?: FeedEvents) {
     this.#session = session
-    this.#feed = openFeed(session, events)
+    this.feed = openFeed(session, events)
   }
 
   /**
@@ -40,8 +43,8 @@ export class Watches {
   }
 
   /** Begins a watch, which must be ended. */
-  begin(prefix: string, { after, showsFirst, signal }: WatchStart): Watching {
-    const watching: Watching = new Watching(this.#feed, this.#pacer, prefix, showsFirst, () => {
+  begin(prefix: string, { after, showsFirst, signal, previous = false }: WatchStart): Watching {
+    const watching: Watching = new Watching(this.feed, this.#pacer, { prefix, previous }, showsFirst, () => {
       forget?.()
       this.#all.delete(watching)
     })
@@ -59,10 +62,17 @@ export class Watches {
     return watching
   }
 
+  /** For those who use `feed` directly: `end` must remove their watches. Returns a function that cancels this. */
+  onClose(end: (error: DecreeError) => void): () => void {
+    this.#onClose.add(end)
+    return () => this.#onClose.delete(end)
+  }
+
   /** Fails all watches with `closed`. */
   close(): void {
     this.#isClosed = true
     for (const watching of this.#all) watching.end(closed())
+    for (const end of this.#onClose) end(closed())
   }
 }
 

@@ -3,7 +3,7 @@ import { Backlog, BatchList } from './backlog.ts'
 import type { Feed } from './feed.ts'
 import type { Delivery, Pacer } from './pacer.ts'
 import type { WholeBatch } from './parts.ts'
-import { type Subscriber, Subscription } from './subscription.ts'
+import { type Interest, type Subscriber, Subscription } from './subscription.ts'
 
 /** A pending call of `next`. */
 interface Reader {
@@ -27,8 +27,8 @@ export class Watching implements Subscriber {
   #error: DecreeError | undefined
 
   /** `showsFirst`: whether the first batch is shown even if it has no changes. */
-  constructor(feed: Feed, pacer: Pacer, prefix: string, showsFirst: boolean, release: () => void) {
-    this.subscription = new Subscription(feed, pacer, prefix, showsFirst)
+  constructor(feed: Feed, pacer: Pacer, interest: Interest, showsFirst: boolean, release: () => void) {
+    this.subscription = new Subscription(feed, pacer, interest, showsFirst)
     this.subscription.subscribers.add(this)
     this.backlog = new Backlog(this.subscription.batches)
     this.#pacer = pacer

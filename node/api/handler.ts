@@ -1,7 +1,9 @@
 import type { LoadStatus } from '../../proto/gen/decree/v1/store.ts'
 import type { Gatekeeper } from '../access/index.ts'
 import type { Request, Respond } from '../exec/requests.ts'
+import type { History } from '../history/index.ts'
 import type { WatchService } from '../watch/index.ts'
+import { serveRows } from './rows.ts'
 import type { NodeStatus } from './status.ts'
 
 /** The members of the cluster, as far as a node knows. */
@@ -44,6 +46,8 @@ export interface ApiHandler {
   readonly forwarder?: RequestForwarder | undefined
   /** The clients that watch for changes; undefined: none can. */
   readonly watches?: WatchService | undefined
+  /** Answers queries for rows; undefined: the node keeps no history. */
+  readonly history?: History | undefined
   /** Knows what the holders of access tokens may do. Null or undefined: everybody may do everything. */
   readonly gatekeeper?: Gatekeeper | null
   /** While true, new requests are refused with the code `closed`. */
@@ -52,6 +56,13 @@ export interface ApiHandler {
 
 /** Gives a client's request to the node. `passOn`: the client asks to have it forwarded, if necessary. */
 export function submitTo(handler: ApiHandler, request: Request, respond: Respond, passOn = false): void {
+  const query = request.kind.type === 'program' ? request.kind.rows : undefined
+  if (query === undefined || handler.history === undefined) return toLeader(handler, request, respond, passOn)
+  const confirm = (confirmed: Respond): void => toLeader(handler, request, confirmed, passOn)
+  serveRows(handler.history, handler.gatekeeper ?? null, request, query, { confirm, respond })
+}
+
+function toLeader(handler: ApiHandler, request: Request, respond: Respond, passOn: boolean): void {
   const { forwarder } = handler
   if (forwarder !== undefined && (passOn || forwarder.passesOn)) forwarder.passOn(request, respond)
   else handler.submit(request, respond)

@@ -4,8 +4,9 @@ import { KeyChangeTag, WatchBatchTag, WatchResponseTag } from '../../proto/gen/d
 import { WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 
-/** The tags that lead from a `WatchResponse` to the owners of its changes. */
-const PATH = [WatchResponseTag.batches, WatchBatchTag.changes, KeyChangeTag.owner]
+/** The tags that lead from a `WatchResponse` to its changes, and to the entries that they replaced. */
+const PATH = [WatchResponseTag.batches, WatchBatchTag.changes, KeyChangeTag.previous]
+const CHANGE_DEPTH = 2
 
 /**
  * Hides the owners that a token may not read in an encoded `WatchResponse`. Batches are encoded once for all watchers, so
@@ -15,7 +16,9 @@ export function withoutHiddenOwners(response: Uint8Array, guard: Pick<Guard, 'ma
   if (!hasHiddenOwner(new WireReader(response), response.length, 0, guard)) return response
   const decoded = WatchResponse.decode(response)
   for (const change of decoded.batches.flatMap(({ changes }) => changes)) {
-    if (change.owner !== '' && !guard.mayRead(change.owner)) change.owner = HIDDEN_OWNER
+    for (const entry of [change, change.previous ?? change]) {
+      if (entry.owner !== '' && !guard.mayRead(entry.owner)) entry.owner = HIDDEN_OWNER
+    }
   }
   return WatchResponse.encode(decoded).finish()
 }
@@ -23,10 +26,10 @@ export function withoutHiddenOwners(response: Uint8Array, guard: Pick<Guard, 'ma
 function hasHiddenOwner(reader: WireReader, end: number, depth: number, guard: Pick<Guard, 'mayRead'>): boolean {
   while (reader.pos < end) {
     const tag = reader.uint32()
-    if (tag !== PATH[depth]) reader.pass(tag, end)
-    else if (depth === PATH.length - 1) {
+    if (depth >= CHANGE_DEPTH && tag === KeyChangeTag.owner) {
       if (!guard.mayRead(reader.string())) return true
-    } else if (hasHiddenOwner(reader, reader.partEnd(end), depth + 1, guard)) return true
+    } else if (tag !== PATH[depth]) reader.pass(tag, end)
+    else if (hasHiddenOwner(reader, reader.partEnd(end), depth + 1, guard)) return true
   }
   return false
 }

@@ -1,6 +1,6 @@
 import type { ServerUnaryCall } from '@grpc/grpc-js'
 import { callerOf } from '../access/index.ts'
-import { failed, type Request, type Response } from '../exec/requests.ts'
+import { failed, type Request, type Respond, type Response } from '../exec/requests.ts'
 import { type ApiHandler, submitTo } from './handler.ts'
 import { STOPPING, timeoutMs } from './requests.ts'
 
@@ -14,7 +14,7 @@ export function submitOnce(
   handler: ApiHandler,
   { session, kind }: Pick<Request, 'session' | 'kind'>,
   allowedMs: number | bigint,
-  answer: (response: Response) => void,
+  answer: Respond,
 ): void {
   if (handler.stopping) {
     answer(STOPPING)
@@ -22,11 +22,11 @@ export function submitOnce(
   }
   const waitMs = timeoutMs(allowedMs)
   let settled = false
-  const settle = (response: Response | null) => {
+  const settle = (response: Response | null, encoded?: Uint8Array) => {
     if (settled) return
     settled = true
     clearTimeout(timer)
-    if (response !== null) answer(response)
+    if (response !== null) answer(response, encoded)
   }
   const timer = setTimeout(() => {
     settle(failed('timeout', `The request was not answered within ${waitMs} ms.`, 'unknown'))

@@ -1,6 +1,7 @@
 import type { Value } from '../../lang/index.ts'
 import { limits } from '../../lang/limits.ts'
 import { ParameterTag, ProgramTag } from '../../proto/gen/decree/v1/store.tags.ts'
+import { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
 import { readUntrusted } from '../codec/encoded-value.ts'
 import { BeyondLimit, quoted, shortened, ValueReader } from '../codec/value-reader.ts'
@@ -51,6 +52,7 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
   let textAt: number | null = null
   let count = 0
   let omitsReads = false
+  let query: Uint8Array | null = null
   while (reader.pos < end) {
     const tag = reader.uint32()
     if (tag === ProgramTag.parameters) {
@@ -62,10 +64,19 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
     }
     if (tag === ProgramTag.text) textAt = reader.leave(end)
     else if (tag === ProgramTag.omitReads) omitsReads = reader.bool()
+    else if (tag === ProgramTag.rows) query = reader.bytes()
     else reader.pass(tag, end)
   }
   reader.ends(end)
-  return programCall(textAt === null ? '' : stringAt(reader, textAt), parameters, omitsReads)
+  const call = programCall(textAt === null ? '' : stringAt(reader, textAt), parameters, omitsReads)
+  if (query === null) return call
+  if (call.text !== '') throw broken('A program with a query must have an empty text.')
+  return { ...call, rows: readQuery(query) }
+}
+
+function readQuery(bytes: Uint8Array): RowsQuery {
+  if (bytes.length <= LIMITS.queryBytesMax) return RowsQuery.decode(bytes)
+  throw new BadRequest('limit_exceeded', `The ranges of a query can have up to ${LIMITS.queryBytesMax} bytes.`)
 }
 
 function readParameter(reader: WireReader, end: number, values: ValueReader, parameters: Map<string, Value>): void {

@@ -6,7 +6,7 @@ import type { WireReader } from '../../proto/wire/reader.ts'
 import { callerOf } from '../access/index.ts'
 import { asBuffer } from '../codec/records.ts'
 import { sessionName } from '../codec/session-name.ts'
-import type { Response } from '../exec/requests.ts'
+import type { Respond } from '../exec/requests.ts'
 import { RAW_REQUESTS, RAW_RESPONSES } from '../shared/frames.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
@@ -32,7 +32,7 @@ export function serveClients(server: Server, handler: ApiHandler): Streams {
   const session: handleBidiStreamingCall<Buffer, Buffer> = (call) => streams.accept('session', call)
   const watch: handleBidiStreamingCall<Buffer, Buffer> = (call) => streams.accept('watch', call)
   const execute: handleUnaryCall<Buffer, Buffer> = (call, send) => {
-    const answer = (response: Response) => send(null, asBuffer(numbered(1, encodeResponse(response))))
+    const answer: Respond = (response, encoded = encodeResponse(response)) => send(null, asBuffer(numbered(1, encoded)))
     takeMessage(call.request, intake, send, readExecute, (read) => {
       if (read instanceof BadRequest) answer(read.failure)
       else submitOnce(call, handler, read, read.timeoutMs, answer)

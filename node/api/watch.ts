@@ -133,11 +133,13 @@ function* take(
 ): Request {
   const begins: WatchBegin[] = []
   const ends: number[] = []
+  let wantsProgress = false
   try {
     const reader = readerOf(message)
     while (reader.pos < message.length) {
       const tag = reader.uint32()
       if (tag === WatchRequestTag.begin) begins.push(readBegin(reader, reader.partEnd(message.length)))
+      else if (tag === WatchRequestTag.progress) wantsProgress = reader.bool()
       else if (tag === WatchRequestTag.endUnpacked) ends.push(reader.count())
       else if (tag === WatchRequestTag.end) {
         const end = reader.partEnd(message.length)
@@ -158,17 +160,18 @@ function* take(
     stream.remove(id)
     yield
   }
-  for (const { id, prefix, after: known = null, cluster = watches.cluster } of begins) {
+  for (const { id, prefix, after: known = null, cluster = watches.cluster, exact, previous } of begins) {
     // Revisions of another cluster, perhaps a lost one at the same address, say nothing about this one.
     const after = known !== null && cluster !== watches.cluster ? 0 : known
     const problem = stream.has(id) ? `The call has a watch ${id} already.` : problemOf(prefix)
     if (problem !== null) return problem
     if (stream.size >= LIMITS.callWatchesMax)
       return `A call can have ${LIMITS.callWatchesMax} watches; open another one.`
-    if (mayWatch(prefix)) watches.begin(stream, id, prefix, after)
+    if (mayWatch(prefix)) watches.begin(stream, id, prefix, after, { exact: exact && after === known, previous })
     else stream.deny(id, `the access token may not read all keys that start with ${JSON.stringify(prefix)}`)
     yield
   }
+  if (wantsProgress) stream.requestProgress()
   return null
 }
 
@@ -179,6 +182,8 @@ function readBegin(reader: WireReader, end: number): WatchBegin {
     else if (tag === WatchBeginTag.prefix) begin.prefix = reader.string()
     else if (tag === WatchBeginTag.after) begin.after = reader.count()
     else if (tag === WatchBeginTag.cluster) begin.cluster = reader.string()
+    else if (tag === WatchBeginTag.exact) begin.exact = reader.bool()
+    else if (tag === WatchBeginTag.previous) begin.previous = reader.bool()
     else return false
     return true
   })

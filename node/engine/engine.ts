@@ -122,7 +122,11 @@ export class Engine {
       },
     )
     const soon = (run: () => void): void => host.soon(() => this.#guarded(run))
-    this.#watching = new Watching(options, () => this.#core?.state ?? null, { soon, workClock: host.workClock })
+    this.#watching = new Watching(options, () => this.#core?.state ?? null, {
+      soon,
+      nowMs: this.#nowMs,
+      workClock: host.workClock,
+    })
     this.#news = new MemberNews(options.id, options.localAdmin, host.nowMs(), {
       access: this.#access,
       capacity: this.capacity,
@@ -193,6 +197,11 @@ export class Engine {
     return this.#watching.watches
   }
 
+  /** Undefined if the node keeps no history. */
+  get history(): Watching['history'] {
+    return this.#watching.history
+  }
+
   /** What the executor tells about itself. */
   get executor(): Pick<Executor, 'revision' | 'programs' | 'loads' | 'unsentAnswers'> {
     return this.#executor
@@ -250,7 +259,7 @@ export class Engine {
       this.comparison.tick(core.state)
       this.#watching.tick(core)
     })
-    this.#executor.isWatched = this.#watching.isWatched
+    this.#executor.isWatched = this.#watching.needsWholeDecrees
   }
 
   /** All nodes' clocks were set forward by `ms`, on purpose. To be called on each of them. */
@@ -392,6 +401,7 @@ export class Engine {
     this.#founding = null
     this.#executor.deposed(null)
     this.watches.refuse('This node is stopping.')
+    this.history?.end()
   }
 
   /** A response may cause a request in the middle of a step, where no tick belongs. */

@@ -2,6 +2,7 @@ import type { ParseJob, ParseOutcome } from '../../lang/index.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import type { CoreOptions, NodeId, Notice, Write } from '../core/index.ts'
 import type { ExecutorOptions, Programs } from '../exec/index.ts'
+import type { HistoryBounds } from '../history/index.ts'
 import type { PeerMessage } from '../peer/index.ts'
 import type { ChunkRead, IdentityWrite, MergedRows, ReadView, Restored, Usage } from '../store/index.ts'
 import type { WatchOptions } from '../watch/index.ts'
@@ -99,6 +100,7 @@ export interface EngineOptions {
   readonly watches?: Partial<WatchOptions> | undefined
   /** Bounds on what is kept for such clients while they are away. */
   readonly retention?: Partial<RetentionOptions> | undefined
+  readonly history?: Partial<HistoryBounds> | undefined
   /** Ticks between two pieces of data that are compared with another member. Default 100. */
   readonly comparisonTicks?: number | undefined
   /** Whether to move the leadership to the member with the lowest mean latency for the callers. Default false. */

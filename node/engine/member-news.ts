@@ -43,7 +43,7 @@ export class MemberNews {
     return {
       level: LEVEL,
       localAdmin: this.#localAdmin ?? '',
-      watched: watching.watches.size > 0,
+      watched: watching.hasReaders,
       servedMs: Math.min(TOLD_MS_MAX, Math.floor(time.servedMs)),
       shortage: capacity.ownShortage ?? '',
       acceptedSlot: state?.accepted?.slot ?? 0,

@@ -17,7 +17,7 @@ async function collectedAfter(ticks: number, isWatched: (tick: number) => boolea
   const { restored: nothing, merged, view } = await openMemoryStore()
   const restored = { ...nothing, config: CONFIG, marks: { ...NO_MARKS, complete: 9, applied: 9, from: 10 } }
   const core = new Core('a', restored, {}, 1)
-  const watching = new Watching({ restored, merged, view }, () => core.state, { soon: () => undefined })
+  const watching = new Watching({ restored, merged, view }, () => core.state, { soon: () => undefined, nowMs: () => 0 })
   let collectMax = 0
   for (let tick = 1; tick <= ticks; tick += 1) {
     collectMax = watching.collectMax(core.state)

@@ -1,14 +1,16 @@
 import type { Core, NodeId, Write } from '../core/index.ts'
-import { type Merged, Watches, type WatchesHost } from '../watch/index.ts'
+import { History, type HistoryHost, HistoryWindow } from '../history/index.ts'
+import { type Merged, revisionOf, Watches } from '../watch/index.ts'
 import type { EngineOptions } from './host.ts'
 import { Retention } from './retention.ts'
 
 type State = Core['state']
-type Options = Pick<EngineOptions, 'merged' | 'view' | 'restored' | 'watches' | 'retention'>
+type Options = Pick<EngineOptions, 'merged' | 'view' | 'restored' | 'watches' | 'retention' | 'history'>
 
-/** Serves the clients that watch for changes on this node, and knows what the cluster does for those on any node. */
+/** Serves the clients that watch for changes or read the history on this node, and knows what the cluster does for those on any node. */
 export class Watching {
   readonly watches: Watches
+  readonly history: History | undefined
   readonly #view: Options['view']
   readonly #state: () => State | null
   readonly #contact = new Contact()
@@ -16,14 +18,22 @@ export class Watching {
   readonly #retention: Retention
   #isWatched = false
   #tombstones = 0
+  /** For how many more ticks this node counts as having readers of its history. */
+  #readerTicks = 0
 
   /** `state`: that of the core; null without one. */
-  constructor(options: Options, state: () => State | null, loop: Pick<WatchesHost, 'soon' | 'workClock'>) {
+  constructor(options: Options, state: () => State | null, loop: HistoryHost) {
     this.#view = options.view
     this.#state = state
     this.#retention = new Retention(options.restored.marks, options.retention)
+    const window = new HistoryWindow(options.history)
+    if (window.isEnabled) {
+      options.merged.observe(window)
+      this.history = new History(window, options.view, loop, options.watches?.rowsAtOnce)
+    }
+    const { history } = this
     this.watches = new Watches(
-      { rows: options.merged, cluster: () => state()?.config.cluster, merged: () => this.#merged(), ...loop },
+      { rows: options.merged, history, cluster: () => state()?.config.cluster, merged: () => this.#merged(), ...loop },
       options.watches,
     )
   }
@@ -31,6 +41,16 @@ export class Watching {
   /** Whether clients watch on any node. */
   get isWatched(): boolean {
     return this.#isWatched
+  }
+
+  /** Whether clients on this node wait for decrees, so that the node should learn of them without delay. */
+  get hasReaders(): boolean {
+    return this.watches.size > 0 || this.#readerTicks > 0
+  }
+
+  /** Whether this node, as the leader, must keep the states between the transactions of a decree. */
+  get needsWholeDecrees(): boolean {
+    return this.#isWatched || this.history !== undefined
   }
 
   /** A member has answered a ping. */
@@ -51,13 +71,32 @@ export class Watching {
 
   /** The core has made a step with these writes, and the view shows them. */
   wrote(writes: readonly Write[]): void {
+    this.#wakeHistory()
     if (this.watches.isActive) this.watches.merged(mergedBy(writes))
+  }
+
+  #wakeHistory(): void {
+    const { history } = this
+    if (history === undefined) return
+    const { window } = history
+    // A new leader can complete slots without merging their decrees.
+    if (this.#view.isMerging !== true && window.slot < (this.#state()?.marks.complete ?? 0)) window.close()
+    if (!window.isOpen) {
+      // A snapshot can contain rows of slots after `shown`. The view's revision includes those.
+      const { complete, shown, body, isKnown } = this.#merged()
+      const revision = body === null ? 0 : revisionOf(body)
+      if (isKnown && shown === complete && revision === this.#view.revision) history.open(complete, revision)
+    }
+    history.wake()
   }
 
   /** The core has handled a tick. */
   tick(core: Core): void {
+    this.history?.window.tick()
+    this.#wakeHistory()
+    this.#readerTicks = this.history?.takeWaited() === true ? READER_TICKS : this.#readerTicks - 1
     this.watches.tick(this.#contact.tick(core, this.#merged().isKnown))
-    this.#isWatched = this.watches.size > 0 || this.#audience.isThere(core.state.tick)
+    this.#isWatched = this.hasReaders || this.#audience.isThere(core.state.tick)
   }
 
   /** How far this node has merged the chosen decrees. */
@@ -69,6 +108,9 @@ export class Watching {
     return { complete, shown: Math.max(applied, state.floorMet), body, isKnown: complete === 0 || body !== null }
   }
 }
+
+/** A minute. */
+const READER_TICKS = 6_000
 
 function* mergedBy(writes: readonly Write[]): Iterable<{ readonly slot: number; readonly body: Uint8Array }> {
   for (const write of writes) if (write.type === 'merge') yield { slot: write.slot, body: write.decree.body }

@@ -1,4 +1,5 @@
 import type { Value } from '../../lang/index.ts'
+import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import type { Caller, Token } from '../access/index.ts'
 import type { Result } from '../codec/result.ts'
 import type { Backing } from '../core/index.ts'
@@ -32,6 +33,8 @@ export interface ProgramCall {
   readonly parameters: ReadonlyMap<string, Value>
   /** Whether the result leaves `reads` empty. Default: false. */
   readonly omitsReads?: boolean
+  /** Answered by the node that received the request. The executor ignores it. */
+  readonly rows?: RowsQuery
 }
 
 export function programCall(text: string, parameters: ProgramCall['parameters'], omitsReads: boolean): ProgramCall {

@@ -169,6 +169,10 @@ export class Node implements ApiHandler {
     return this.engine.watches
   }
 
+  get history(): Engine['history'] {
+    return this.engine.history
+  }
+
   nowMs(): number {
     return performance.now()
   }

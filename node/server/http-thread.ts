@@ -7,7 +7,7 @@ import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { whyDeaf } from '../../proto/util/deaf.ts'
 import type { ThreadCall } from '../../proto/wire/thread-call.ts'
 import { ServedThreadCall } from '../api/index.ts'
-import { type Settings, type UsageError, usage } from '../settings/index.ts'
+import { postgresOf, type Settings, type UsageError, usage } from '../settings/index.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { VERSION } from '../shared/version.ts'
 import type { ClientServer } from './client-server.ts'
@@ -134,10 +134,12 @@ export function serveOthers(settings: Settings, clients: number, log: ServerLog,
   const servers = [address, ...addresses.filter((other) => other !== address)]
   const connectionsMax = Math.min(CONNECTIONS_MAX, Math.floor(clients / 4))
   const isPlain = tls === null || tls.isOptional
+  const hasHistory = postgresOf(settings) === null
   const threads: HttpThread[] = []
   const open = async (name: keyof typeof FACES, own: Settings['http']): Promise<void> => {
     if (own === null) return
-    const thread = new HttpThread(FACES[name], { ...own, servers, tls, connectionsMax, version: VERSION }, log)
+    const options = { ...own, servers, tls, connectionsMax, hasHistory, version: VERSION }
+    const thread = new HttpThread(FACES[name], options, log)
     threads.push(thread)
     try {
       await thread.open()

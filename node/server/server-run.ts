@@ -128,6 +128,7 @@ export class ServerRun {
       joins: settings.joins,
       core: settings.core,
       maxBytes: settings.maxBytes,
+      history: settings.history,
       isPlacing: settings.isPlacing,
       localAdmin: localAdminOf(settings.dataDirectory, log),
       mayFound: await mayFound(settings),
@@ -135,8 +136,6 @@ export class ServerRun {
       store,
       peers,
       log,
-      // Clients of etcd read, and then watch from that revision on.
-      ...(settings.etcd !== null && { watches: { quietTicksMax: Number.POSITIVE_INFINITY } }),
       describeProcess: () => ({
         ...processStatus(settings, syncs, filesMax, countClients(), protection),
         deletedFiles: this.#deletedFiles,

@@ -35,6 +35,9 @@ export function parseSettings(args: readonly string[], environment: Environment 
   const listen = given.listen.value ?? address
   const place = placeOfData(given, address)
   if (postgresOf(place) !== null) checkGateway(given)
+  if (given.history.value === 0 && given.etcd.value !== undefined) {
+    throw usage(`${given.etcd.from} needs the history, which ${given.history.from} turns off.`)
+  }
   refuseShared(listen, [given.metrics, given.http, given.etcd])
   return {
     /** `host:port` */
@@ -48,6 +51,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
     ...place,
     /** Maximum size of the data in bytes. Infinity: the capacity of the disk, less a reserve. */
     maxBytes: given['max-bytes'].value,
+    history: { ticksMax: Math.ceil(given.history.value / TICK_MS), bytesMax: given['history-bytes'].value },
     core: {
       heartbeatTicks: Math.max(1, Math.round(heartbeat.value / TICK_MS)),
       suspectTicksMin,
@@ -76,7 +80,17 @@ export function parseSettings(args: readonly string[], environment: Environment 
 }
 
 /** Settings of nodes that a gateway to a database cannot have. */
-const ONLY_NODES = ['join', 'max-bytes', 'rotate', 'forward', 'leader', 'heartbeat', 'suspect'] as const
+const ONLY_NODES = [
+  'join',
+  'max-bytes',
+  'history',
+  'history-bytes',
+  'rotate',
+  'forward',
+  'leader',
+  'heartbeat',
+  'suspect',
+] as const
 
 function checkGateway(given: SourcedSettings): void {
   for (const name of ONLY_NODES) {

@@ -90,6 +90,8 @@ export const LIMITS = {
   clientBacklogBytesMax: 64 * MiB,
   /** Maximum number of unanswered requests on one stream. Further ones are refused as `overloaded`. */
   clientRequestsMax: 20_000,
+  /** Maximum size of a `RowsQuery`, which is decoded without a pause. */
+  queryBytesMax: 256 * KiB,
   /** Maximum number of watches in one call. */
   callWatchesMax: 10_000,
   /**

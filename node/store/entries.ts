@@ -4,6 +4,7 @@ import type { Marks } from '../core/index.ts'
 import { Gaps, scanLiving } from '../shared/gaps.ts'
 import type { Keyed } from '../shared/merge-scans.ts'
 import { Expiries } from './expiries.ts'
+import type { MergeObserver } from './merged-rows.ts'
 import { MergedTable, type RowKind } from './merged-table.ts'
 import { decodeEntry, decodeHead, type Entry, encodeEntry, endOf } from './rows.ts'
 import type { NodeState } from './state.ts'
@@ -73,15 +74,16 @@ export class Entries extends MergedTable<Entry> {
 
   /**
    * Keeps the entry of the higher slot. Equal slots mean equal entries: one decree is chosen for a slot, and writes a
-   * key only once.
+   * key only once. An open `observer` receives the entry that is replaced.
    */
-  merge(key: string, arriving: Entry): void {
-    const held = this.held(key, decodeHead)
+  merge(key: string, arriving: Entry, observer?: MergeObserver): void {
+    const held = this.held(key, observer?.isOpen === true ? decodeEntry : decodeHead)
     if (held !== undefined && held.slot >= arriving.slot) {
       // After a crash, an interrupted checkpoint may have written the entry and not its time.
       if (held.slot === arriving.slot) this.expiries.changed(key, undefined, endOf(held), held.slot)
       return
     }
+    observer?.replacing(key, held)
     this.set(key, arriving, held)
     if (arriving.value !== null) this.#gaps.fill(key)
   }

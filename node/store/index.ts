@@ -8,7 +8,7 @@ export { damageIn, noteDamage, setAside, wasSetAside } from './lmdb/damage.ts'
 export type { OnCompaction, OnConversion } from './lmdb/progress.ts'
 export { lmdbStorage, openLmdbStore } from './lmdb/store.ts'
 export { createMemoryDisk, type MemoryDisk, openMemoryStore } from './memory.ts'
-export type { MergedRows } from './merged-rows.ts'
+export type { MergedRows, MergeObserver } from './merged-rows.ts'
 export {
   decodePatch,
   encodePatch,
@@ -16,6 +16,8 @@ export {
   type PatchEntry,
   type ReplacedEntry,
   type SessionUpdate,
+  writeEntry,
+  writeEntryFields,
 } from './patch.ts'
 export { placeOf as redisPlaceOf } from './redis/connection.ts'
 export { condemnRedisData, replaceRedisData, wasReplacedInRedis } from './redis/replacement.ts'

@@ -11,7 +11,7 @@ import { CollectedRevision } from './collected.ts'
 import { rangesOf, toldBy } from './cursor.ts'
 import { Entries } from './entries.ts'
 import { unreadable, WriteError } from './errors.ts'
-import { type MergedRows, mergedRows } from './merged-rows.ts'
+import { type MergedRows, type MergeObserver, mergedRows } from './merged-rows.ts'
 import { decodePatch, type Patch, type PatchEntry } from './patch.ts'
 import { PendingPatches } from './pending-patches.ts'
 import { RecentDecrees } from './recent-decrees.ts'
@@ -60,11 +60,12 @@ export class Ledger {
   readonly #sessions: Sessions
   readonly #collected: CollectedRevision
   readonly #state: { -readonly [name in keyof NodeState]: NodeState[name] }
+  #observer: MergeObserver | undefined
   /** Patches that must be merged before entries or sessions are read. See `settle`. */
   readonly #pending = new PendingPatches({
     entry: (slot, key, entry) => {
       const isLeftToSync = entry.value !== null && toldBy(this.#state.sync, slot)('entries', key)
-      if (!isLeftToSync) this.#entries.merge(key, inSlot(slot, entry))
+      if (!isLeftToSync) this.#entries.merge(key, inSlot(slot, entry), this.#observer)
     },
     session: (slot, timeMs, id, { dropped, acked, results }) => {
       const isLeftToSync = !dropped && toldBy(this.#state.sync, slot)('sessions', id)
@@ -107,10 +108,15 @@ export class Ledger {
       this.settle()
       return this
     }
-    this.merged = mergedRows(() => {
-      this.settle()
-      return { entries: this.#entries, sessions: this.#sessions, collectedRevision: this.#collected.revision }
-    })
+    this.merged = mergedRows(
+      () => {
+        this.settle()
+        return { entries: this.#entries, sessions: this.#sessions, collectedRevision: this.#collected.revision }
+      },
+      (observer) => {
+        this.#observer = observer
+      },
+    )
     const [entries, pending, current] = [this.#entries, this.#pending, this.#state]
     this.view = {
       get: (key) => {
@@ -191,8 +197,10 @@ export class Ledger {
   settle(budget?: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean {
     if (this.#pending.isEmpty) return true
     this.#pending.merge(budget)
-    if (this.#pending.isEmpty) this.#collect()
-    return this.#pending.isEmpty
+    if (!this.#pending.isEmpty) return false
+    this.#collect()
+    this.#observer?.settled()
+    return true
   }
 
   /**
@@ -267,6 +275,7 @@ export class Ledger {
     if ('patch' in prepared) {
       const { slot, decree } = prepared.write
       this.#pending.add(slot, prepared.patch)
+      this.#observer?.chosen(slot, prepared.patch, decree.body.length)
       this.#advance(prepared.patch.revision, prepared.patch.timeMs)
       for (const [key, entry] of prepared.patch.entries) this.#entries.noteFeatures(key, entry)
       this.#collected.merged(slot, prepared.patch.revision)
@@ -275,6 +284,7 @@ export class Ledger {
       return this.#journal.choose(slot, decree)
     }
     if ('chunk' in prepared) {
+      this.#observer?.close()
       this.settle()
       this.#collected.received(prepared.chunk.revision)
       this.#lookForRestore(prepared.chunk)

@@ -3,12 +3,27 @@ import type { Keyed } from '../shared/merge-scans.ts'
 import { type Compared, compareRows, isReadable } from './compare-rows.ts'
 import { cursorOf, positionOf } from './cursor.ts'
 import type { Entries } from './entries.ts'
+import type { Patch, PatchEntry } from './patch.ts'
 import type { Sessions } from './sessions.ts'
 
 interface Tables {
   readonly entries: Entries
   readonly sessions: Sessions
   readonly collectedRevision: number
+}
+
+/** Follows the changes to the entries. */
+export interface MergeObserver {
+  /** While this is false, the other methods have no effect. */
+  readonly isOpen: boolean
+  /** The patch of a chosen decree will be merged. Slots may arrive in any order, and more than once. `bytes`: its encoded size. */
+  chosen(slot: number, patch: Patch, bytes: number): void
+  /** A patch is about to replace this entry or tombstone; undefined if the store has neither. */
+  replacing(key: string, entry: PatchEntry | undefined): void
+  /** All patches so far are merged. */
+  settled(): void
+  /** A snapshot changes entries, and the observer does not learn which ones. */
+  close(): void
 }
 
 /**
@@ -18,8 +33,10 @@ interface Tables {
 export type MergedRows = ReturnType<typeof mergedRows>
 
 /** `tables` returns the tables when everything that waits has been merged into them. */
-export function mergedRows(tables: () => Tables) {
+export function mergedRows(tables: () => Tables, observe: (observer: MergeObserver) => void) {
   return {
+    /** Sets the only observer. */
+    observe,
     /**
      * Compares the rows with a chunk of another node's whole snapshot, which covers the rows behind one cursor up to
      * another one. Returns null if the chunk has a format that this software does not know.

@@ -44,15 +44,20 @@ export function encodePatch(patch: Patch): Uint8Array {
   })
 }
 
-function writeEntry(writer: BinaryWriter, tag: number, key: string, entry: PatchEntry): void {
+/** Writes a field of the type `PatchEntry`, or `KeyChange`, which has the same fields. */
+export function writeEntry(writer: BinaryWriter, tag: number, key: string, entry: PatchEntry): void {
+  writeEntryFields(writer.uint32(tag).fork(), key, entry)
+  writer.join()
+}
+
+/** Writes the contents of such a field. */
+export function writeEntryFields(writer: BinaryWriter, key: string, entry: PatchEntry): void {
   const { revision, version, value } = entry
-  writer.uint32(tag).fork()
   if (key !== '') writer.uint32(PatchEntryTag.key).string(key)
   writeCount(writer, PatchEntryTag.revision, revision)
   writeCount(writer, PatchEntryTag.version, version)
   if (value !== null) writeValueField(writer, PatchEntryTag.value, value)
   writeTraits(writer, entry)
-  writer.join()
 }
 
 function writeSession(writer: BinaryWriter, id: string, { dropped, acked, results }: SessionUpdate): void {

@@ -10,10 +10,10 @@ export class BatchCache {
   #entries = new Map<string, EncodedBatches | null>()
   #bytes = 0
 
-  /** Calls `encode` unless its result is stored under `key`. */
-  get(key: string, encode: () => EncodedBatches | null): EncodedBatches | null {
+  /** Calls `encode` unless its result is stored under `key`. A key must always be used with the same type. */
+  get<T extends EncodedBatches | null>(key: string, encode: () => T): T {
     const cached = this.#entries.get(key)
-    if (cached !== undefined) return cached
+    if (cached !== undefined) return cached as T
     if (this.#bytes > BYTES_MAX) this.clear()
     const batches = encode()
     this.#entries.set(key, batches)

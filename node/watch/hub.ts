@@ -1,3 +1,4 @@
+import type { History } from '../history/index.ts'
 import { BatchCache } from './batch-cache.ts'
 import { NAME_ROWS } from './change-block.ts'
 import { DecreeChanges, revisionOf, type Steps } from './decree-changes.ts'
@@ -5,7 +6,7 @@ import { MergedBatches } from './merged-batches.ts'
 import { DEFAULT_WATCH_OPTIONS, type WatchOptions } from './options.ts'
 import { RecentChanges } from './recent-changes.ts'
 import type { WatchedRows } from './rows.ts'
-import { Watch } from './watch.ts'
+import { Watch, type WatchDetail } from './watch.ts'
 
 /** Decrees are read for this many times `rowsAtOnce` rows in a turn of the event loop. */
 const STEPS_AT_ONCE = 4
@@ -30,6 +31,7 @@ export class WatchHub {
   readonly options: WatchOptions
   recent: RecentChanges
   readonly rows: WatchedRows
+  readonly history: History | undefined
   readonly cache = new BatchCache()
   readonly mergedBatches: MergedBatches
   /** Every watch that lacks a change up to this revision has been woken. */
@@ -58,7 +60,13 @@ export class WatchHub {
   #quietTicks = 0
 
   /** `soon` runs a function in a later turn of the event loop. */
-  constructor(rows: WatchedRows, soon: (run: () => void) => void, options: Partial<WatchOptions> = {}) {
+  constructor(
+    rows: WatchedRows,
+    soon: (run: () => void) => void,
+    options: Partial<WatchOptions> = {},
+    history?: History,
+  ) {
+    this.history = history
     this.options = { ...DEFAULT_WATCH_OPTIONS, ...options }
     this.rows = rows
     this.#soon = soon
@@ -72,14 +80,14 @@ export class WatchHub {
   }
 
   /** Begins a watch; see `Watch`. `merged`: the node's state now. The caller must call `close` in the end. */
-  open(prefix: string, after: number | null, merged: Merged, wake: () => void): Watch {
+  open(prefix: string, after: number | null, merged: Merged, wake: () => void, detail: WatchDetail = {}): Watch {
     if (!this.isActive) {
       this.isActive = true
       this.#restart(merged)
     }
     // Changes "from now on" do not include those of merged decrees that are still being read.
     const unread = this.recent.slot < merged.complete && merged.body !== null ? revisionOf(merged.body) : 0
-    const watch = new Watch(prefix, after ?? (unread > 0 ? unread : null), this, wake)
+    const watch = new Watch(prefix, after ?? (unread > 0 ? unread : null), this, wake, detail)
     this.#watches.add(watch)
     const groups = this.#byPrefix.get(prefix.length) ?? new Map<string, Set<Watch>>()
     this.#byPrefix.set(prefix.length, groups.set(prefix, (groups.get(prefix) ?? new Set<Watch>()).add(watch)))

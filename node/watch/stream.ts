@@ -53,6 +53,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
   /** Watches that need the next decree. */
   readonly #waiting = new Set<Open<W>>()
   #unreadBytes = 0
+  #isProgressDue = false
   #isOver = false
 
   constructor(hub: StreamHub<W>, work: SlicedWork, call: WatchCall) {
@@ -117,6 +118,12 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     if (this.#unreadBytes === 0) this.#send([])
   }
 
+  /** Sends the revision that all watches have reached, as soon as none of them is behind. */
+  requestProgress(): void {
+    this.#isProgressDue = true
+    if (this.#hasRoom) this.#work.add(this.#slice)
+  }
+
   #goOn(units: number): number {
     if (this.#isOver) return 0
     const { responseBytes, unreadBytesMax } = this.#hub.options
@@ -148,6 +155,10 @@ export class WatchStream<W extends StreamedWatch = Watch> {
       if (isFull) break
     }
     if (parts.length > 0) this.#sendParts(parts, this.#revision)
+    if (this.#isProgressDue && this.#revision > 0) {
+      this.#isProgressDue = false
+      this.#send([])
+    }
     if (this.#ready.size > 0 && this.#hasRoom) this.#work.add(this.#slice)
     return spent
   }
@@ -187,7 +198,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     this.#unreadBytes += response.length
     this.#call.write(response, () => {
       this.#unreadBytes -= response.length
-      if (!this.#isOver && this.#ready.size > 0) this.#work.add(this.#slice)
+      if (!this.#isOver && (this.#ready.size > 0 || this.#isProgressDue)) this.#work.add(this.#slice)
     })
   }
 

@@ -1,17 +1,26 @@
+import type { Cursor, History } from '../history/index.ts'
 import { EncodedBatches, type Progress } from './batch.ts'
 import type { BatchCache } from './batch-cache.ts'
 import { CatchUp } from './catch-up.ts'
 import { NAME_ROWS } from './change-block.ts'
 import type { DecreeChanges } from './decree-changes.ts'
+import { readHistory } from './history-batches.ts'
 import type { HubState } from './hub-state.ts'
 import type { MergedBatches, MergedReader } from './merged-batches.ts'
 
 /** What a watch needs from its hub. */
 interface WatchSource extends HubState {
   readonly cache: BatchCache
+  readonly history: History | undefined
   readonly mergedBatches: MergedBatches
   readonly isReady: boolean
   isShared(prefix: string): boolean
+}
+
+/** See `WatchBegin` in store.proto. */
+export interface WatchDetail {
+  readonly exact?: boolean | undefined
+  readonly previous?: boolean | undefined
 }
 
 /**
@@ -29,6 +38,9 @@ export class Watch {
   #revision: number | null
   /** Whether the client wants all entries first. */
   readonly #wantsAll: boolean
+  readonly #detail: WatchDetail
+  /** The number of changes that the watch has passed within the transaction after `#revision`, in the history window. */
+  #skipped = 0
   #isIdle = false
   /** Whether the client has not received its first batch yet. */
   #isNew = true
@@ -46,12 +58,13 @@ export class Watch {
    * `after`: the client knows the changes up to this revision; 0: it wants all entries first; null: it wants changes from
    * now on.
    */
-  constructor(prefix: string, after: number | null, source: WatchSource, wake: () => void) {
+  constructor(prefix: string, after: number | null, source: WatchSource, wake: () => void, detail: WatchDetail) {
     this.prefix = prefix
     this.#source = source
     this.wake = wake
     this.#revision = after
     this.#wantsAll = after === 0
+    this.#detail = detail
     this.#openedTick = source.ticks
   }
 
@@ -97,7 +110,19 @@ export class Watch {
     if (this.#merging !== null) return this.#readMerged(this.#merging, bytesMax)
     const { recent, options } = this.#source
     this.#revision ??= recent.revision
-    if (this.#isNew && this.#wantsAll) return this.#beginCatchUp(null, bytesMax)
+    const { exact = false, previous = false } = this.#detail
+    const needsAll = this.#isNew && this.#wantsAll
+    const { history } = this.#source
+    if (history !== undefined && (exact || (previous && !needsAll)) && this.#block === 0) {
+      if (!history.settle()) return this.#later()
+      const cursor = { revision: this.#revision, skipped: this.#skipped }
+      const { start, revision } = history.window
+      if (cursor.revision >= start && revision >= recent.revision) return this.#readHistory(history, cursor, bytesMax)
+      this.#skipped = 0
+      // The window has dropped the rest of the open batch.
+      if (cursor.skipped > 0 && this.#isOpen) return this.#beginCatchUp(-1, bytesMax)
+    }
+    if (needsAll) return this.#beginCatchUp(null, bytesMax)
     if (this.#slot === null || this.#slot < recent.from) {
       this.#slot = recent.slotAt(this.#revision)
       this.#block = 0
@@ -122,8 +147,32 @@ export class Watch {
       }
       if (batches !== null) return batches
     }
+    return this.#becomeIdle(this.#revision)
+  }
+
+  #becomeIdle(revision: number): Progress {
     this.#isIdle = true
-    return this.#isNew ? new EncodedBatches([{ revision: this.#revision, changes: [] }]) : 'idle'
+    return this.#isNew ? new EncodedBatches([{ revision, changes: [] }]) : 'idle'
+  }
+
+  #later(): Progress {
+    this.#work.rows += this.#source.options.rowsAtOnce
+    return 'later'
+  }
+
+  #readHistory({ window }: History, cursor: Cursor, bytesMax: number): Progress {
+    // The slot is found again if the watch falls out of the window.
+    this.#slot = null
+    if (cursor.revision >= window.revision) return this.#becomeIdle(cursor.revision)
+    const { prefix } = this
+    const { cache, options } = this.#source
+    const reader = { prefix, cursor, wantsPrevious: this.#detail.previous === true, isOpen: this.#isOpen }
+    const read = () => readHistory(window, reader, { bytesMax, rowsMax: options.rowsAtOnce }, this.#work)
+    const key = `history ${cursor.revision} ${cursor.skipped} ${reader.wantsPrevious} ${reader.isOpen} ${prefix}`
+    const batches = this.#source.isShared(prefix) ? cache.get(key, read) : read()
+    this.#revision = batches.next.revision
+    this.#skipped = batches.next.skipped
+    return batches.count > 0 ? batches : 'later'
   }
 
   /** The batches for the next block of the decree; null if the block has nothing for the client. */

@@ -1,9 +1,11 @@
 import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
+import type { History } from '../history/index.ts'
 import { type Merged, WatchHub } from './hub.ts'
 import type { WatchOptions } from './options.ts'
 import type { WatchedRows } from './rows.ts'
 import { type WatchCall, WatchStream } from './stream.ts'
+import type { WatchDetail } from './watch.ts'
 
 /** Ticks between two signs of life. A timer may be late, and clients expect one every second. */
 const BEAT_TICKS = 90
@@ -11,6 +13,7 @@ const BEAT_TICKS = 90
 /** What watches need from their node. */
 export interface WatchesHost {
   readonly rows: WatchedRows
+  readonly history?: History | undefined
   /** The id of the cluster; undefined before there is one. */
   cluster(): string | undefined
   merged(): Merged
@@ -21,7 +24,7 @@ export interface WatchesHost {
 }
 
 /** The watches of one call. */
-export type ServedCall = Pick<WatchStream, 'size' | 'has' | 'remove' | 'deny' | 'refuse'>
+export type ServedCall = Pick<WatchStream, 'size' | 'has' | 'remove' | 'deny' | 'refuse' | 'requestProgress'>
 
 /** What serves the clients that watch for changes, as `Watches` does. */
 export interface WatchService {
@@ -30,7 +33,7 @@ export interface WatchService {
   /** Begins a call. Returns a sentence instead if the client should turn to another server. */
   accept(call: WatchCall): ServedCall | string
   /** Begins a watch of a call. `after`: see `Watch`. */
-  begin(call: ServedCall, id: number, prefix: string, after: number | null): void
+  begin(call: ServedCall, id: number, prefix: string, after: number | null, detail?: WatchDetail): void
   /** The client has ended the call. */
   end(call: ServedCall): void
 }
@@ -48,7 +51,7 @@ export class Watches implements WatchService {
 
   constructor(host: WatchesHost, options: Partial<WatchOptions> = {}) {
     this.#host = host
-    this.#hub = new WatchHub(host.rows, (run) => host.soon(run), options)
+    this.#hub = new WatchHub(host.rows, (run) => host.soon(run), options, host.history)
     this.#work = new SlicedWork(undefined, undefined, (run) => host.soon(run), host.workClock)
   }
 
@@ -72,8 +75,8 @@ export class Watches implements WatchService {
     return stream
   }
 
-  begin(stream: WatchStream, id: number, prefix: string, after: number | null): void {
-    stream.add(id, (wake) => this.#hub.open(prefix, after, this.#host.merged(), wake))
+  begin(stream: WatchStream, id: number, prefix: string, after: number | null, detail?: WatchDetail): void {
+    stream.add(id, (wake) => this.#hub.open(prefix, after, this.#host.merged(), wake, detail))
   }
 
   end(stream: WatchStream): void {

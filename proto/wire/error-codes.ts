@@ -10,6 +10,8 @@ export const CALL_ERROR_CODES = [
   'protocol_error',
   'version_mismatch',
   'internal',
+  'compacted',
+  'future_revision',
 ] as const
 
 /** One of `CALL_ERROR_CODES`. */

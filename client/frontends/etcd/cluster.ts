@@ -11,8 +11,11 @@ import { DecreeError } from '../../errors.ts'
 import { type Call, headerAt, headerOf, run, type Serving } from './call.ts'
 import { authenticationFailed, EtcdError } from './errors.ts'
 
-/** The version of etcd whose API this is. Some clients choose their paths by it. */
-export const VERSION = '3.4.23'
+/**
+ * The version of etcd whose API this is. Some clients choose their paths by it, and Kubernetes requests the progress of
+ * watches only from 3.4.31 on.
+ */
+export const VERSION = '3.4.31'
 
 /** What this node is to etcd's clients. */
 export interface Place {

@@ -35,10 +35,10 @@ interface Definition extends Pick<Method, 'requestType' | 'responseType'> {
 const WAITING: ReadonlySet<unknown> = new Set([locks.lock, election.campaign])
 
 /** All methods, by path. */
-export function methodsOf(place: Place): ReadonlyMap<string, Method> {
+export function methodsOf(place: Place, hasHistory: boolean): ReadonlyMap<string, Method> {
   const services = [
     [KVDefinition, keyValues],
-    [WatchDefinition, watches],
+    [WatchDefinition, watches(hasHistory)],
     [LeaseDefinition, leases],
     [ClusterDefinition, cluster(place)],
     [MaintenanceDefinition, maintenance(place)],

@@ -28,7 +28,10 @@ export async function serveEtcd(
   const { address, servers, connectionsMax } = options
   const tls = options.tls === null || options.tls.isOptional ? null : options.tls
   const sessions = new SessionPool(options, callNode)
-  const methods = methodsOf({ address: servers[0] ?? '', url: `${tls === null ? 'http' : 'https'}://${address}` })
+  const methods = methodsOf(
+    { address: servers[0] ?? '', url: `${tls === null ? 'http' : 'https'}://${address}` },
+    options.hasHistory !== false,
+  )
   const json = createHttpServer((request, response) => {
     request.socket.setTimeout(0)
     void serveJson(request, response, { methods, sessions })

@@ -1,165 +1,109 @@
-import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
-import {
-  type Event,
-  WatchCreateRequest_FilterType as Filter,
-  Event_EventType as Kind,
-  type WatchCreateRequest,
-  type WatchDefinition,
-  type WatchRequest,
-  type WatchResponse,
-} from '../../../proto/gen/etcd.ts'
-import type { WholeBatch } from '../../watch/parts.ts'
-import type { Watching } from '../../watch/watching.ts'
-import type { PooledSession } from '../shared/session-pool.ts'
-import { type Call, headerAt, type Send, type Serving, withSession } from './call.ts'
-import { keyValue } from './entries.ts'
-import { etcdError } from './errors.ts'
-import { bytesOf } from './keys.ts'
-import { isIn, type KeyRange, prefixOf, rangeOf } from './ranges.ts'
+import type { WatchCreateRequest, WatchDefinition, WatchRequest, WatchResponse } from '../../../proto/gen/etcd.ts'
+import type { Watches } from '../../watch/watches.ts'
+import { type Call, type Send, type Serving, withSession } from './call.ts'
+import { EtcdWatch } from './watch.ts'
+import { ALL_WATCHES, Outbox, rejection, watchResponse } from './watch-responses.ts'
 
-/** As often as etcd does it by default, in ms. */
-const PROGRESS_MS = 600_000
+/** How often quiet watches with `progress_notify` receive the current revision. etcd's default is ten minutes. */
+const PROGRESS_MS = 5_000
 
-interface Served {
-  readonly watching: Watching
-  readonly range: KeyRange
-  /** All events up to this revision have been sent. */
-  sent: number
-  /** Whether everything that has arrived was sent. */
-  isIdle: boolean
-}
-
-export const watches = {
+/** `hasHistory`: false for a server on PostgreSQL. */
+export const watches = (hasHistory: boolean): Serving<typeof WatchDefinition> => ({
   watch: (call, requests, send) =>
-    withSession({ ...call, timeoutMs: Number.POSITIVE_INFINITY }, ({ watches }) =>
-      serveAll(call, watches, requests, send),
+    withSession({ ...call, timeoutMs: Number.POSITIVE_INFINITY }, (pooled) =>
+      new WatchStream(call, pooled.watches, send, hasHistory).serve(requests),
     ),
-} satisfies Serving<typeof WatchDefinition>
+})
 
-/** Serves all watches of a stream, until the client goes away. */
-async function serveAll(
-  { signal, token }: Call,
-  watches: PooledSession['watches'],
-  requests: AsyncIterable<WatchRequest>,
-  send: Send<WatchResponse>,
-): Promise<void> {
-  const all = new Map<bigint, Served>()
-  let next = 0n
-  let timer: NodeJS.Timeout | undefined
+/** The watches of one call. */
+class WatchStream {
+  readonly #call: Call
+  readonly #watches: Watches
+  readonly #outbox: Outbox
+  readonly #hasHistory: boolean
+  readonly #all = new Map<bigint, EtcdWatch>()
+  #nextId = 0n
+  #timer: NodeJS.Timeout | undefined
+  #isProgressDue = false
 
-  const freeId = (): bigint => {
-    while (all.has(next)) next += 1n
-    return next++
+  constructor(call: Call, watches: Watches, send: Send<WatchResponse>, hasHistory: boolean) {
+    this.#call = call
+    this.#watches = watches
+    this.#outbox = new Outbox(send)
+    this.#hasHistory = hasHistory
   }
 
-  const tellProgress = (): void => {
-    const revisions = [...all.values()].map(({ watching, sent, isIdle }) => (isIdle ? watching.after : sent))
-    if (revisions.length > 0) void send(response(ALL, Math.min(...revisions)))
-  }
-
-  const begin = async (id: bigint, request: WatchCreateRequest): Promise<Served> => {
-    const { startRevision, progressNotify } = request
-    if (all.has(id)) throw new Error(`there is a watch ${id} already`)
-    const range = rangeOf(request.key, request.rangeEnd)
-    // Not from the watch itself: it must begin behind everything that its client can have seen.
-    const now = await watches.now(signal)
-    const after = startRevision > 0n ? Number(startRevision) - 1 : now
-    const watching = watches.begin(prefixOf(range), { after: Promise.resolve(after), showsFirst: false, signal })
-    const served: Served = { watching, range, sent: after, isIdle: false }
-    all.set(id, served)
-    if (progressNotify) timer ??= setInterval(tellProgress, PROGRESS_MS).unref()
-    await send({ ...response(id, now), created: true })
-    return served
-  }
-
-  const tell = async (id: bigint, request: WatchCreateRequest, served: Served): Promise<void> => {
-    const { watching, range } = served
-    try {
-      for (;;) {
-        served.isIdle = true
-        const batch = await watching.next()
-        served.isIdle = false
-        if (batch === undefined) break
-        const { revision } = batch
-        // The client must read everything anew, as if the revisions that it lacks were compacted.
-        if (batch.reset && served.sent > 0) {
-          watching.end()
-          return await send({ ...response(id, revision), canceled: true, compactRevision: BigInt(revision) })
-        }
-        const events = eventsOf(batch, range, served.sent).filter(({ type }) => !isFiltered(request, type))
-        served.sent = revision
-        if (events.length > 0) await send({ ...response(id, revision), events })
-      }
-      await send({ ...response(id, served.sent), canceled: true })
-    } finally {
-      watching.end()
-      all.delete(id)
-    }
-  }
-
-  /** Never rejects: the client learns of an error. */
-  const serve = async (id: bigint, request: WatchCreateRequest): Promise<void> => {
-    let served: Served | undefined
-    try {
-      served = await begin(id, request)
-      await tell(id, request, served)
-    } catch (error) {
-      if (signal.aborted) return
-      const { message } = etcdError(error, token)
-      await send({ ...response(id, 0), created: served === undefined, canceled: true, cancelReason: message })
-    }
-  }
-
-  try {
-    for await (const { requestUnion: request } of requests) {
-      if (request?.$case === 'createRequest') void serve(request.value.watchId || freeId(), request.value)
-      else if (request?.$case === 'cancelRequest') all.get(request.value.watchId)?.watching.end()
-      else if (request?.$case === 'progressRequest') tellProgress()
-    }
-  } finally {
-    clearInterval(timer)
-    for (const { watching } of all.values()) watching.end()
-  }
-}
-
-/** The id in responses that concern all watches of a stream. */
-const ALL = -1n
-
-function response(watchId: bigint, revision: number): WatchResponse {
-  return {
-    header: headerAt(revision),
-    watchId,
-    created: false,
-    canceled: false,
-    compactRevision: 0n,
-    cancelReason: '',
-    fragment: false,
-    events: [],
-  }
-}
-
-function isFiltered({ filters }: WatchCreateRequest, kind: Kind): boolean {
-  return filters.includes(kind === Kind.PUT ? Filter.NOPUT : Filter.NODELETE)
-}
-
-/** The events of a batch, in the order of their revisions. `sent`: the revision up to which the client knows the keys. */
-function eventsOf({ changes, merged }: WholeBatch, range: KeyRange, sent: number): readonly Event[] {
-  return changes
-    .filter(({ key }) => isIn(range, key))
-    .sort((one, other) => one.revision - other.revision)
-    .flatMap((change) => {
-      if (change.value === undefined) return [deletion(change)]
-      const put: Event = { type: Kind.PUT, kv: keyValue(change.key, change), prevKv: undefined }
-      // Somebody may wait for the end of the key as it was.
-      return merged && isNewSince(change, sent) ? [deletion(change), put] : [put]
+  /** Handles the requests in order. Resolves when the client has gone, not when it has sent its last request. */
+  async serve(requests: AsyncIterable<WatchRequest>): Promise<void> {
+    const { signal } = this.#call
+    const gone = new Promise<void>((resolve) => {
+      if (signal.aborted) resolve()
+      else signal.addEventListener('abort', () => resolve(), { once: true })
     })
+    const forget = this.#watches.onClose((error) => {
+      for (const watch of [...this.#all.values()]) watch.end(error)
+    })
+    try {
+      for await (const { requestUnion: request } of requests) {
+        if (request?.$case === 'createRequest') await Promise.race([this.#create(request.value), gone])
+        else if (request?.$case === 'cancelRequest') this.#all.get(request.value.watchId)?.cancel()
+        else if (request?.$case === 'progressRequest') this.#reportProgress()
+        // A client that does not read must not make the responses pile up.
+        await this.#outbox.whenRoom()
+      }
+      await gone
+    } finally {
+      forget()
+      clearInterval(this.#timer)
+      for (const watch of [...this.#all.values()]) watch.close()
+    }
+  }
+
+  /** Resolves when the response is queued, because clients match these responses to their requests by order. */
+  async #create(request: WatchCreateRequest): Promise<void> {
+    const { signal, token } = this.#call
+    // A watch must begin after everything that its client can have seen, and this node may be behind the leader.
+    const now = await this.#watches.now(signal)
+    const problem = this.#problemOf(request)
+    if (problem !== null) return this.#outbox.add(rejection(now, problem))
+    while (request.watchId === 0n && this.#all.has(this.#nextId)) this.#nextId += 1n
+    const id = request.watchId || this.#nextId++
+    const context = { feed: this.#watches.feed, outbox: this.#outbox, token, hasHistory: this.#hasHistory }
+    const watch = new EtcdWatch(id, request, now, context, () => this.#all.delete(id))
+    this.#all.set(id, watch)
+    if (request.progressNotify) this.#timer ??= setInterval(() => this.#notifyQuietWatches(), PROGRESS_MS).unref()
+    await watch.begin()
+  }
+
+  #problemOf({ key, rangeEnd, watchId, prevKv }: WatchCreateRequest): string | null {
+    const isToEnd = rangeEnd.length === 0 || rangeEnd.equals(ZERO)
+    if (!isToEnd && Buffer.compare(key.length === 0 ? ZERO : key, rangeEnd) >= 0) return 'mvcc: watcher range is empty'
+    if (watchId !== 0n && this.#all.has(watchId)) return 'mvcc: duplicate watch ID provided on the WatchStream'
+    return prevKv && !this.#hasHistory ? 'Decree has no previous values on PostgreSQL' : null
+  }
+
+  /** As in etcd, there is no response while a watch is behind. */
+  #reportProgress(): void {
+    if (this.#all.size === 0) return void this.#reportWithoutWatches()
+    this.#watches.feed.requestProgress((revision) => {
+      const all = [...this.#all.values()]
+      if (all.every((watch) => watch.isAt(revision))) this.#outbox.add(watchResponse(ALL_WATCHES, revision))
+    })
+  }
+
+  async #reportWithoutWatches(): Promise<void> {
+    if (this.#isProgressDue) return
+    this.#isProgressDue = true
+    // It only fails when the call or the connection ends.
+    const revision = await this.#watches.now(this.#call.signal).catch(() => null)
+    this.#isProgressDue = false
+    if (revision !== null && this.#all.size === 0) this.#outbox.add(watchResponse(ALL_WATCHES, revision))
+  }
+
+  #notifyQuietWatches(): void {
+    const { revision } = this.#watches.feed
+    for (const watch of this.#all.values()) watch.notifyIfQuiet(revision)
+  }
 }
 
-function isNewSince({ created, version, revision }: KeyChange, sent: number): boolean {
-  return sent > 0 && (created || (version === 0 ? revision : 0)) > sent
-}
-
-function deletion({ key, revision }: KeyChange): Event {
-  const nothing = { createRevision: 0n, version: 0n, value: Buffer.alloc(0), lease: 0n }
-  return { type: Kind.DELETE, kv: { ...nothing, key: bytesOf(key), modRevision: BigInt(revision) }, prevKv: undefined }
-}
+const ZERO = Buffer.of(0)

@@ -68,6 +68,8 @@ export const STATUSES: Readonly<Record<ErrorCode, number>> = {
   overloaded: 503,
   session_expired: 503,
   settled: 500,
+  compacted: 410,
+  future_revision: 400,
   closed: 503,
   protocol_error: 502,
   version_mismatch: 502,

@@ -14,6 +14,8 @@ export interface ServingOptions {
   /** The origins of other web pages that may use the API, such as `https://ops.example.org`. */
   readonly origins: readonly string[]
   readonly connectionsMax: number
+  /** False for a server on PostgreSQL. Default true. */
+  readonly hasHistory?: boolean
   /** The version of the software. */
   readonly version: string
 }

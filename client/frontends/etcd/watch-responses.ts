@@ -1,0 +1,80 @@
+import type { Event, WatchResponse } from '../../../proto/gen/etcd.ts'
+import { headerAt, type Send } from './call.ts'
+
+/** The id in responses that concern all watches of a stream, or none. */
+export const ALL_WATCHES = -1n
+
+/** The watches of a stream pause while it has this many bytes in responses that its client has not taken. */
+const UNSENT_BYTES_MAX = 4 * 1024 * 1024
+/** The size of a fragment. etcd uses its limit on requests. */
+const FRAGMENT_BYTES = 1.5 * 1024 * 1024
+/** What a response or an event takes in memory, without keys and values. */
+const OVERHEAD_BYTES = 200
+
+export function watchResponse(watchId: bigint, revision: number): WatchResponse {
+  return {
+    header: headerAt(revision),
+    watchId,
+    created: false,
+    canceled: false,
+    compactRevision: 0n,
+    cancelReason: '',
+    fragment: false,
+    events: [],
+  }
+}
+
+/** The response to a request for a watch that cannot be created. */
+export function rejection(revision: number, cancelReason: string): WatchResponse {
+  return { ...watchResponse(ALL_WATCHES, revision), created: true, canceled: true, cancelReason }
+}
+
+/** Splits a large response between its events. */
+export function fragmentsOf(response: WatchResponse): WatchResponse[] {
+  const parts: Event[][] = []
+  let bytes = Number.POSITIVE_INFINITY
+  for (const event of response.events) {
+    bytes += eventBytes(event)
+    if (bytes > FRAGMENT_BYTES) {
+      parts.push([])
+      bytes = eventBytes(event)
+    }
+    parts.at(-1)?.push(event)
+  }
+  return parts.map((events, index) => ({ ...response, events, fragment: index < parts.length - 1 }))
+}
+
+function eventBytes({ kv, prevKv }: Event): number {
+  let bytes = OVERHEAD_BYTES
+  for (const entry of [kv, prevKv]) bytes += (entry?.key.length ?? 0) + (entry?.value.length ?? 0)
+  return bytes
+}
+
+/** The responses of a stream that wait for its client. */
+export class Outbox {
+  readonly #send: Send<WatchResponse>
+  #sent = Promise.resolve()
+  #bytes = 0
+
+  constructor(send: Send<WatchResponse>) {
+    this.#send = send
+  }
+
+  get isFull(): boolean {
+    return this.#bytes > UNSENT_BYTES_MAX
+  }
+
+  add(response: WatchResponse): void {
+    const bytes = response.events.reduce((sum, event) => sum + eventBytes(event), OVERHEAD_BYTES)
+    this.#bytes += bytes
+    this.#sent = this.#sent.then(async () => {
+      await this.#send(response)
+      this.#bytes -= bytes
+    })
+  }
+
+  /** If the outbox is full, waits until the client has taken what it contains now. */
+  async whenRoom(): Promise<void> {
+    if (this.isFull) await this.#sent
+  }
+}

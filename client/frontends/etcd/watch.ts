@@ -1,0 +1,201 @@
+import { status } from '@grpc/grpc-js'
+import type { KeyChange, WatchBatch } from '../../../proto/gen/decree/v1/store.ts'
+import {
+  type Event,
+  Event_EventType as EventType,
+  WatchCreateRequest_FilterType as Filter,
+  type WatchCreateRequest,
+} from '../../../proto/gen/etcd.ts'
+import type { Fed, Feed } from '../../watch/feed.ts'
+import { Parts } from '../../watch/parts.ts'
+import { keyValue } from './entries.ts'
+import { etcdError } from './errors.ts'
+import { bytesOf } from './keys.ts'
+import { isIn, type KeyRange, prefixOf, rangeOf } from './ranges.ts'
+import { fragmentsOf, type Outbox, rejection, watchResponse } from './watch-responses.ts'
+
+/** What the watches of a stream share. */
+interface WatchContext {
+  readonly feed: Feed
+  readonly outbox: Outbox
+  readonly token: string
+  /** Without history, all changes arrive merged. The client then receives the latest event of each key. */
+  readonly hasHistory: boolean
+}
+
+/** One watch of an etcd client. It sends every event, or is cancelled as after a compaction. */
+export class EtcdWatch implements Fed {
+  /** All events up to this revision are in the outbox. */
+  after: number
+  cluster: string | undefined
+  readonly exact = true
+  readonly previous: boolean
+  readonly #id: bigint
+  readonly #request: WatchCreateRequest
+  readonly #createdAt: number
+  readonly #context: WatchContext
+  readonly #onClose: () => void
+  readonly #parts = new Parts()
+  #range: KeyRange = []
+  /** The id at the feed; 0 while the watch is paused. */
+  #fedId = 0
+  /** The client must not be told of progress before this revision, because it would resume there. */
+  #known: number
+  /** Ends the wait of `begin`; null after the client has been told whether the watch was created. */
+  #confirmed: (() => void) | null = null
+  #isQuiet = true
+  #isClosed = false
+
+  /** `now`: the current revision. */
+  constructor(id: bigint, request: WatchCreateRequest, now: number, context: WatchContext, onClose: () => void) {
+    this.#id = id
+    this.#request = request
+    this.#createdAt = now
+    this.#context = context
+    this.#onClose = onClose
+    this.previous = request.prevKv
+    this.after = request.startRevision === 0n ? now : clamp(request.startRevision - 1n)
+    this.#known = this.after
+  }
+
+  get prefix(): string {
+    return prefixOf(this.#range)
+  }
+
+  /** Resolves when the node has accepted or rejected the watch. */
+  begin(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#confirmed = resolve
+      const { key, rangeEnd } = this.#request
+      try {
+        this.#range = rangeOf(key.length === 0 ? Buffer.of(0) : key, rangeEnd)
+        this.#resume()
+      } catch (error) {
+        this.end(error)
+      }
+    })
+  }
+
+  /** Whether the client has all events up to this revision, and no later ones. */
+  isAt(revision: number): boolean {
+    this.#context.feed.credit(this.#fedId)
+    const isAt = this.#confirmed === null && this.#known <= revision && revision <= this.after
+    if (isAt) this.#known = revision
+    return isAt
+  }
+
+  notifyIfQuiet(revision: number): void {
+    const isDue = this.#request.progressNotify && this.#isQuiet && revision > 0 && this.isAt(revision)
+    if (isDue && !this.#context.outbox.isFull) this.#context.outbox.add(watchResponse(this.#id, revision))
+    this.#isQuiet = true
+  }
+
+  received(part: WatchBatch): void {
+    this.#confirm()
+    const changes = part.changes.filter(({ key }) => isIn(this.#range, key))
+    if (this.#lacksEvents(part, changes)) return this.#compact(part.revision)
+    const batch = this.#parts.add({ ...part, changes })
+    if (batch === undefined) return
+    this.progressed(batch.revision)
+    const events = batch.changes
+      .toSorted((one, other) => one.revision - other.revision)
+      .map(eventOf)
+      .filter(({ type }) => !this.#request.filters.includes(type === EventType.PUT ? Filter.NOPUT : Filter.NODELETE))
+    if (events.length > 0) this.#send(events, batch.revision)
+  }
+
+  progressed(revision: number): void {
+    this.after = Math.max(this.after, revision)
+  }
+
+  interrupted(): void {
+    this.#parts.clear()
+  }
+
+  end(error: unknown): void {
+    const reason = reasonOf(error, this.#context.token)
+    const cancelled = { ...watchResponse(this.#id, this.#createdAt), canceled: true, cancelReason: reason }
+    this.#context.outbox.add(this.#confirmed === null ? cancelled : rejection(this.#createdAt, reason))
+    this.close()
+  }
+
+  /** The client has cancelled the watch. */
+  cancel(): void {
+    this.close()
+    const revision = Math.max(this.#createdAt, this.#context.feed.revision)
+    this.#context.outbox.add({ ...watchResponse(this.#id, revision), canceled: true })
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#pause()
+    this.#confirmed?.()
+    this.#onClose()
+  }
+
+  #confirm(): void {
+    if (this.#confirmed === null) return
+    this.#context.outbox.add({ ...watchResponse(this.#id, this.#createdAt), created: true })
+    this.#confirmed()
+    this.#confirmed = null
+  }
+
+  /** A merged batch without changes in the range proves that there were no events. */
+  #lacksEvents({ reset, merged }: WatchBatch, changes: readonly KeyChange[]): boolean {
+    if (!this.#context.hasHistory) return reset && this.after > 0
+    return reset || changes.some(({ previous }) => merged || (this.previous && previous === undefined))
+  }
+
+  /** The client can read the state at `revision`, and watch from there. */
+  #compact(revision: number): void {
+    // Clients that simply watch again from the named revision must get further than this time.
+    const compactRevision = BigInt(revision === this.after + 1 ? revision + 1 : revision)
+    this.#context.outbox.add({ ...watchResponse(this.#id, revision), canceled: true, compactRevision })
+    this.close()
+  }
+
+  #send(events: Event[], revision: number): void {
+    const { outbox } = this.#context
+    const response = { ...watchResponse(this.#id, revision), events }
+    for (const each of this.#request.fragment ? fragmentsOf(response) : [response]) outbox.add(each)
+    this.#known = revision
+    this.#isQuiet = false
+    if (!outbox.isFull) return
+    this.#pause()
+    void outbox.whenRoom().then(() => this.#resume())
+  }
+
+  #pause(): void {
+    this.#context.feed.remove(this.#fedId)
+    this.#fedId = 0
+  }
+
+  #resume(): void {
+    if (!this.#isClosed) this.#fedId = this.#context.feed.add(this)
+  }
+}
+
+function eventOf(change: KeyChange): Event {
+  const { key, value, revision, previous } = change
+  const prevKv = previous?.value === undefined ? undefined : keyValue(key, previous)
+  if (value !== undefined) return { type: EventType.PUT, kv: keyValue(key, change), prevKv }
+  const nothing = { createRevision: 0n, version: 0n, value: Buffer.alloc(0), lease: 0n }
+  return { type: EventType.DELETE, kv: { ...nothing, key: bytesOf(key), modRevision: BigInt(revision) }, prevKv }
+}
+
+/** etcd's Go client compares these texts, which are how Go prints the status of a call. */
+const STATUS_NAMES: { readonly [code: number]: string } = {
+  [status.INVALID_ARGUMENT]: 'InvalidArgument',
+  [status.PERMISSION_DENIED]: 'PermissionDenied',
+  [status.UNAUTHENTICATED]: 'Unauthenticated',
+}
+
+function reasonOf(error: unknown, token: string): string {
+  const { code, message } = etcdError(error, token)
+  const name = STATUS_NAMES[code]
+  return name === undefined ? message : `rpc error: code = ${name} desc = ${message}`
+}
+
+function clamp(revision: bigint): number {
+  return Math.max(0, Math.min(Number(revision), Number.MAX_SAFE_INTEGER))
+}

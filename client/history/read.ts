@@ -1,0 +1,39 @@
+import type { KeyChange, RowsQuery } from '../../proto/gen/decree/v1/store.ts'
+import { DecreeError } from '../errors.ts'
+import { unexpected } from '../program/requests.ts'
+import type { CallOptions } from '../session/call.ts'
+import type { Connection } from '../session/connection.ts'
+
+/** The answer to a query. `Rows` in store.proto describes the fields. */
+export interface RowsPage {
+  /** The revision of the state that was read. */
+  readonly revision: number
+  /** The latest revision of the node that answered. */
+  readonly current: number
+  readonly entries: readonly KeyChange[]
+  readonly more: boolean
+  readonly count: number
+}
+
+const DEFAULTS = { revision: 0, limit: 0, reverse: false, keysOnly: false, count: false, local: false }
+
+/**
+ * Reads one page of entries, and counts keys, at the current revision or a recent one. `RowsQuery` in store.proto describes the
+ * query. A page may have fewer entries than `limit`: continue after its last key, at its revision, while it has `more`.
+ *
+ * Rejects with `compacted`, `future_revision`, or `version_mismatch` if the server keeps no history.
+ */
+export async function readRows(
+  session: Pick<Connection, 'execute'>,
+  query: Pick<RowsQuery, 'ranges'> & Partial<RowsQuery>,
+  options?: CallOptions,
+): Promise<RowsPage> {
+  const answer = await session.execute({ text: '', parameters: [], rows: { ...DEFAULTS, ...query } }, false, options)
+  if (answer.$case !== 'committed') throw unexpected('an empty program')
+  const { rows, revision } = answer.value
+  if (rows === undefined) throw new DecreeError('version_mismatch', NO_HISTORY)
+  return { ...rows, current: revision }
+}
+
+const NO_HISTORY =
+  'the server keeps no history: its history is turned off, it stores its data in PostgreSQL, or its version is too old'

@@ -1,0 +1,76 @@
+import type { Guard } from '../../lang/index.ts'
+import { HIDDEN_OWNER } from '../../lang/keys.ts'
+import { limits } from '../../lang/limits.ts'
+import { CommittedTag, ResponseTag, RowsTag } from '../../proto/gen/decree/v1/store.tags.ts'
+import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
+import { encodedBy } from '../../proto/wire/encode.ts'
+import { ANYBODY, type Gatekeeper } from '../access/index.ts'
+import { type Failure, failed, type Request, type Respond } from '../exec/requests.ts'
+import { futureRevision, type History, type Page } from '../history/index.ts'
+import { writeEntry } from '../store/index.ts'
+
+/**
+ * Answers a query from this node's own data. `confirm` runs the request's empty program on the leader. Its revision includes
+ * every transaction that has finished, so a node that has merged that revision returns no stale state.
+ */
+export function serveRows(
+  history: History,
+  gatekeeper: Gatekeeper | null,
+  { caller, deadlineMs }: Request,
+  query: RowsQuery,
+  { confirm, respond }: { readonly confirm: (respond: Respond) => void; readonly respond: Respond },
+): void {
+  const read = (revisionMin: number): void => {
+    const holder = caller === undefined || gatekeeper === null ? ANYBODY : gatekeeper.holderOf(caller)
+    if (holder === null) return respond(failed('not_allowed', 'the access token is not valid'))
+    const refusal = refusalOf(query, holder.guard)
+    if (refusal !== null) return respond(refusal)
+    history.read({
+      query,
+      revisionMin,
+      deadlineMs,
+      respond: (result) => {
+        if ('code' in result) return respond(result)
+        const { revision } = history.window
+        const response = { type: 'committed', revision, reads: new Map(), value: null, complete: true } as const
+        respond(response, encodePage(revision, result, holder.guard))
+      },
+    })
+  }
+  // A state that this node has merged never changes.
+  if (query.local || (query.revision > 0 && query.revision <= history.window.revision)) return read(0)
+  confirm((response, encoded) => {
+    if (response.type !== 'committed') respond(response, encoded)
+    else if (query.revision > response.revision) respond(futureRevision(query.revision, response.revision))
+    else read(query.revision || response.revision)
+  })
+}
+
+function refusalOf({ ranges }: RowsQuery, guard: Guard | undefined): Failure | null {
+  for (const { prefix, from, to } of ranges) {
+    // A bound may be a key followed by U+0000.
+    if ([prefix, from, to].some((key) => Buffer.byteLength(key) > limits.keyBytesMax + 1)) {
+      return failed('limit_exceeded', `the prefix and the bounds of a range can have up to ${limits.keyBytesMax} bytes`)
+    }
+    if (prefix.includes('\0')) return failed('invalid_key', 'a prefix must not contain U+0000')
+    if (guard?.mayScan(prefix) === false) {
+      const message = `the access token may not read all keys that start with ${JSON.stringify(prefix)}`
+      return { ...failed('not_allowed', message), readable: guard.readable ?? [] }
+    }
+  }
+  return null
+}
+
+/** Encodes a `Response` without a number. `current`: the latest revision of this node. */
+function encodePage(current: number, { revision, entries, more, count }: Page, guard: Guard | undefined): Uint8Array {
+  return encodedBy((writer) => {
+    writer.uint32(ResponseTag.committed).fork()
+    writer.uint32(CommittedTag.revision).uint64(current).uint32(CommittedTag.complete).bool(true)
+    writer.uint32(CommittedTag.rows).fork().uint32(RowsTag.revision).uint64(revision)
+    for (const [key, entry] of entries) {
+      const isHidden = entry.owner !== undefined && guard?.mayRead(entry.owner) === false
+      writeEntry(writer, RowsTag.entries, key, isHidden ? { ...entry, owner: HIDDEN_OWNER } : entry)
+    }
+    writer.uint32(RowsTag.more).bool(more).uint32(RowsTag.count).uint64(count).join().join()
+  })
+}

@@ -1,0 +1,175 @@
+import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
+import { SlicedWork } from '../../proto/util/sliced-work.ts'
+import type { WorkClock } from '../../proto/util/time-budget.ts'
+import { type Failure, failed } from '../codec/result.ts'
+import type { ReadView } from '../store/index.ts'
+import { type Page, PageReader } from './page-reader.ts'
+import { PastState } from './past-state.ts'
+import type { HistoryWindow } from './window.ts'
+
+/** What reads need from their node. */
+export interface HistoryHost {
+  /** Runs a function in a later turn of the event loop. */
+  soon(run: () => void): void
+  /** The clock of deadlines. */
+  nowMs(): number
+  readonly workClock?: WorkClock | undefined
+}
+
+/** A query that a node answers from its own data. */
+export interface RowsRead {
+  readonly query: RowsQuery
+  /** The node first waits until it has merged this revision. */
+  readonly revisionMin: number
+  readonly deadlineMs: number
+  /** Called once, possibly before `read` returns. */
+  respond(result: Page | Failure): void
+}
+
+/** The rows of one step: about a millisecond of work. */
+export const ROWS_AT_ONCE = 1_000
+/** Undoing a change that is outside the prefix takes much less time than reading a row. */
+const CHANGES_PER_ROW = 4
+/** Each read in progress can hold a page in memory. */
+const ACTIVE_MAX = 64
+/** Reads in progress and waiting ones together. */
+const READS_MAX = 10_000
+const RETRY_AFTER_MS = 100
+
+/** Answers reads at the current revision and at recent ones, in slices, so that a read of any size does not block the node. */
+export class History {
+  readonly window: HistoryWindow
+  readonly #view: ReadView
+  readonly #host: HistoryHost
+  readonly #rowsAtOnce: number
+  readonly #work: SlicedWork
+  /** Reads that wait for a decree, or for their turn. */
+  readonly #waiting = new Set<RowsRead>()
+  #active = 0
+  #hasEnded = false
+  #hasWaited = false
+
+  constructor(window: HistoryWindow, view: ReadView, host: HistoryHost, rowsAtOnce = ROWS_AT_ONCE) {
+    this.window = window
+    this.#view = view
+    this.#host = host
+    this.#rowsAtOnce = rowsAtOnce
+    this.#work = new SlicedWork(undefined, undefined, (run) => host.soon(run), host.workClock)
+  }
+
+  /** Whether a read has had to wait for a decree since the last call. */
+  takeWaited(): boolean {
+    const hasWaited = this.#hasWaited
+    this.#hasWaited = false
+    return hasWaited
+  }
+
+  /** Opens the window as soon as the store has merged everything. See `HistoryWindow.open`. */
+  open(slot: number, revision: number): void {
+    if (this.settle()) this.window.open(slot, revision)
+  }
+
+  read(read: RowsRead): void {
+    if (this.#active + this.#waiting.size >= READS_MAX) {
+      return read.respond({ ...failed('overloaded', 'too many reads are in progress'), retryAfterMs: RETRY_AFTER_MS })
+    }
+    this.#hasWaited ||= this.#view.revision < read.revisionMin
+    this.#waiting.add(read)
+    this.#begin(read)
+  }
+
+  /** Call it when the node has merged decrees, and at every tick. */
+  wake(): void {
+    for (const read of this.#waiting) this.#begin(read)
+  }
+
+  /** Merges a slice of the decrees that the store has not merged yet. Returns whether the window contains all of them. */
+  settle(): boolean {
+    let rows = 0
+    const budget = {
+      isSpent: false,
+      charge: (): boolean => {
+        budget.isSpent = ++rows >= this.#rowsAtOnce
+        return budget.isSpent
+      },
+    }
+    return this.#view.mergePending?.(budget) !== false
+  }
+
+  /** Fails all reads. */
+  end(): void {
+    this.#hasEnded = true
+    this.wake()
+  }
+
+  #begin(read: RowsRead): void {
+    const failure = this.#failureOf(read)
+    const isReady = this.#active < ACTIVE_MAX && this.window.isOpen && this.#view.revision >= read.revisionMin
+    if (failure === null && !isReady) return
+    this.#waiting.delete(read)
+    if (failure !== null) return read.respond(failure)
+    this.#active += 1
+    const progress: Progress = { reader: null }
+    const slice = (): number => {
+      const result = this.#failureOf(read) ?? this.#step(read.query, progress)
+      if (result === 'later') {
+        this.#work.add(slice)
+        return 0
+      }
+      this.#active -= 1
+      if (result === 'waiting') this.#waiting.add(read)
+      else read.respond(result)
+      if (result !== 'waiting' && this.#active === ACTIVE_MAX - 1) this.#host.soon(() => this.wake())
+      return 0
+    }
+    this.#work.add(slice)
+  }
+
+  #failureOf({ deadlineMs }: RowsRead): Failure | null {
+    if (this.#hasEnded) return failed('closed', 'This node is stopping.')
+    return deadlineMs < this.#host.nowMs() ? LATE : null
+  }
+
+  /** After `waiting`, the read starts from the beginning. */
+  #step(query: RowsQuery, progress: Progress): Page | Failure | 'later' | 'waiting' {
+    if (!this.settle()) return 'later'
+    const { window } = this
+    if (!window.isCurrent) return 'waiting'
+    const isLatest = query.revision === 0
+    if (query.revision > window.revision) return futureRevision(query.revision, window.revision)
+    progress.reader ??= new PageReader(
+      new PastState(window, this.#view, isLatest ? window.revision : query.revision, commonPrefix(query)),
+      query,
+    )
+    const { reader } = progress
+    if (reader.state.isLost) return isLatest ? 'waiting' : compacted(query.revision, window.start)
+    if (!reader.state.catchUp(this.#rowsAtOnce * CHANGES_PER_ROW)) return 'later'
+    const outcome = reader.read(this.#rowsAtOnce)
+    if (outcome === 'half deleted') return isLatest ? 'waiting' : halfDeleted(query.revision)
+    return outcome === 'done' ? reader : 'later'
+  }
+}
+
+interface Progress {
+  reader: PageReader | null
+}
+
+const LATE = failed('timeout', 'the deadline passed before this node had read the entries')
+
+export function futureRevision(revision: number, current: number): Failure {
+  return failed('future_revision', `revision ${revision} does not exist yet; the current revision is ${current}`)
+}
+
+function compacted(revision: number, start: number): Failure {
+  return failed('compacted', `revision ${revision} is too old; the history of this node starts at revision ${start}`)
+}
+
+function halfDeleted(revision: number): Failure {
+  return failed('compacted', `revision ${revision} cannot be read, because a large owner was being deleted then`)
+}
+
+function commonPrefix({ ranges }: RowsQuery): string {
+  let common = ranges[0]?.prefix ?? ''
+  for (const { prefix } of ranges) while (!prefix.startsWith(common)) common = common.slice(0, -1)
+  return common
+}

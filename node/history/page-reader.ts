@@ -1,0 +1,90 @@
+import type { ScanRange } from '../../lang/index.ts'
+import { later } from '../../lang/keys.ts'
+import { valueBytes } from '../../lang/size.ts'
+import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
+import type { Keyed } from '../shared/merge-scans.ts'
+import { behind, FIRST_NAMED } from '../shared/sorted-keys.ts'
+import type { PatchEntry } from '../store/index.ts'
+import type { PastState } from './past-state.ts'
+
+/** The answer to a `RowsQuery`. */
+export interface Page {
+  readonly revision: number
+  readonly entries: readonly Keyed<PatchEntry>[]
+  readonly more: boolean
+  /** 0 unless the query asks for it. */
+  readonly count: number
+}
+
+/** A page is closed at this size. With the largest entry at its end, it still fits into a message. */
+const PAGE_BYTES = 1024 * 1024
+/** What an entry takes in a message, without its key, owner and value. */
+const ENTRY_BYTES = 48
+/** Reading this many bytes of a value takes as long as reading a small row. */
+const ROW_BYTES = 1_024
+
+/** Reads one page of a state, and counts the keys after it, in as many steps as that takes. */
+export class PageReader implements Page {
+  readonly entries: Keyed<PatchEntry>[] = []
+  more = false
+  count = 0
+  readonly state: PastState
+  readonly #query: RowsQuery
+  /** The ranges that remain to be read, with the next one last. */
+  readonly #ranges: ScanRange[]
+  #bytes = 0
+
+  constructor(state: PastState, query: RowsQuery) {
+    this.state = state
+    this.#query = query
+    const { ranges, reverse } = query
+    this.#ranges = ranges.map(({ prefix, from, to }) => [prefix, later(from, FIRST_NAMED), to, reverse])
+    if (!reverse) this.#ranges.reverse()
+  }
+
+  get revision(): number {
+    return this.state.revision
+  }
+
+  /**
+   * Reads about `rowsMax` rows. The state must have caught up in this turn of the event loop. Returns `half deleted` if it meets
+   * an owner that was being deleted at this revision, or one of its keys.
+   */
+  read(rowsMax: number): 'done' | 'later' | 'half deleted' {
+    const marked = this.state.markedOwners()
+    let rows = 0
+    for (let range = this.#ranges.pop(); range !== undefined; range = this.#ranges.pop()) {
+      const [prefix, from, to = '', isReverse = false] = range
+      const wasFull = this.#isFull
+      for (const [key, entry] of this.state.scan(range, wasFull && marked.size === 0)) {
+        if (marked.has(entry.owner ?? key)) return 'half deleted'
+        rows += this.#add(key, entry)
+        if (this.more && !this.#query.count) return 'done'
+        // Once the page is full, a new scan continues without reading values.
+        if (rows < rowsMax && this.#isFull === wasFull) continue
+        this.#ranges.push(isReverse ? [prefix, from, key, true] : [prefix, behind(key), to])
+        break
+      }
+      if (++rows >= rowsMax && this.#ranges.length > 0) return 'later'
+    }
+    return 'done'
+  }
+
+  get #isFull(): boolean {
+    return this.entries.length >= this.#query.limit || this.#bytes >= PAGE_BYTES
+  }
+
+  /** Returns the work that the entry took, in rows. */
+  #add(key: string, entry: PatchEntry): number {
+    const { count, keysOnly } = this.#query
+    if (count) this.count += 1
+    if (this.#isFull) {
+      this.more = true
+      return 1
+    }
+    const bytes = valueBytes(entry.value)
+    this.entries.push([key, keysOnly ? { ...entry, value: null } : entry])
+    this.#bytes += ENTRY_BYTES + Buffer.byteLength(key + (entry.owner ?? '')) + (keysOnly ? 0 : bytes)
+    return 1 + bytes / ROW_BYTES
+  }
+}

@@ -1,0 +1,196 @@
+import { valueBytes } from '../../lang/size.ts'
+import { partition } from '../shared/sorted-keys.ts'
+import type { MergeObserver, Patch, PatchEntry } from '../store/index.ts'
+
+/** How much history a node keeps. The oldest changes are dropped when either bound is exceeded. */
+export interface HistoryBounds {
+  /** 0 turns the window off. Default: five minutes. */
+  readonly ticksMax: number
+  /** The estimated memory for the changes, with their old and new values. Default: 64 MiB. */
+  readonly bytesMax: number
+}
+
+export const DEFAULT_HISTORY_BOUNDS: HistoryBounds = { ticksMax: 30_000, bytesMax: 64 * 2 ** 20 }
+
+/** What one transaction did to one key. */
+export interface Change {
+  readonly key: string
+  /** Undefined if the key did not exist. */
+  readonly before: PatchEntry | undefined
+  /** Its value is null if the key was deleted. Its revision is that of the transaction. */
+  readonly after: PatchEntry
+}
+
+/** The memory of a change and its two entries, without the contents of keys and values. */
+const CHANGE_BYTES = 256
+
+/** The changes of one decree, in the order of their revisions. */
+interface Decree {
+  /** The last revision of the decree. */
+  readonly revision: number
+  readonly tick: number
+  readonly bytes: number
+  readonly changes: readonly Change[]
+}
+
+const DROPPED: Decree = { revision: 0, tick: 0, bytes: 0, changes: [] }
+
+/**
+ * The changes of the latest transactions, in memory. Together with the stored rows, they determine the state at every revision
+ * from `start` to `revision`.
+ *
+ * The window is open only while it sees every decree. A snapshot closes it, and `open` starts an empty one. The store merges
+ * decrees lazily and in any order, so the window first collects the patches and the rows that they replace. When the store has
+ * merged everything, the window replays the patches in slot order on these rows.
+ */
+export class HistoryWindow implements MergeObserver {
+  readonly #bounds: HistoryBounds
+  /** Those before `#first` are `DROPPED`. */
+  #decrees: Decree[] = []
+  #first = 0
+  #bytes = 0
+  #ticks = 0
+  /** The patches of later slots. */
+  readonly #waiting = new Map<number, Patch>()
+  /** For the keys of these patches, the entries after `slot`. */
+  readonly #base = new Map<string, PatchEntry | undefined>()
+  /** The memory of the waiting patches and of the entries that they replace. */
+  #waitingBytes = 0
+  /** The last slot that was replayed. */
+  slot = 0
+  /** The oldest revision whose state is known. All later changes are in the window. Infinity while the window is closed. */
+  start = Number.POSITIVE_INFINITY
+  /** The newest revision whose state is known. */
+  revision = 0
+
+  constructor(bounds: Partial<HistoryBounds> = {}) {
+    this.#bounds = { ...DEFAULT_HISTORY_BOUNDS, ...bounds }
+  }
+
+  get isEnabled(): boolean {
+    return this.#bounds.ticksMax > 0
+  }
+
+  get isOpen(): boolean {
+    return this.start !== Number.POSITIVE_INFINITY
+  }
+
+  /** Whether the stored rows are exactly the state at `revision`. */
+  get isCurrent(): boolean {
+    return this.isOpen && this.#waiting.size === 0
+  }
+
+  /** Starts an empty window. The stored rows must be exactly the state after `slot`, whose last revision is `revision`. */
+  open(slot: number, revision: number): void {
+    this.slot = slot
+    this.start = revision
+    this.revision = revision
+  }
+
+  close(): void {
+    this.#dropAll()
+    this.#waiting.clear()
+    this.#base.clear()
+    this.#waitingBytes = 0
+    this.start = Number.POSITIVE_INFINITY
+  }
+
+  chosen(slot: number, patch: Patch, bytes: number): void {
+    if (!this.isOpen || slot <= this.slot) return
+    this.#waiting.set(slot, patch)
+    this.#addWaiting(bytes)
+  }
+
+  replacing(key: string, entry: PatchEntry | undefined): void {
+    if (!this.isOpen || this.#base.has(key)) return
+    this.#base.set(key, living(entry))
+    this.#addWaiting(entryBytes(entry))
+  }
+
+  settled(): void {
+    for (let patch = this.#nextPatch(); patch !== undefined; patch = this.#nextPatch()) this.#replay(patch)
+    if (this.#waiting.size === 0) {
+      this.#base.clear()
+      this.#waitingBytes = 0
+    }
+    this.#trim()
+  }
+
+  tick(): void {
+    this.#ticks += 1
+    this.#trim()
+  }
+
+  /** The changes after `revision`, which must not be before `start`, without the first `skipped` ones. Read them immediately. */
+  *changesAfter(revision: number, skipped = 0): IterableIterator<Change> {
+    const first = Math.max(
+      this.#first,
+      partition(this.#decrees, (decree) => decree.revision <= revision),
+    )
+    for (let at = first; at < this.#decrees.length; at += 1) {
+      const { changes } = this.#decrees[at] as Decree
+      let index = at === first ? partition(changes, ({ after }) => after.revision <= revision) : 0
+      const inThisDecree = Math.min(skipped, changes.length - index)
+      skipped -= inThisDecree
+      for (index += inThisDecree; index < changes.length; index += 1) yield changes[index] as Change
+    }
+  }
+
+  #addWaiting(bytes: number): void {
+    this.#waitingBytes += bytes
+    if (this.#waitingBytes > this.#bounds.bytesMax) this.close()
+  }
+
+  #nextPatch(): Patch | undefined {
+    const patch = this.#waiting.get(this.slot + 1)
+    if (patch !== undefined) this.#waiting.delete(++this.slot)
+    return patch
+  }
+
+  #replay({ revision, entries, replaced = [], isWhole = false }: Patch): void {
+    const written = [...replaced, ...entries].sort(([, one], [, other]) => one.revision - other.revision)
+    let bytes = 0
+    const changes = written.map(([key, after]): Change => {
+      const before = this.#base.get(key)
+      this.#base.set(key, living(after))
+      bytes += CHANGE_BYTES + key.length + entryBytes(before) + entryBytes(after)
+      return { key, before, after }
+    })
+    this.revision = Math.max(this.revision, revision)
+    if (!isWhole) {
+      // The states within this decree are not known. Restores, and leaders without history, write such decrees.
+      this.#dropAll()
+      this.start = this.revision
+    } else if (changes.length > 0) {
+      this.#decrees.push({ revision, tick: this.#ticks, bytes, changes })
+      this.#bytes += bytes
+    }
+  }
+
+  #trim(): void {
+    const { ticksMax, bytesMax } = this.#bounds
+    for (let oldest = this.#decrees[this.#first]; oldest !== undefined; oldest = this.#decrees[this.#first]) {
+      if (this.#bytes <= bytesMax && this.#ticks - oldest.tick <= ticksMax) break
+      this.#decrees[this.#first++] = DROPPED
+      this.#bytes -= oldest.bytes
+      this.start = oldest.revision
+    }
+    if (this.#first * 2 <= this.#decrees.length) return
+    this.#decrees = this.#decrees.slice(this.#first)
+    this.#first = 0
+  }
+
+  #dropAll(): void {
+    this.#decrees = []
+    this.#first = 0
+    this.#bytes = 0
+  }
+}
+
+function living(entry: PatchEntry | undefined): PatchEntry | undefined {
+  return entry?.value === null ? undefined : entry
+}
+
+function entryBytes(entry: PatchEntry | undefined): number {
+  return entry === undefined ? 0 : valueBytes(entry.value) + (entry.owner?.length ?? 0)
+}

@@ -1,0 +1,74 @@
+import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
+import { encodedBy } from '../../proto/wire/encode.ts'
+import { advance, type Cursor, type HistoryWindow } from '../history/index.ts'
+import { isOwnRecord } from '../shared/sorted-keys.ts'
+import { type PatchEntry, writeEntry, writeEntryFields } from '../store/index.ts'
+import { type Batch, EncodedBatches } from './batch.ts'
+import { NAME_ROWS } from './change-block.ts'
+
+/** Batches from the history window, and the position after them. */
+export class HistoryBatches extends EncodedBatches {
+  readonly next: Cursor
+
+  constructor(batches: readonly Batch[], next: Cursor) {
+    super(batches)
+    this.next = next
+  }
+}
+
+/** A watch that reads the history window. */
+export interface HistoryReader {
+  readonly prefix: string
+  readonly wantsPrevious: boolean
+  readonly cursor: Cursor
+  /** Whether the client has received some parts of the next transaction. */
+  readonly isOpen: boolean
+}
+
+interface OpenBatch extends Batch {
+  readonly changes: Uint8Array[]
+  more?: boolean
+}
+
+const ABSENT: PatchEntry = { revision: 0, version: 0, value: null }
+
+/**
+ * One batch for each transaction after the reader's cursor that changed the prefix, up to about `bytesMax` bytes and `rowsMax`
+ * rows of work. The last batch may be incomplete. Adds the work to `work`.
+ */
+export function readHistory(
+  window: HistoryWindow,
+  { prefix, wantsPrevious, cursor, isOpen }: HistoryReader,
+  { bytesMax, rowsMax }: { readonly bytesMax: number; readonly rowsMax: number },
+  work: { rows: number },
+): HistoryBatches {
+  const batches: OpenBatch[] = []
+  const batchOf = (revision: number): OpenBatch => {
+    const last = batches.at(-1)
+    if (last?.revision === revision) return last
+    const batch = { revision, changes: [] }
+    batches.push(batch)
+    return batch
+  }
+  let bytes = 0
+  let lastRevision = 0
+  const next = advance(window, cursor, ({ key, before, after }) => {
+    // The open batch must be completed even if none of its remaining changes has the prefix.
+    if (isOpen && lastRevision === 0) batchOf(after.revision)
+    lastRevision = after.revision
+    work.rows += NAME_ROWS
+    if (key.startsWith(prefix) && !isOwnRecord(key)) {
+      const change = encodedBy((writer) => {
+        writeEntryFields(writer, key, after)
+        if (wantsPrevious) writeEntry(writer, KeyChangeTag.previous, '', before ?? ABSENT)
+      })
+      batchOf(after.revision).changes.push(change)
+      bytes += change.length
+      work.rows += 1
+    }
+    return bytes < bytesMax && work.rows < rowsMax
+  })
+  const last = batches.at(-1)
+  if (last?.revision === lastRevision && next.skipped > 0) last.more = true
+  return new HistoryBatches(batches, next)
+}
