@@ -4,6 +4,7 @@ import type { RowsQuery } from '../../../proto/gen/decree/v1/store.ts'
 import type { KeyValue, RangeRequest } from '../../../proto/gen/etcd.ts'
 import { DecreeError } from '../../errors.ts'
 import { type RowsPage, readRows } from '../../history/read.ts'
+import { encodeValue } from '../../value.ts'
 import type { PooledSession } from '../shared/session-pool.ts'
 import { type Call, withSession } from './call.ts'
 import { keyValue } from './entries.ts'
@@ -38,6 +39,7 @@ const remainingCounts = new WeakMap<Call['sessions'], Lru<number>>()
 const REMAINING_COUNTS_BYTES = 1024 * 1024
 
 const ZERO = Buffer.of(0)
+const NO_VALUE = encodeValue('', 'the value')
 
 /** Whether a read failed because the server keeps no history. */
 export function lacksHistory(error: unknown): boolean {
@@ -99,7 +101,7 @@ export class History {
       current ??= at === 0 ? page.revision : page.current
       count += page.count
       for (const row of page.entries) {
-        entries.push(this.#charge(keyValue(row.key, row)))
+        entries.push(this.#charge(keyValue(row.key, needsValues ? row : { ...row, value: NO_VALUE })))
         hasHiddenLeases ||= row.owner === HIDDEN_OWNER
       }
       if (entries.length >= limit) entries = firstByKey(entries, needed)

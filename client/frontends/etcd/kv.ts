@@ -35,8 +35,11 @@ export const keyValues = {
     const revision = revisionOf(request)
     if (request.rangeEnd.length === 0 && revision === 0 && !request.serializable) return readKey(call, request)
     try {
-      const { entries, count, current } = await new History(call, request.serializable).read(request, revision)
-      return { header: headerAt(current), ...chosen(request, entries, count) }
+      const history = new History(call, request.serializable)
+      // A node reads an old revision without asking the leader, but the header must include all finished writes.
+      const latest = revision > 0 && !request.serializable ? history.currentRevision() : 0
+      const [{ entries, count, current }, confirmed] = await Promise.all([history.read(request, revision), latest])
+      return { header: headerAt(Math.max(current, confirmed)), ...chosen(request, entries, count) }
     } catch (error) {
       // The revision of the first page can leave the history while later pages are read.
       const isOvertaken = revision === 0 && error instanceof EtcdError && error.code === status.OUT_OF_RANGE
