@@ -3,6 +3,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { DecreeError } from '../../client/errors.ts'
 import type { Call } from '../../client/frontends/etcd/call.ts'
 import { keyValues } from '../../client/frontends/etcd/kv.ts'
+import { readRows } from '../../client/history/read.ts'
 import { encodeProgram } from '../../client/program/program.ts'
 import type { ProgramResult } from '../../client/session/call.ts'
 import { encodeValue } from '../../client/value.ts'
@@ -69,9 +70,25 @@ test('serializable reads need no leader', async () => {
     return execute(program)
   }, false)
   const read = range('a', '', { serializable: true })
+  // A linearizable read waits until the node has merged the keys.
+  await readRows(node.session, { ranges: [] })
   expect(keysOf(await keyValues.range(call, read.value))).toEqual(['a'])
   const { responses } = await keyValues.txn(call, txn([compare('absent')], [read]).value)
   expect(responses).toMatchObject([{ response: { value: { count: 1n } } }])
+})
+
+test('a serializable read sees a write that the same port has reported', async () => {
+  let isBehind = true
+  const call = callWith((program, execute) => {
+    const { rows } = program
+    if (rows?.local === false) isBehind = false
+    if (rows === undefined || !isBehind) return execute(program)
+    return Promise.resolve(stale)
+  })
+  const query = { ranges: [], revision: 0, limit: 0, reverse: false, keysOnly: false, count: false, local: false }
+  const stale = await node.session.execute({ text: '', parameters: [], rows: query }, false)
+  await keyValues.put(call, put('new').value)
+  expect(keysOf(await keyValues.range(call, range('new', '', { serializable: true }).value))).toEqual(['new'])
 })
 
 test('only the first page of a list counts the keys', async () => {

@@ -153,6 +153,11 @@ describe('an invalid request', () => {
   })
 })
 
+test('a descending range finds keys that are stored before the lowest possible key', async () => {
+  await expectServed(txn([], [put('\0'), put('a'), put('b')]))
+  await expectServed(range('\0', '\0', { limit: 1n, sortOrder: Order.DESCEND }))
+})
+
 test('the largest values can be compared, swapped and returned', async () => {
   const values = [Buffer.alloc(1_570_000, 0xff), Buffer.alloc(1_570_000, '\n')]
   for (const [index, value] of values.entries()) {

@@ -4,6 +4,7 @@ import { stateOf } from '../../program/requests.ts'
 import type { ProgramResult } from '../../session/call.ts'
 import type { PooledSession, SessionPool } from '../shared/session-pool.ts'
 import { compacted } from './errors.ts'
+import { noteRevision } from './seen-revision.ts'
 
 /** What a call needs apart from its request. */
 export interface Call {
@@ -57,6 +58,7 @@ export async function run(
     session.execute(encodeProgram(text, parameters, !reads), mayWrite(text), { timeoutMs, signal }),
   )
   if (call.needsExactState && !stateOf(answer).isExact) throw compacted()
+  if (answer.$case === 'committed') noteRevision(call.sessions, answer.value.revision)
   return answer
 }
 

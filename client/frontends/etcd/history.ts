@@ -2,16 +2,16 @@ import { HIDDEN_OWNER } from '../../../lang/keys.ts'
 import { Lru } from '../../../lang/lru.ts'
 import type { RowsQuery } from '../../../proto/gen/decree/v1/store.ts'
 import type { KeyValue, RangeRequest } from '../../../proto/gen/etcd.ts'
-import { DecreeError } from '../../errors.ts'
+import { DecreeError, type ErrorCode } from '../../errors.ts'
 import { type RowsPage, readRows } from '../../history/read.ts'
 import { encodeValue } from '../../value.ts'
-import type { PooledSession } from '../shared/session-pool.ts'
 import { type Call, withSession } from './call.ts'
 import { keyValue } from './entries.ts'
 import { compacted, futureRevision, tooLarge } from './errors.ts'
 import { LIMITS } from './limits.ts'
 import { firstByKey, neededFor } from './order.ts'
 import { rangeOf, spansOf } from './ranges.ts'
+import { seenRevision } from './seen-revision.ts'
 import { afterKey, END, type Span, scanOf, subtract } from './spans.ts'
 
 /** A range in one state. */
@@ -28,6 +28,8 @@ export interface RangeState {
 /** More spans are read by several queries, because a node limits the size of a query and a span can take 3 KiB. */
 const QUERY_SPANS_MAX = 80
 const PAGE_ENTRIES_MAX = 10_000
+/** How long a serializable read waits for its node to catch up. */
+const CATCH_UP_MS = 500
 /** The approximate memory of an entry without its key and value. */
 const ENTRY_BYTES = 200
 
@@ -43,7 +45,7 @@ const NO_VALUE = encodeValue('', 'the value')
 
 /** Whether a read failed because the server keeps no history. */
 export function lacksHistory(error: unknown): boolean {
-  return error instanceof DecreeError && error.code === 'version_mismatch'
+  return hasCode(error, 'version_mismatch')
 }
 
 /** Reads ranges from a node's recent history for one request, and limits their total size. */
@@ -111,13 +113,14 @@ export class History {
       let rest = subtract(spans, [isReverse ? [lastRead, END] : ['', afterKey(lastRead)]])
       // Even when the limit is reached, a key that is stored later may sort before the last entry.
       const last = entries[limit - 1]?.key
-      if (last !== undefined) rest = subtract(rest, spansOf(isReverse ? rangeOf(ZERO, last) : rangeOf(last, ZERO)))
+      if (last !== undefined)
+        rest = subtract(rest, spansOf(isReverse ? rangeOf(ZERO, following(last)) : rangeOf(last, ZERO)))
       if (rest.length > 0) unread.push({ spans: rest, isCounted: true })
     }
 
     const last = entries[limit - 1]?.key
     if (last !== undefined && !isReverse && count > limit) {
-      const name = countName(revision, Buffer.concat([last, ZERO]), request.rangeEnd)
+      const name = countName(revision, following(last), request.rangeEnd)
       counts?.add(name, count - limit, name.length + ENTRY_BYTES)
     }
     return { entries, count: BigInt(count), current: current ?? revision, hasHiddenLeases }
@@ -136,22 +139,49 @@ export class History {
   }
 
   async #query(spans: readonly Span[], options: Partial<RowsQuery>): Promise<RowsPage> {
-    const { sessions, token, timeoutMs, signal } = this.#call
     const ranges = spans.map((span) => {
       const [prefix, , to] = scanOf(span)
       return { prefix, from: span[0], to: to === null ? '' : span[1] }
     })
-    const read = ({ session }: PooledSession) =>
-      readRows(session, { ...options, ranges, local: this.#isLocal }, { timeoutMs, signal })
     try {
-      // `withSession` fails immediately while the cluster has no leader.
-      return await (this.#isLocal ? sessions.with(token, read) : withSession(this.#call, read))
+      return await (this.#isLocal ? readLocally : readConfirmed)(this.#call, { ...options, ranges })
     } catch (error) {
-      if (error instanceof DecreeError && error.code === 'compacted') throw compacted()
-      if (error instanceof DecreeError && error.code === 'future_revision') throw futureRevision()
-      throw error
+      if (hasCode(error, 'compacted')) throw compacted()
+      throw hasCode(error, 'future_revision') ? futureRevision() : error
     }
   }
+}
+
+type Query = Parameters<typeof readRows>[1]
+
+function readConfirmed(call: Call, query: Query): Promise<RowsPage> {
+  const { timeoutMs, signal } = call
+  return withSession(call, ({ session }) => readRows(session, query, { timeoutMs, signal }))
+}
+
+/** Asks the leader only if the node is behind a revision that it has reported, and answers even if no leader responds. */
+async function readLocally(call: Call, query: Query): Promise<RowsPage> {
+  const { sessions, token, timeoutMs, signal } = call
+  const seen = seenRevision(sessions)
+  // `withSession` fails immediately while the cluster has no leader.
+  const read = () =>
+    sessions.with(token, ({ session }) => readRows(session, { ...query, local: true }, { timeoutMs, signal }))
+  const page = await read().catch((error: unknown) => {
+    if (!hasCode(error, 'future_revision') || (query.revision ?? 0) > seen) throw error
+  })
+  if (page !== undefined && page.current >= seen) return page
+  // The query waits until the node has merged the leader's revision. If it fails, the stale state is the best answer.
+  await readConfirmed({ ...call, timeoutMs: Math.min(timeoutMs / 2, CATCH_UP_MS) }, { ranges: [] }).catch(() => {})
+  return read()
+}
+
+function hasCode(error: unknown, code: ErrorCode): boolean {
+  return error instanceof DecreeError && error.code === code
+}
+
+/** The first bytes that sort after the key. */
+function following(key: Buffer): Buffer {
+  return Buffer.concat([key, ZERO])
 }
 
 function countName(revision: number, key: Buffer, end: Buffer): string {
