@@ -10,6 +10,7 @@ export type Checker =
   | 'liveness'
   | 'comparison'
   | 'watches'
+  | 'history'
   | 'access'
 
 /** Something that must never happen has happened, or something that must happen has not. */

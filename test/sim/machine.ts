@@ -6,6 +6,7 @@ import { Engine } from '../../node/engine/engine.ts'
 import type { RetentionOptions } from '../../node/engine/retention.ts'
 import { storageOf } from '../../node/engine-storage.ts'
 import type { ExecutorOptions, Request, Response, RestorePiece, TokenRequest } from '../../node/exec/index.ts'
+import type { HistoryBounds, RowsRead } from '../../node/history/index.ts'
 import type { PeerMessage } from '../../node/peer/index.ts'
 import type { EventLoop } from '../../node/shared/event-loop.ts'
 import { TICK_MS } from '../../node/shared/tick.ts'
@@ -18,7 +19,7 @@ import type { ReadView } from '../../node/store/store.ts'
 import type { Paused } from '../../node/store/tables.ts'
 import { recordCount } from '../../node/store/wal/frame.ts'
 import { type SegmentLogOptions, SegmentLogPlace } from '../../node/store/wal/segments.ts'
-import type { WatchCall, WatchOptions } from '../../node/watch/index.ts'
+import type { WatchCall, WatchDetail, WatchOptions } from '../../node/watch/index.ts'
 import type { Random } from '../support/random.ts'
 import { SimDisk } from './disk.ts'
 import { Failure } from './failure.ts'
@@ -39,6 +40,9 @@ export interface MachineOptions {
   readonly executor: Partial<ExecutorOptions>
   readonly watches: Partial<WatchOptions>
   readonly retention: Partial<RetentionOptions>
+  readonly history: HistoryBounds
+  /** The probability that a process keeps a history. Between 0 and 1, the cluster is mixed as in a rolling upgrade. */
+  readonly historyShare: number
   readonly store: RecorderOptions & SegmentLogOptions
   /** Size of one piece of a snapshot, encoded. */
   readonly chunkBytes: number
@@ -82,6 +86,7 @@ export class Machine {
   readonly #random: Random
   readonly #parser: Random
   readonly #uuids: Random
+  readonly #histories: Random
   #engine: Engine | null = null
   /** Null if every tick comes on time. */
   #resting: RestingTicks | null = null
@@ -122,6 +127,7 @@ export class Machine {
     this.#random = random
     this.#parser = random.stream('parser')
     this.#uuids = random.stream('uuids')
+    this.#histories = random.stream('histories')
     this.clock = new MachineClock(
       () => world.schedule.now,
       () => world.lookAtClocks(),
@@ -394,7 +400,7 @@ export class Machine {
    * Begins a call with one watch. Returns the function that ends it for the client; null: nothing listens there. The
    * `written` functions that `call` gets do nothing when the process has ended.
    */
-  watch(prefix: string, after: number | null, call: WatchCall): (() => void) | null {
+  watch(prefix: string, after: number | null, call: WatchCall, detail: WatchDetail): (() => void) | null {
     if (!this.#isRunning || this.#engine === null) return null
     const life = this.#life
     let end = (): void => undefined
@@ -406,10 +412,15 @@ export class Machine {
       })
       if (watches === undefined || stream === undefined) return
       if (typeof stream === 'string') return call.refuse(stream)
-      watches.begin(stream, 1, prefix, after)
+      watches.begin(stream, 1, prefix, after, detail)
       end = () => watches.end(stream)
     })
     return () => this.#ifAlive(life, () => end())
+  }
+
+  /** Reads from the node's history. There is no response if it keeps none, or if its process ends. */
+  readRows(query: RowsRead['query'], revisionMin: number, timeoutMs: number, respond: RowsRead['respond']): void {
+    this.#act(() => this.#engine?.history?.read({ query, revisionMin, deadlineMs: this.#nowMs() + timeoutMs, respond }))
   }
 
   /** Restores a piece of a backup. A node that does not run gives no response. */
@@ -590,6 +601,7 @@ export class Machine {
         executor,
         watches,
         retention,
+        history: this.#histories.chance(this.#options.historyShare) ? this.#options.history : { ticksMax: 0 },
         programs: new NodePrograms(),
         seed: this.#random.below(2 ** 31),
         hash: (text) => createHash('sha256').update(text).digest('hex'),

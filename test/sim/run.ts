@@ -7,6 +7,7 @@ import { type Call, type Count, type Seen, WORKLOADS, type Workload } from '../w
 import { ownersWorkload } from '../workload/owners.ts'
 import { Client } from './client.ts'
 import { Failure } from './failure.ts'
+import { HistoryReader } from './history-reader.ts'
 import { type Machine, SERVE_MS } from './machine.ts'
 import { removeLeader } from './member-faults.ts'
 import { LOST_REVISION, RestoreTruth, restoreInSim, SimBackup } from './restore.ts'
@@ -57,6 +58,7 @@ class Run {
   readonly #clients: Client[]
   readonly #judgeClient: Client
   readonly #watchers: readonly Watcher[]
+  readonly #historyReader: HistoryReader
   readonly #faults = new Map<string, number>()
   readonly #restores: Randomness
   readonly #tenants: Tenants | null
@@ -90,8 +92,10 @@ class Run {
     )
     this.#watchers = this.#swarm.watchers.map((how, n) => {
       const name = `w${n + 1}`
-      return new Watcher(name, this.#world, how, random.stream(name))
+      const previous = this.#swarm.hasHistory && random.stream(`${name} previous`).chance(0.6)
+      return new Watcher(name, this.#world, how, random.stream(name), { previous })
     })
+    this.#historyReader = new HistoryReader(this.#world, random.stream('history reader'))
     const patient = {
       thinkMs: 0,
       patienceMs: 500,
@@ -124,6 +128,7 @@ class Run {
     if (this.#restores.chance(RESTORE_SHARE)) this.#restore(begin)
     else begin()
     for (const watcher of this.#watchers) watcher.begin()
+    if (this.#swarm.hasHistory) this.#historyReader.begin()
     for (const { fault, everyMs } of this.#swarm.faults) this.#strike(fault.name, everyMs)
     await schedule.run(this.#swarm.stormMs)
     this.#world.isStorm = false
@@ -257,6 +262,12 @@ class Run {
     const knowAll = () => this.#watchers.every(({ isComplete }) => isComplete)
     const areAllComplete = () => areComplete(machines, truth) && knowAll()
     await this.#await('exactly the members run, and all are complete, as are the clients that watch', areAllComplete)
+    this.#historyReader.calm()
+    const haveAnswered = () => presentOf(machines, truth).every((machine) => this.#historyReader.hasReadFrom(machine))
+    if (this.#swarm.hasHistory) {
+      await this.#await('every node answers from its history', () => haveAnswered() && areAllComplete())
+    }
+    this.#historyReader.end()
     const leaving = this.#swarm.changesMembers ? removeLeader(this.#world) : null
     if (leaving !== null) {
       await this.#await('the leader of the idle cluster is removed', () => leaving.isRemoved && areAllComplete())

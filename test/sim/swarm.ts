@@ -23,6 +23,8 @@ export interface Swarm {
   readonly manners: ClientManners
   /** Clients that watch for changes. */
   readonly watchers: readonly WatcherManners[]
+  /** Whether any node keeps a history. */
+  readonly hasHistory: boolean
   readonly faults: readonly { readonly fault: Fault; readonly everyMs: number }[]
   /** Whether members change during the storm. After it, the leader of the idle cluster is removed. */
   readonly changesMembers: boolean
@@ -186,6 +188,9 @@ function drawAny(random: Random): Swarm {
     keptTicks: random.stream('retention').pick([360_000, 100, 5, 0]),
     tombstonesMax: random.stream('tombstones').pick([500_000, 10]),
   }
+  const histories = random.stream('history')
+  const historyShare = histories.pick([0, 0, 1, 1, 0.7])
+  const history = { ticksMax: histories.pick([30_000, 100]), bytesMax: histories.pick([2 ** 26, 2 ** 26, 5_000]) }
   const farAhead = random.chance(0.1)
   // Frequent reads from impatient clients on random nodes are likely to reach a deposed leader that does not know it.
   const isStale = random.chance(0.15)
@@ -238,6 +243,7 @@ function drawAny(random: Random): Swarm {
       lanes: 1 + random.below(3),
     },
     watchers: drawWatchers(random.stream('watchers')),
+    hasHistory: historyShare > 0,
     faults,
     changesMembers,
     leavesMinorityDown: random.chance(0.5),
@@ -247,6 +253,8 @@ function drawAny(random: Random): Swarm {
       executor,
       watches,
       retention,
+      history,
+      historyShare,
       store,
       chunkBytes,
       parseMs,

@@ -87,13 +87,20 @@ export class WatchTruth {
     return state
   }
 
+  /** The state of a key before the step with this index; null if it did not exist. */
+  before(key: string, index: number): string | null {
+    const last = this.#byKey.get(key)?.findLast((step) => step < index)
+    return last === undefined ? null : (this.#steps[last]?.changes.get(key) ?? null)
+  }
+
   /** Whether one of the steps from `from` on, before `to`, changes the key. */
   isChanged(key: string, from: number, to: number): boolean {
     return this.#byKey.get(key)?.some((step) => from <= step && step < to) === true
   }
 }
 
-function textOf({ revision, version, value, expiresMs = 0 }: PatchEntry): string | null {
+/** An entry as `stateAfter` describes it; null for a deleted one. */
+export function textOf({ revision, version, value, expiresMs = 0 }: PatchEntry): string | null {
   return value === null ? null : `${revision} ${version} ${expiresMs} ${canonicalText(value)}`
 }
 

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import { type WatchBatch, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
+import type { WatchCall, WatchDetail } from '../../node/watch/index.ts'
+import { type KeyChange, type WatchBatch, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
 import type { Machine } from './machine.ts'
@@ -41,6 +42,7 @@ export class Watcher {
   readonly #world: World
   readonly #manners: WatcherManners
   readonly #random: Random
+  readonly #detail: WatchDetail
   /** The client's copy of the entries, as of `#revision`. */
   #state = new Map<string, string>()
   /** Null: no batch has arrived. */
@@ -57,7 +59,8 @@ export class Watcher {
   #isCalm = false
   #isOver = false
 
-  constructor(name: string, world: World, manners: WatcherManners, random: Random) {
+  constructor(name: string, world: World, manners: WatcherManners, random: Random, detail: WatchDetail) {
+    this.#detail = detail
     this.#name = name
     this.#world = world
     this.#manners = manners
@@ -130,14 +133,15 @@ export class Watcher {
     this.#world.note(`${this.#name} watches on ${machine.name} after ${after}`)
     this.#later(this.#random.between(0, 3), () => {
       if (this.#connection !== connection) return
-      const close = machine.watch(this.#manners.prefix, after, {
+      const call: WatchCall = {
         write: (response, written) => {
           // The node may use the bytes for something else.
           const bytes = Uint8Array.from(response)
           arrive(() => this.#received(connection, WatchResponse.decode(bytes), written))
         },
         refuse: () => arrive(() => this.#leave(this.#random.between(5, 100))),
-      })
+      }
+      const close = machine.watch(this.#manners.prefix, after, call, this.#detail)
       if (close === null) this.#leave(this.#random.between(5, 100))
       else connection.close = close
     })
@@ -222,7 +226,10 @@ export class Watcher {
       if (text === null) this.#state.delete(key)
       else this.#state.set(key, text)
     }
-    if (changes.length > 0 && !merged && !reset) return this.#checkStep(revision, state)
+    if (changes.length > 0 && !merged && !reset) {
+      this.#checkStep(revision, state)
+      return this.#checkPrevious(changes)
+    }
     this.#steps = Math.max(from, watches.countUpTo(revision))
     this.#checkState()
     for (const key of reset ? [] : state.keys()) {
@@ -242,6 +249,16 @@ export class Watcher {
     const expected = new Map([...step.changes].filter(([key]) => key.startsWith(prefix)))
     if (!isDeepStrictEqual(changes, expected)) this.#fail(`was told of a part of revision ${revision}`)
     this.#steps = next + 1
+  }
+
+  /** `changes`: those of the step that the client has just received. */
+  #checkPrevious(changes: readonly KeyChange[]): void {
+    for (const { key, revision, previous } of changes) {
+      if (previous === undefined) continue
+      const [known, right] = [textOfChange(previous), this.#world.truth.watches.before(key, this.#steps - 1)]
+      if (known !== right) this.#fail(`was told that ${key} was ${known} before revision ${revision}; it was ${right}`)
+      if (known !== null) this.#world.witness.saw('watch got previous values')
+    }
   }
 
   #checkState(): void {

@@ -1,0 +1,119 @@
+import { isDeepStrictEqual } from 'node:util'
+import { compareKeys } from '../../lang/values.ts'
+import type { Failure as Refusal } from '../../node/exec/index.ts'
+import type { Page } from '../../node/history/index.ts'
+import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
+import { MARKED_MS } from '../../proto/wire/entries-format.ts'
+import type { Random } from '../support/random.ts'
+import { Failure } from './failure.ts'
+import type { Machine } from './machine.ts'
+import { textOf } from './watch-truth.ts'
+import type { World } from './world.ts'
+
+const PREFIXES = ['', '', 'm', 'mixed', 'team', 'c', 'o']
+const TIMEOUT_MS = 1_000
+
+/**
+ * A client that reads pages at the current revision and at earlier ones, from any node, through all faults. Each page must be
+ * exactly what the chosen decrees determine. A node may only fail a read if it says why.
+ */
+export class HistoryReader {
+  readonly #world: World
+  readonly #random: Random
+  /** The machines that have returned a page since `calm`. */
+  readonly #answered = new Set<Machine>()
+  #isOver = false
+
+  constructor(world: World, random: Random) {
+    this.#world = world
+    this.#random = random
+  }
+
+  begin(): void {
+    if (this.#isOver) return
+    const random = this.#random
+    const current = this.#world.truth.watches.revision
+    const back = random.below(random.pick([3, 30, 1_000]))
+    this.#read({
+      ranges: [{ prefix: random.pick(PREFIXES), from: '', to: random.pick(['', '', 'n']) }],
+      revision: random.chance(0.3) ? 0 : Math.max(0, current - back),
+      limit: random.pick([0, 2, 1_000]),
+      reverse: random.chance(0.3),
+      keysOnly: false,
+      count: random.chance(0.5),
+      local: false,
+    })
+    this.#world.schedule.after(random.between(10, 150), () => this.begin())
+  }
+
+  /** From now on, every node with a history must answer. */
+  calm(): void {
+    this.#answered.clear()
+  }
+
+  hasReadFrom(machine: Machine): boolean {
+    return machine.engine?.history === undefined || this.#answered.has(machine)
+  }
+
+  end(): void {
+    this.#isOver = true
+  }
+
+  #read(query: RowsQuery): void {
+    const { machines, truth, schedule } = this.#world
+    const machine = this.#random.pick(machines)
+    const revisionMin = query.revision || truth.watches.revision
+    machine.readRows(query, revisionMin, TIMEOUT_MS, (result) => {
+      // The node would catch a failure of the check.
+      schedule.after(0, () => {
+        if ('code' in result) return this.#refused(result)
+        this.#check(machine, query, revisionMin, result)
+        this.#answered.add(machine)
+        this.#continue(query, result)
+      })
+    })
+  }
+
+  #refused({ code, message }: Refusal): void {
+    if (code === 'compacted') this.#world.witness.saw('read before the history')
+    else if (code !== 'timeout' && code !== 'closed') throw new Failure('history', `a read failed: ${message}`)
+  }
+
+  #check({ name }: Machine, query: RowsQuery, revisionMin: number, page: Page): void {
+    const { watches } = this.#world.truth
+    const fail = (what: string): never => {
+      throw new Failure('history', `${name} at revision ${page.revision} ${what}; asked for ${JSON.stringify(query)}`)
+    }
+    if (page.revision < revisionMin || page.revision > (query.revision || watches.revision)) fail('read another state')
+    const state = watches.stateAfter('', watches.countUpTo(page.revision))
+    const all = [...state].filter(([key]) => isIn(query, key)).sort(([one], [other]) => compareKeys(one, other))
+    if (query.reverse) all.reverse()
+    const found = page.entries.map(([key, entry]) => [key, textOf(entry)])
+    const expected = all.slice(0, query.limit)
+    if (!isDeepStrictEqual(found, expected)) fail(`returned ${found.join('; ')} instead of ${expected.join('; ')}`)
+    if (page.more !== all.length > query.limit) fail(`returned more: ${page.more}`)
+    if (query.count && page.count !== all.length) fail(`counted ${page.count} keys instead of ${all.length}`)
+    const isMarked = (key: string) => state.get(key)?.split(' ')[2] === String(MARKED_MS)
+    if (page.entries.some(([key, { owner = key }]) => isMarked(owner))) fail('showed a half-deleted owner')
+    const changed = watches.next(query.ranges[0]?.prefix ?? '', watches.countUpTo(page.revision))
+    if (found.length > 0 && changed !== -1) this.#world.witness.saw('read of entries that have changed since')
+  }
+
+  /** Sometimes reads the next page, probably from another node. */
+  #continue(query: RowsQuery, { entries, more, revision }: Page): void {
+    const [last] = entries.at(-1) ?? []
+    if (!more || last === undefined || revision === 0 || this.#isOver || this.#random.chance(0.3)) return
+    const ranges = query.ranges.map((range) => ({
+      ...range,
+      ...(query.reverse ? { to: last } : { from: `${last}\0` }),
+    }))
+    this.#world.schedule.after(this.#random.between(1, 50), () => this.#read({ ...query, ranges, revision }))
+  }
+}
+
+function isIn({ ranges }: RowsQuery, key: string): boolean {
+  return ranges.some(
+    ({ prefix, from, to }) =>
+      key.startsWith(prefix) && compareKeys(key, from) >= 0 && (to === '' || compareKeys(key, to) < 0),
+  )
+}
