@@ -27,9 +27,12 @@ export interface RowsRead {
 }
 
 /** The rows of one step: about a millisecond of work. */
-export const ROWS_AT_ONCE = 1_000
+const ROWS_AT_ONCE = 1_000
 /** Undoing a change that is outside the prefix takes much less time than reading a row. */
 const CHANGES_PER_ROW = 4
+/** What a full step and a finished read cost in `SlicedWork`, which also measures their time. */
+const STEP_UNITS = 128 * 1024
+const READ_UNITS = 1_024
 /** Each read in progress can hold a page in memory. */
 const ACTIVE_MAX = 64
 /** Reads in progress and waiting ones together. */
@@ -114,13 +117,13 @@ export class History {
       const result = this.#failureOf(read) ?? this.#step(read.query, progress)
       if (result === 'later') {
         this.#work.add(slice)
-        return 0
+        return STEP_UNITS
       }
       this.#active -= 1
       if (result === 'waiting') this.#waiting.add(read)
       else read.respond(result)
       if (result !== 'waiting' && this.#active === ACTIVE_MAX - 1) this.#host.soon(() => this.wake())
-      return 0
+      return READ_UNITS
     }
     this.#work.add(slice)
   }

@@ -1,8 +1,9 @@
 import { type KeyChange, type WatchBatch, WatchResponse } from '../../../proto/gen/decree/v1/store.ts'
 import { decodeValue } from '../../codec/testing/wire-value.ts'
 import type { DecreeHeader } from '../../core/index.ts'
+import { History, type HistoryBounds, HistoryWindow } from '../../history/index.ts'
 import { encodePatch, openMemoryStore, type PatchEntry, type Store } from '../../store/index.ts'
-import type { WatchOptions, WatchStream } from '../index.ts'
+import type { WatchDetail, WatchOptions, WatchStream } from '../index.ts'
 import { Watches } from '../index.ts'
 
 /** What a transaction puts; null deletes. */
@@ -12,6 +13,8 @@ export type Writes = Readonly<Record<string, string | null | Pick<PatchEntry, 'v
 export class TestNode {
   readonly store: Store
   readonly watches: Watches
+  readonly history: History
+  nowMs = 0
   slot = 0
   revision = 0
   #complete = 0
@@ -19,24 +22,29 @@ export class TestNode {
   readonly #bodies = new Map<number, Uint8Array>()
   #turns: (() => void)[] = []
 
-  static async open(options: Partial<WatchOptions> = {}): Promise<TestNode> {
-    return new TestNode(await openMemoryStore(), options)
+  static async open(options: Partial<WatchOptions> = {}, bounds: Partial<HistoryBounds> = {}): Promise<TestNode> {
+    return new TestNode(await openMemoryStore(), options, bounds)
   }
 
-  private constructor(store: Store, options: Partial<WatchOptions>) {
+  private constructor(store: Store, options: Partial<WatchOptions>, bounds: Partial<HistoryBounds>) {
     this.store = store
     const host = {
       rows: store.merged,
       cluster: () => 'c',
       soon: (run: () => void) => void this.#turns.push(run),
       workClock: () => 0,
+      nowMs: () => this.nowMs,
       merged: () => {
         const body = this.#bodies.get(this.#complete) ?? null
         const isKnown = this.#complete === 0 || body !== null
         return { complete: this.#complete, shown: this.#applied, body, isKnown }
       },
     }
-    this.watches = new Watches(host, options)
+    const window = new HistoryWindow(bounds)
+    store.merged.observe(window)
+    this.history = new History(window, store.view, host, options.rowsAtOnce)
+    this.history.open(0, 0)
+    this.watches = new Watches({ ...host, history: this.history }, options)
     this.watches.tick(null)
   }
 
@@ -77,6 +85,7 @@ export class TestNode {
       floor,
     } as const
     void this.store.write([...merges, marks])
+    this.history.wake()
     if (this.watches.isActive) this.watches.merged(isSnapshot ? [] : decrees)
   }
 
@@ -146,8 +155,8 @@ export class TestClient {
     this.stream = stream
   }
 
-  watch(prefix: string, after: number | null, id = 1): this {
-    this.#node.watches.begin(this.stream, id, prefix, after)
+  watch(prefix: string, after: number | null, id = 1, detail: WatchDetail = {}): this {
+    this.#node.watches.begin(this.stream, id, prefix, after, detail)
     return this
   }
 
@@ -172,6 +181,7 @@ function textOf({ revision, changes, merged, reset, more, again }: WatchBatch): 
   return `${[revision, ...flags].join(' ')}: ${changes.map(changeText).join(' ')}`.trim()
 }
 
-function changeText({ key, value }: KeyChange): string {
-  return value === undefined ? `-${key}` : `${key}=${String(decodeValue(value))}`
+function changeText({ key, value, previous }: KeyChange): string {
+  const before = previous === undefined ? '' : `(${previous.value === undefined ? '' : decodeValue(previous.value)})`
+  return (value === undefined ? `-${key}` : `${key}=${String(decodeValue(value))}`) + before
 }

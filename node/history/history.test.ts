@@ -1,0 +1,154 @@
+import { describe, expect, test } from 'vitest'
+import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
+import { MARKED_MS } from '../../proto/wire/entries-format.ts'
+import { TestNode } from '../watch/testing/fixture.ts'
+
+type Query = Partial<RowsQuery> & { readonly prefix?: string; readonly revisionMin?: number }
+
+/** Starts a read. The result is an error code, or `revision: key=value … [more] [count]`. */
+function begin(node: TestNode, { prefix = '', revisionMin = 0, ...query }: Query): { result?: string } {
+  const read: { result?: string } = {}
+  const defaults = { revision: 0, limit: 100, reverse: false, keysOnly: false, count: false, local: false }
+  node.history.read({
+    query: { ranges: [{ prefix, from: '', to: '' }], ...defaults, ...query },
+    revisionMin,
+    deadlineMs: node.nowMs + 1_000,
+    respond: (result) => {
+      if ('code' in result) read.result = result.code
+      else {
+        const entries = result.entries.map(([key, { value }]) => `${key}=${String(value).slice(0, 8)}`)
+        const rest = [result.more ? ['more'] : [], query.count === true ? [result.count] : []].flat()
+        read.result = [`${result.revision}:`, ...entries, ...rest].join(' ')
+      }
+    },
+  })
+  return read
+}
+
+function read(node: TestNode, query: Query = {}): string | undefined {
+  const begun = begin(node, query)
+  node.settle()
+  return begun.result
+}
+
+const numbered = (count: number, value: string | null) =>
+  Object.fromEntries(Array.from({ length: count }, (_, index) => [`k${1_000 + index}`, value]))
+
+describe('a read', () => {
+  test('shows the state after each transaction, including those within one decree', async () => {
+    const node = await TestNode.open()
+    node.write({ a: '1', b: '1' })
+    node.write({ a: '2' }, { a: null, c: '1' }, { a: '3', b: null })
+    const states = [1, 2, 3, 4, 0].map((revision) => read(node, { revision }))
+    expect(states).toEqual(['1: a=1 b=1', '2: a=2 b=1', '3: b=1 c=1', '4: a=3 c=1', '4: a=3 c=1'])
+    expect(read(node, { revision: 5 })).toBe('future_revision')
+  })
+
+  test('follows its ranges, in both directions, and counts beyond its limit', async () => {
+    const node = await TestNode.open()
+    node.write({ a1: '1', a2: '1', a3: '1', b1: '1', b2: '1', '\0access': 'secret' }, { a2: null, b0: '2', b1: '2' })
+    const ranges = [
+      { prefix: 'a', from: 'a1\0', to: '' },
+      { prefix: 'b', from: '', to: 'b2' },
+    ]
+    expect(read(node, { ranges, revision: 1 })).toBe('1: a2=1 a3=1 b1=1')
+    expect(read(node, { ranges, revision: 1, reverse: true, limit: 2, count: true })).toBe('1: b1=1 a3=1 more 3')
+    expect(read(node, { ranges, keysOnly: true, limit: 3 })).toBe('2: a3=null b0=null b1=null')
+    expect(read(node, { limit: 0, count: true })).toBe('2: more 5')
+  })
+
+  test('ends its page at about 1 MiB', async () => {
+    const node = await TestNode.open()
+    node.write(numbered(3, 'x'.repeat(600_000)))
+    expect(read(node)).toBe('1: k1000=xxxxxxxx k1001=xxxxxxxx more')
+  })
+
+  test('counts one state in many turns, while other transactions change it', async () => {
+    const node = await TestNode.open({ rowsAtOnce: 5 })
+    node.write(numbered(100, 'old'))
+    while (!node.history.settle());
+    const counting = begin(node, { limit: 1, count: true })
+    let turns = 0
+    for (; counting.result === undefined; turns += 1) {
+      node.turn()
+      node.write({ [`k${1_099 - turns}`]: null, [`z${turns}`]: 'new' })
+    }
+    expect(counting.result).toBe('1: k1000=old more 100')
+    expect(turns).toBeGreaterThan(5)
+  })
+
+  test('waits for its revision until its deadline', async () => {
+    const node = await TestNode.open()
+    const [served, late] = [begin(node, { revisionMin: 1 }), begin(node, { revisionMin: 2 })]
+    node.write({ a: '1' })
+    node.settle()
+    expect([served.result, late.result]).toEqual(['1: a=1', undefined])
+    node.nowMs += 1_001
+    node.history.wake()
+    expect(late.result).toBe('timeout')
+  })
+
+  test('never shows an owner half deleted', async () => {
+    const node = await TestNode.open()
+    const owned = { value: 'v', owner: 'owner' }
+    node.write({ owner: 'o', k1: owned, k2: owned, other: '1' })
+    node.write({ owner: { value: 'o', expiresMs: MARKED_MS } }, { k1: null })
+    const latest = begin(node, { prefix: 'k', limit: 0, count: true })
+    expect(read(node, { prefix: 'other' })).toBe('3: other=1')
+    expect(latest.result).toBeUndefined()
+    node.write({ k2: null, owner: null })
+    const states = [1, 3].map((revision) => read(node, { prefix: 'k', revision }))
+    expect([latest.result, ...states]).toEqual(['4: 0', '1: k1=v k2=v', 'compacted'])
+  })
+})
+
+describe('the window', () => {
+  test('survives decrees that arrive out of order', async () => {
+    const node = await TestNode.open()
+    node.write({ a: '1' })
+    const [missing, early] = [node.decree([{ a: '2', b: '2' }]), node.decree([{ a: '3' }])]
+    node.merge([early], { complete: 1 })
+    const waiting = begin(node, { revision: 1 })
+    node.settle()
+    node.merge([missing])
+    expect([read(node, { revision: 2 }), waiting.result]).toEqual(['2: a=2 b=2', '1: a=1'])
+  })
+
+  test('drops changes that are too old', async () => {
+    const node = await TestNode.open({}, { ticksMax: 2 })
+    for (const value of ['1', '2', '3', '4']) {
+      node.write({ a: value })
+      node.history.settle()
+      node.history.window.tick()
+    }
+    expect([1, 2].map((revision) => read(node, { revision }))).toEqual(['compacted', '2: a=2'])
+  })
+
+  test('drops changes that take too much memory', async () => {
+    const node = await TestNode.open({}, { bytesMax: 50_000 })
+    for (const value of ['1', '2', '3', '4', '5']) {
+      node.write({ a: value.repeat(10_000) })
+      node.history.settle()
+    }
+    expect([2, 3].map((revision) => read(node, { revision }))).toEqual(['compacted', '3: a=33333333'])
+  })
+
+  test('does not collect more replaced values than it may keep', async () => {
+    const node = await TestNode.open({}, { bytesMax: 50_000 })
+    for (const key of Object.keys(numbered(10, null))) {
+      node.write({ [key]: 'x'.repeat(10_000) })
+      node.history.settle()
+    }
+    node.write(numbered(10, null))
+    node.history.settle()
+    expect(node.history.window.isOpen).toBe(false)
+  })
+
+  test('starts again after a decree whose transactions cannot be told apart', async () => {
+    const node = await TestNode.open()
+    node.write({ a: '1' })
+    node.merge([node.decree([{ a: '2' }, { a: '3' }], false)])
+    node.write({ a: '4' })
+    expect([1, 2, 3].map((revision) => read(node, { revision }))).toEqual(['compacted', 'compacted', '3: a=3'])
+  })
+})

@@ -1,0 +1,60 @@
+import { expect, test } from 'vitest'
+import { TestClient, TestNode } from './testing/fixture.ts'
+
+test('a watch receives previous values, even for changes from before anybody watched', async () => {
+  const node = await TestNode.open()
+  node.write({ a: '1' })
+  node.write({ a: '2', other: '1' }, { a: null }, { a: '3', '\0access': 'secret' })
+  const client = new TestClient(node).watch('a', 1, 1, { previous: true })
+  expect(client.told()).toEqual(['2: a=2(1)', '3: -a(2)', '4: a=3()'])
+  node.write({ a: '4' })
+  expect(client.told()).toEqual(['5: a=4(3)'])
+})
+
+test('a watch after revision 0 starts with all entries, unless it is exact', async () => {
+  const node = await TestNode.open()
+  node.write({ a: '1' }, { a: '2', '\0access': 'secret' })
+  expect(new TestClient(node).watch('', 0, 1, { exact: true }).told()).toEqual(['1: a=1', '2: a=2'])
+  expect(new TestClient(node).watch('', 0, 1, { previous: true }).told()).toEqual(['2 reset: a=2'])
+})
+
+test('a large transaction is sent in parts, and completed even if its last changes have other prefixes', async () => {
+  const node = await TestNode.open({ responseBytes: 1 })
+  node.write({ a1: '1', a2: '1', b: '1' }, { a1: '2' })
+  const told = new TestClient(node).watch('a', 0, 1, { exact: true }).told()
+  expect(told).toEqual(['1 more: a1=1', '1 more: a2=1', '1:', '2: a1=2'])
+})
+
+test('a watch that falls out of the window within a transaction replaces that batch', async () => {
+  const node = await TestNode.open({ responseBytes: 1, unreadBytesMax: 1 }, { ticksMax: 1 })
+  node.write({ a0: '0' }, { a1: '1', a2: '1' })
+  const client = new TestClient(node).watch('a', 1, 1, { previous: true })
+  client.reads = false
+  expect(client.told()).toEqual(['2 more: a1=1()'])
+  for (let tick = 0; tick < 2; tick += 1) node.history.window.tick()
+  client.reads = true
+  expect(client.told()).toEqual(['2 merged more again: a1=1', '2 merged more: a2=1', '2 merged:'])
+  node.write({ a1: '2' })
+  expect(client.told()).toEqual(['3: a1=2(1)'])
+})
+
+test('watches of one prefix share batches only if they want the same', async () => {
+  const node = await TestNode.open()
+  node.write({ a: '1' })
+  const client = new TestClient(node)
+  for (const [id, previous] of [true, false, true].entries()) client.watch('a', 1, id, { exact: true, previous })
+  client.told()
+  node.write({ a: '2' })
+  expect(client.told()).toEqual(['2: a=2(1)', '2: a=2', '2: a=2(1)'])
+})
+
+test('a request for progress is answered without waiting for a sign of life, after the changes', async () => {
+  const node = await TestNode.open()
+  const client = new TestClient(node).watch('a', null, 1, { exact: true })
+  client.told()
+  node.write({ a: '1' }, { b: '1' })
+  client.stream.requestProgress()
+  node.settle()
+  expect(client.responses.map(({ batches, revision }) => [batches.length, revision]).at(-1)).toEqual([0, 2])
+  expect(client.told()).toEqual(['1: a=1'])
+})
