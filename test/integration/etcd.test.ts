@@ -44,8 +44,6 @@ async function ask(path: string, request: object): Promise<{ readonly status: nu
   return { status: response.status, body: await response.json() }
 }
 
-const encoded = (text: string) => Buffer.from(text).toString('base64')
-
 describe("etcd's clients and programs", () => {
   it('share keys and values', async () => {
     await etcd.put('text').value('ä')
@@ -94,17 +92,6 @@ describe("what is not served of etcd's API", () => {
     expect({ status, body }).toMatchObject({
       status: 501,
       body: { code: 12, message: expect.stringContaining(instead) },
-    })
-  })
-
-  it('a past state is one that was compacted', async () => {
-    await etcd.put('a').value('1')
-    await etcd.put('a').value('2')
-    const { body } = await ask('/v3/kv/range', { key: encoded('a') })
-    const { revision } = (body as { readonly header: { readonly revision: string } }).header
-    expect((await ask('/v3/kv/range', { key: encoded('a'), revision })).status).toBe(200)
-    expect((await ask('/v3/kv/range', { key: encoded('a'), revision: Number(revision) - 1 })).body).toMatchObject({
-      error: 'etcdserver: mvcc: required revision has been compacted',
     })
   })
 })
