@@ -3,7 +3,11 @@ import { inspect, isDeepStrictEqual } from 'node:util'
 import type { ServiceError } from '@grpc/grpc-js'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { serveEtcd } from '../../client/frontends/etcd/server.ts'
-import { RangeRequest_SortOrder as Order, Compare_CompareTarget as Target } from '../../proto/gen/etcd.ts'
+import {
+  RangeRequest_SortOrder as Order,
+  RangeRequest_SortTarget as SortTarget,
+  Compare_CompareTarget as Target,
+} from '../../proto/gen/etcd.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { startFreshNode } from '../conformance/fresh-node.ts'
 import { EtcdNodes } from '../harness/systems/etcd.ts'
@@ -139,8 +143,8 @@ describe('an invalid request', () => {
   const lease = 'etcd/lease/0000000000000007'
   test.each<[string, KvRequest]>([
     // etcd 3.4 crashes when it sorts by an unknown target. Later versions have this error.
-    ['invalid sort option', range('a', 'b', { sortTarget: 9 })],
-    ['invalid sort option', nested(range('a', 'b', { sortOrder: 9 }))],
+    ['invalid sort option', range('a', 'b', { sortTarget: SortTarget.UNRECOGNIZED })],
+    ['invalid sort option', nested(range('a', 'b', { sortOrder: Order.UNRECOGNIZED }))],
     ['reserved for leases', range(lease)],
     ['reserved for leases', range(lease, '', { serializable: true })],
     ['reserved for leases', put(lease)],
@@ -167,6 +171,24 @@ test('the largest values can be compared, swapped and returned', async () => {
   }
   await expectServed(txn([], [range('v', 'w'), put('v0', values[1], { prevKv: true }), range('v', 'w')]))
   await expectServed(txn([], [put('v0', '', { ignoreValue: true, prevKv: true }), remove('v1', '', true), range('v0')]))
+})
+
+test('128 comparisons and operations can fill a request', async () => {
+  const value = Buffer.alloc(6_000, 0xfe)
+  const puts = times(128, (index) => put(`k${index}`, value, { prevKv: true, lease: 7n }))
+  const comparisons = times(128, (index) =>
+    compare(`k${index}`, { target: Target.VALUE, targetUnion: { $case: 'value', value } }),
+  )
+  await expectServed(txn([], puts))
+  expect(await expectSame(txn(comparisons, puts))).toMatchObject({ succeeded: true })
+})
+
+test.each([
+  [-1n, 'has been compacted'],
+  [2n ** 40n, 'is a future revision'],
+])('compacting revision %i fails as in etcd', async (revision, text) => {
+  for (const { client } of [etcd, decree])
+    await expect(client.compact({ revision, physical: false })).rejects.toThrow(text)
 })
 
 describe('with more keys than a program reads', () => {
