@@ -226,7 +226,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     clearTimeout(timer)
     timer = undefined
     ends = []
-    asked = []
+    toAsk.unshift(...asked.splice(0))
     const last = line
     line = undefined
     last?.cancel()
@@ -238,7 +238,11 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       return progress.revision
     },
 
-    /** Asks the server for its revision. `report` is not called if the call ends first, or if too many requests wait. */
+    get isFull(): boolean {
+      return all.size >= LIMITS.watchesMax
+    },
+
+    /** Asks the server for its revision. `report` is not called if too many requests wait. */
     requestProgress(report: (revision: number) => void): void {
       if (toAsk.length < LIMITS.watchesMax) toAsk.push(report)
       flushSoon()

@@ -58,7 +58,7 @@ export class Watches {
     )
     if (this.#isClosed) watching.end(closed())
     if (signal?.aborted) cancel()
-    if (this.#all.size > LIMITS.watchesMax) watching.end(tooMany())
+    if (this.#all.size > LIMITS.watchesMax || this.feed.isFull) watching.end(tooMany())
     return watching
   }
 

@@ -1,5 +1,7 @@
 import type { Value } from '../../lang/index.ts'
+import { endOfScan, later } from '../../lang/keys.ts'
 import { limits } from '../../lang/limits.ts'
+import { compareKeys } from '../../lang/values.ts'
 import { ParameterTag, ProgramTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
@@ -75,8 +77,23 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
 }
 
 function readQuery(bytes: Uint8Array): RowsQuery {
-  if (bytes.length <= LIMITS.queryBytesMax) return RowsQuery.decode(bytes)
-  throw new BadRequest('limit_exceeded', `The ranges of a query can have up to ${LIMITS.queryBytesMax} bytes.`)
+  const { queryBytesMax, queryRangesMax } = LIMITS
+  const query = bytes.length > queryBytesMax ? null : RowsQuery.decode(bytes)
+  if (query === null || query.ranges.length > queryRangesMax) {
+    throw new BadRequest(
+      'limit_exceeded',
+      `A query can have up to ${queryRangesMax} ranges and ${queryBytesMax} bytes.`,
+    )
+  }
+  let lastEnd = ''
+  for (const { prefix, from, to } of query.ranges) {
+    const [start, end] = [later(prefix, from), endOfScan(prefix, to)]
+    if (compareKeys(start, end) >= 0) continue
+    if (compareKeys(start, lastEnd) < 0)
+      throw broken('The ranges of a query must be in key order, and must not overlap.')
+    lastEnd = end
+  }
+  return query
 }
 
 function readParameter(reader: WireReader, end: number, values: ValueReader, parameters: Map<string, Value>): void {

@@ -1,4 +1,5 @@
 import type { Core, NodeId, Write } from '../core/index.ts'
+import { latestRestore, refusalByRestore } from '../exec/index.ts'
 import { History, type HistoryHost, HistoryWindow } from '../history/index.ts'
 import { type Merged, revisionOf, Watches } from '../watch/index.ts'
 import type { EngineOptions } from './host.ts'
@@ -22,14 +23,15 @@ export class Watching {
   #readerTicks = 0
 
   /** `state`: that of the core; null without one. */
-  constructor(options: Options, state: () => State | null, loop: HistoryHost) {
+  constructor(options: Options, state: () => State | null, loop: Omit<HistoryHost, 'refusal'>) {
     this.#view = options.view
     this.#state = state
     this.#retention = new Retention(options.restored.marks, options.retention)
     const window = new HistoryWindow(options.history)
     if (window.isEnabled) {
       options.merged.observe(window)
-      this.history = new History(window, options.view, loop, options.watches?.rowsAtOnce)
+      const refusal = () => refusalByRestore({ restore: latestRestore({ view: options.view, flight: null }) })
+      this.history = new History(window, options.view, { ...loop, refusal }, options.watches?.rowsAtOnce)
     }
     const { history } = this
     this.watches = new Watches(

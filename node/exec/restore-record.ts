@@ -18,7 +18,7 @@ export function isUnderWay({ restored, entries, undoing }: RestoreProgress): boo
 }
 
 /** The latest restore that the cluster has a record of; null: there is none. */
-export function latestRestore({ view, flight }: Layers): Restore | null {
+export function latestRestore({ view, flight }: Pick<Layers, 'view' | 'flight'>): Restore | null {
   const sessions = new Set<string>()
   for (const [id, timeMs] of view.sessionTimes(sessionName('restore', ''))) {
     if (!isOfKind('restore', id)) break

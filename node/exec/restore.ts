@@ -130,6 +130,8 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
   if (building.bytes + bytes > batchBytesMax) return answer(NO_ROOM)
   building.revision += 1
   building.bytes += bytes
+  // The history must not keep the half-restored states.
+  building.isWhole = false
   if (layers.get(RESTORED_ACCESS_KEY)?.value) keys.push(RESTORED_ACCESS_KEY)
   for (const key of keys) layers.put(key, { revision: building.revision, version: 0, value: null })
   const restored = keys.length < UNDONE_AT_ONCE ? 0 : Math.max(0, latest.restored - keys.length)
@@ -138,7 +140,7 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
 }
 
 /** Why programs are refused while a backup is being restored; null: they are not. */
-export function refusalByRestore({ restore }: Term): Failure | null {
+export function refusalByRestore({ restore }: Pick<Term, 'restore'>): Failure | null {
   if (restore === null || !isUnderWay(restore)) return null
   const { restored, entries, undoing } = restore
   const state = undoing

@@ -77,6 +77,27 @@ describe('a read', () => {
     expect(turns).toBeGreaterThan(5)
   })
 
+  test('takes many turns to pass keys that were created after its revision', async () => {
+    const node = await TestNode.open({ rowsAtOnce: 5 })
+    node.write({ z: '1' })
+    node.write(numbered(100, 'new'))
+    const turnsOf = (prefix: string): number => {
+      const reading = begin(node, { prefix, revision: 1 })
+      let turns = 0
+      for (; reading.result === undefined; turns += 1) node.turn()
+      return turns
+    }
+    while (!node.history.settle());
+    expect(turnsOf('k')).toBeGreaterThan(turnsOf('z') + 3)
+  })
+
+  test('is rejected while the queries of other reads take too much memory', async () => {
+    const node = await TestNode.open()
+    const ranges = Array.from({ length: 4_000 }, () => ({ prefix: 'k', from: '', to: '' }))
+    const results = Array.from({ length: 50 }, () => begin(node, { ranges, revisionMin: 1 }).result)
+    expect([results[0], results.at(-1)]).toEqual([undefined, 'overloaded'])
+  })
+
   test('waits for its revision until its deadline', async () => {
     const node = await TestNode.open()
     const [served, late] = [begin(node, { revisionMin: 1 }), begin(node, { revisionMin: 2 })]

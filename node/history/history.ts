@@ -13,6 +13,8 @@ export interface HistoryHost {
   soon(run: () => void): void
   /** The clock of deadlines. */
   nowMs(): number
+  /** Why the merged state must not be read, such as an unfinished restore; null if it may. */
+  refusal(): Failure | null
   readonly workClock?: WorkClock | undefined
 }
 
@@ -35,9 +37,10 @@ const STEP_UNITS = 128 * 1024
 const READ_UNITS = 1_024
 /** Each read in progress can hold a page in memory. */
 const ACTIVE_MAX = 64
-/** Reads in progress and waiting ones together. */
-const READS_MAX = 10_000
-const RETRY_AFTER_MS = 100
+/** The estimated memory for the queries of all reads, and what a read and a range take without their keys. */
+const QUERIES_BYTES_MAX = 32 * 2 ** 20
+const READ_BYTES = 3_000
+const RANGE_BYTES = 200
 
 /** Answers reads at the current revision and at recent ones, in slices, so that a read of any size does not block the node. */
 export class History {
@@ -49,6 +52,7 @@ export class History {
   /** Reads that wait for a decree, or for their turn. */
   readonly #waiting = new Set<RowsRead>()
   #active = 0
+  #queriesBytes = 0
   #hasEnded = false
   #hasWaited = false
 
@@ -72,10 +76,17 @@ export class History {
     if (this.settle()) this.window.open(slot, revision)
   }
 
-  read(read: RowsRead): void {
-    if (this.#active + this.#waiting.size >= READS_MAX) {
-      return read.respond({ ...failed('overloaded', 'too many reads are in progress'), retryAfterMs: RETRY_AFTER_MS })
+  read(given: RowsRead): void {
+    let bytes = READ_BYTES
+    for (const { prefix, from, to } of given.query.ranges)
+      bytes += RANGE_BYTES + prefix.length + from.length + to.length
+    if (this.#queriesBytes + bytes > QUERIES_BYTES_MAX) return given.respond(OVERLOADED)
+    this.#queriesBytes += bytes
+    const respond: RowsRead['respond'] = (result) => {
+      this.#queriesBytes -= bytes
+      given.respond(result)
     }
+    const read = { ...given, respond }
     this.#hasWaited ||= this.#view.revision < read.revisionMin
     this.#waiting.add(read)
     this.#begin(read)
@@ -140,6 +151,8 @@ export class History {
     if (!window.isCurrent) return 'waiting'
     const isLatest = query.revision === 0
     if (query.revision > window.revision) return futureRevision(query.revision, window.revision)
+    const refusal = progress.reader === null ? this.#host.refusal() : null
+    if (refusal !== null) return refusal
     progress.reader ??= new PageReader(
       new PastState(window, this.#view, isLatest ? window.revision : query.revision, commonPrefix(query)),
       query,
@@ -157,6 +170,7 @@ interface Progress {
   reader: PageReader | null
 }
 
+const OVERLOADED: Failure = { ...failed('overloaded', 'too many reads are in progress'), retryAfterMs: 100 }
 const LATE = failed('timeout', 'the deadline passed before this node had read the entries')
 
 export function futureRevision(revision: number, current: number): Failure {

@@ -57,8 +57,8 @@ export class PageReader implements Page {
       const [prefix, from, to = '', isReverse = false] = range
       const wasFull = this.#isFull
       for (const [key, entry] of this.state.scan(range, wasFull && marked.size === 0)) {
-        if (marked.has(entry.owner ?? key)) return 'half deleted'
-        rows += this.#add(key, entry)
+        if (entry !== undefined && marked.has(entry.owner ?? key)) return 'half deleted'
+        rows += entry === undefined ? 1 : this.#add(key, entry)
         if (this.more && !this.#query.count) return 'done'
         // Once the page is full, a new scan continues without reading values.
         if (rows < rowsMax && this.#isFull === wasFull) continue

@@ -51,13 +51,14 @@ export class PastState {
     return new Set(candidates.filter((owner) => this.#wasMarked.get(owner) !== false))
   }
 
-  /** The entries in a range within the prefix. With `keysOnly`, the entries may be placeholders. Read it as `ReadView.scan`. */
-  *scan(range: ScanRange, keysOnly: boolean): IterableIterator<Keyed<PatchEntry>> {
+  /**
+   * The entries in a range within the prefix. A key that was created later comes with undefined. With `keysOnly`, the entries may
+   * be placeholders. Read it as `ReadView.scan`.
+   */
+  scan(range: ScanRange, keysOnly: boolean): Iterable<Keyed<PatchEntry | undefined>> {
     const [prefix, from, to, isReverse] = range
     const stored = this.#view.scan(prefix, from, to, isReverse, (key) => keysOnly || this.#undone.has(key))
-    for (const [key, entry] of mergeScans([this.#undoneIn(range), stored], isReverse)) {
-      if (entry !== undefined) yield [key, entry]
-    }
+    return this.#undone.size === 0 ? stored : mergeScans([this.#undoneIn(range), stored], isReverse)
   }
 
   *#undoneIn(range: ScanRange): Iterable<Keyed<PatchEntry | undefined>> {

@@ -24,6 +24,9 @@ export interface Change {
 /** The memory of a change and its two entries, without the contents of keys and values. */
 const CHANGE_BYTES = 256
 
+/** The waiting patches are replayed without a pause, which takes about 30 ms for this many changes. */
+const WAITING_CHANGES_MAX = 100_000
+
 /** The changes of one decree, in the order of their revisions. */
 interface Decree {
   /** The last revision of the decree. */
@@ -56,6 +59,7 @@ export class HistoryWindow implements MergeObserver {
   readonly #base = new Map<string, PatchEntry | undefined>()
   /** The memory of the waiting patches and of the entries that they replace. */
   #waitingBytes = 0
+  #waitingChanges = 0
   /** The last slot that was replayed. */
   slot = 0
   /** The oldest revision whose state is known. All later changes are in the window. Infinity while the window is closed. */
@@ -90,14 +94,14 @@ export class HistoryWindow implements MergeObserver {
   close(): void {
     this.#dropAll()
     this.#waiting.clear()
-    this.#base.clear()
-    this.#waitingBytes = 0
+    this.#forgetBase()
     this.start = Number.POSITIVE_INFINITY
   }
 
   chosen(slot: number, patch: Patch, bytes: number): void {
     if (!this.isOpen || slot <= this.slot) return
     this.#waiting.set(slot, patch)
+    this.#waitingChanges += patch.entries.size + (patch.replaced?.length ?? 0)
     this.#addWaiting(bytes)
   }
 
@@ -109,10 +113,7 @@ export class HistoryWindow implements MergeObserver {
 
   settled(): void {
     for (let patch = this.#nextPatch(); patch !== undefined; patch = this.#nextPatch()) this.#replay(patch)
-    if (this.#waiting.size === 0) {
-      this.#base.clear()
-      this.#waitingBytes = 0
-    }
+    if (this.#waiting.size === 0) this.#forgetBase()
     this.#trim()
   }
 
@@ -138,7 +139,13 @@ export class HistoryWindow implements MergeObserver {
 
   #addWaiting(bytes: number): void {
     this.#waitingBytes += bytes
-    if (this.#waitingBytes > this.#bounds.bytesMax) this.close()
+    if (this.#waitingBytes > this.#bounds.bytesMax || this.#waitingChanges > WAITING_CHANGES_MAX) this.close()
+  }
+
+  #forgetBase(): void {
+    this.#base.clear()
+    this.#waitingBytes = 0
+    this.#waitingChanges = 0
   }
 
   #nextPatch(): Patch | undefined {

@@ -92,6 +92,7 @@ export const LIMITS = {
   clientRequestsMax: 20_000,
   /** Maximum size of a `RowsQuery`, which is decoded without a pause. */
   queryBytesMax: 256 * KiB,
+  queryRangesMax: 4_096,
   /** Maximum number of watches in one call. */
   callWatchesMax: 10_000,
   /**

@@ -132,6 +132,15 @@ const SCENARIOS: Readonly<Record<string, (session: Session) => Promise<unknown>>
     return [created, statusOf(await session.next())]
   },
 
+  async 'a watch of a very long key beside another one'(session) {
+    const created = [
+      await session.create({ key: base64('near') }),
+      await session.create({ key: base64('é'.repeat(600)) }),
+    ]
+    await session.write('put', putOf('near', '1'))
+    return [created, await session.events(1)]
+  },
+
   async 'a watch from a future revision'(session) {
     const revision = await session.write('put', putOf('future', '1'))
     await session.create({ key: base64('future'), start_revision: revision + 2 })

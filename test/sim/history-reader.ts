@@ -76,7 +76,8 @@ export class HistoryReader {
 
   #refused({ code, message }: Refusal): void {
     if (code === 'compacted') this.#world.witness.saw('read before the history')
-    else if (code !== 'timeout' && code !== 'closed') throw new Failure('history', `a read failed: ${message}`)
+    else if (!['timeout', 'closed', 'overloaded'].includes(code))
+      throw new Failure('history', `a read failed: ${message}`)
   }
 
   #check({ name }: Machine, query: RowsQuery, revisionMin: number, page: Page): void {

@@ -1,4 +1,5 @@
 import { status } from '@grpc/grpc-js'
+import { limits } from '../../../lang/limits.ts'
 import type { KeyChange, WatchBatch } from '../../../proto/gen/decree/v1/store.ts'
 import {
   type Event,
@@ -9,7 +10,7 @@ import {
 import type { Fed, Feed } from '../../watch/feed.ts'
 import { Parts } from '../../watch/parts.ts'
 import { keyValue } from './entries.ts'
-import { etcdError } from './errors.ts'
+import { EtcdError, etcdError } from './errors.ts'
 import { bytesOf } from './keys.ts'
 import { isIn, type KeyRange, prefixOf, rangeOf } from './ranges.ts'
 import { fragmentsOf, type Outbox, rejection, watchResponse } from './watch-responses.ts'
@@ -59,7 +60,11 @@ export class EtcdWatch implements Fed {
   }
 
   get prefix(): string {
-    return prefixOf(this.#range)
+    const prefix = prefixOf(this.#range)
+    // No key has such a prefix, but nodes reject it. A shorter one only selects more changes.
+    return Buffer.byteLength(prefix) > limits.keyBytesMax
+      ? [...prefix].slice(0, limits.keyBytesMax / 4).join('')
+      : prefix
   }
 
   /** Resolves when the node has accepted or rejected the watch. */
@@ -171,7 +176,11 @@ export class EtcdWatch implements Fed {
   }
 
   #resume(): void {
-    if (!this.#isClosed) this.#fedId = this.#context.feed.add(this)
+    const { feed } = this.#context
+    if (this.#isClosed) return
+    // The node would end the whole call, which other clients share.
+    if (feed.isFull) this.end(new EtcdError(status.RESOURCE_EXHAUSTED, 'too many watches'))
+    else this.#fedId = feed.add(this)
   }
 }
 

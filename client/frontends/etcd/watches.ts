@@ -6,6 +6,7 @@ import { ALL_WATCHES, Outbox, rejection, watchResponse } from './watch-responses
 
 /** How often quiet watches with `progress_notify` receive the current revision. etcd's default is ten minutes. */
 const PROGRESS_MS = 5_000
+const PROGRESS_RETRY_MS = 50
 
 /** `hasHistory`: false for a server on PostgreSQL. */
 export const watches = (hasHistory: boolean): Serving<typeof WatchDefinition> => ({
@@ -24,6 +25,7 @@ class WatchStream {
   readonly #all = new Map<bigint, EtcdWatch>()
   #nextId = 0n
   #timer: NodeJS.Timeout | undefined
+  #retry: NodeJS.Timeout | undefined
   #isProgressDue = false
 
   constructor(call: Call, watches: Watches, send: Send<WatchResponse>, hasHistory: boolean) {
@@ -55,6 +57,7 @@ class WatchStream {
     } finally {
       forget()
       clearInterval(this.#timer)
+      clearTimeout(this.#retry)
       for (const watch of [...this.#all.values()]) watch.close()
     }
   }
@@ -82,12 +85,15 @@ class WatchStream {
     return prevKv && !this.#hasHistory ? 'Decree has no previous values on PostgreSQL' : null
   }
 
-  /** As in etcd, there is no response while a watch is behind. */
+  /** There is no response while a watch is behind, or starts after the node's revision. The stream then tries again. */
   #reportProgress(): void {
+    if (this.#call.signal.aborted) return
     if (this.#all.size === 0) return void this.#reportWithoutWatches()
     this.#watches.feed.requestProgress((revision) => {
+      clearTimeout(this.#retry)
       const all = [...this.#all.values()]
       if (all.every((watch) => watch.isAt(revision))) this.#outbox.add(watchResponse(ALL_WATCHES, revision))
+      else this.#retry = setTimeout(() => this.#reportProgress(), PROGRESS_RETRY_MS).unref()
     })
   }
 

@@ -34,6 +34,7 @@ export class TestNode {
       soon: (run: () => void) => void this.#turns.push(run),
       workClock: () => 0,
       nowMs: () => this.nowMs,
+      refusal: () => null,
       merged: () => {
         const body = this.#bodies.get(this.#complete) ?? null
         const isKnown = this.#complete === 0 || body !== null
