@@ -158,6 +158,19 @@ describe('the lock', () => {
     expect((await run('write-with-lock', { ...given, place: next.place })).status).toBe('committed')
   })
 
+  it('wakes a waiting caller whose watch starts after the release', async () => {
+    const block = readPage('docs/recipes.md').blocks.find(({ text }) => text.includes('function waitForRelease'))
+    const source = ts.transpile(block?.text.replace(/^import .*/, '') ?? '', { target: ts.ScriptTarget.ES2022 })
+    const waitForRelease = new Function(`${source}; return waitForRelease`)()
+    const holder = await lock('early release', 0)
+    const { value, revision } = await run('lock', { name: 'early release', owner: 'waiter', ms: LONG_MS }, 1)
+    const { place, ahead } = value as { place: string; ahead: Value }
+    expect(ahead).toEqual([[holder.place, 'worker 0']])
+    await valueFrom('unlock', { place: holder.place })
+    await waitForRelease(callers[1], holder.place, revision)
+    expect(await valueFrom('renew', { place, ms: LONG_MS }, 1)).toEqual([])
+  })
+
   it('is shared with callers of the library', async () => {
     const { place } = await lock('shared', 0)
     const waiting = callers[1]?.lock('shared')
