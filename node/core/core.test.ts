@@ -76,6 +76,16 @@ describe('a core', () => {
     }
   })
 
+  it('sends its configuration to the members when a pre-vote gets no majority, because one may not know the others', () => {
+    const sent = tick(new Core(A, EMPTY), 200).flatMap(({ send }) => send)
+    const [first, second] = new Set(sent.flatMap(({ body }) => (body.type === 'preVote' ? [body.nonce] : [])))
+    const startOf = (nonce?: number) => sent.findIndex(({ body }) => body.type === 'preVote' && body.nonce === nonce)
+    const between = sent.slice(startOf(first), startOf(second))
+    expect(between.filter(({ body }) => body.type === 'config')).toMatchObject(
+      [B, C].map((to) => ({ to, body: { config: CONFIG } })),
+    )
+  })
+
   it('says at once that further reads must wait for the round under way', () => {
     const core = electedCore()
     core.step({ type: 'confirm' })
