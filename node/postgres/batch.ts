@@ -17,10 +17,11 @@ import {
 } from '../exec/index.ts'
 import { behind, behindAll } from '../shared/sorted-keys.ts'
 import { decodeSession, encodeSession, type Session } from '../store/index.ts'
-import type { Connection } from './connection.ts'
+import type { Connection, Row } from './connection.ts'
 import { explore, Ids } from './explore.ts'
 import { FetchedView, memberBelow, NotFetched, Wanted } from './fetched-view.ts'
-import { encodeValue, endsRange, entryOf, toBytes, toName } from './rows.ts'
+import { encodeValue, endsRange, entryOf, splitArrays, toBytes, toName } from './rows.ts'
+import type { Statement } from './statements.ts'
 
 /** What a committed batch has led to. */
 export interface BatchResult {
@@ -258,15 +259,25 @@ class Batch {
     const { statements } = this.#connection
     const fetching: Promise<void>[] = []
     if (keys.size > 0) {
-      const rows = this.#connection.run(statements.entries, [[...keys].map(toBytes)])
+      const rows = this.#runInParts(statements.entries, [[...keys].map(toBytes)])
       fetching.push(rows.then((found) => this.#view.addEntries(keys, found.map(keyed))))
     }
     if (sessions.size > 0) {
-      const rows = this.#connection.run(statements.sessions, [[...sessions].map(toBytes)])
+      const rows = this.#runInParts(statements.sessions, [[...sessions].map(toBytes)])
       fetching.push(rows.then((found) => this.#view.addSessions(sessions, found.map(namedSession))))
     }
     for (const range of scans.values()) fetching.push(this.#fetchPage(range))
     await Promise.all(fetching)
+  }
+
+  /** Runs a statement whose first parameters are parallel arrays, once for each part of the arrays. Sends all parts immediately. */
+  async #runInParts(
+    statement: Statement,
+    arrays: readonly (readonly unknown[])[],
+    ...others: readonly unknown[]
+  ): Promise<readonly Row[]> {
+    const results = splitArrays(arrays).map((part) => this.#connection.run(statement, [...part, ...others]))
+    return (await Promise.all(results)).flat()
   }
 
   /** Fetches the first piece of the range, or the last one for a scan in reverse. */
@@ -314,7 +325,7 @@ class Batch {
       const { timeMs } = this.#view
       const entries = inOrder(building.entries)
       sent.push(
-        this.#connection.run(statements.writeEntries, [
+        this.#runInParts(statements.writeEntries, [
           entries.map(([key]) => toBytes(key)),
           entries.map(([, { value }]) => encodeValue(value)),
           entries.map(([, { version }]) => version),
@@ -326,11 +337,14 @@ class Batch {
     if (building.sessions.size > 0) {
       const sessions = inOrder(building.sessions)
       sent.push(
-        this.#connection.run(statements.writeSessions, [
-          sessions.map(([id]) => toBytes(id)),
-          sessions.map(([id, update]) => encodeSession(this.#merged(id, update))),
+        this.#runInParts(
+          statements.writeSessions,
+          [
+            sessions.map(([id]) => toBytes(id)),
+            sessions.map(([id, update]) => encodeSession(this.#merged(id, update))),
+          ],
           this.#view.timeMs,
-        ]),
+        ),
       )
     }
     this.#options.committing()

@@ -8,6 +8,11 @@ import type { Entry } from '../store/index.ts'
 import type { Row } from './connection.ts'
 import { RANGE_BYTES } from './statements.ts'
 
+/** By default, CockroachDB rejects a message above 16 MiB. Arrays are sent as text, which doubles their size. */
+const ARRAYS_BYTES_MAX = 4 * 1024 * 1024
+/** Half the maximum length of a number and its separator as text. */
+const CELL_BYTES = 10
+
 /** Names as bytes, which every engine sorts as programs do, whatever the encoding and collation of the database. */
 export function toBytes(name: string): Buffer {
   return Buffer.from(name, 'utf8')
@@ -46,4 +51,23 @@ export function writeState(writer: BinaryWriter, { value, version, revision, exp
   if (Number(version) > 0) writer.uint32(KeyChangeTag.version).uint64(Number(version))
   writer.uint32(KeyChangeTag.value).bytes(value)
   if (expires !== null) writer.uint32(KeyChangeTag.expiresMs).uint64(Number(expires))
+}
+
+/**
+ * Splits parallel arrays into the parameters of one or more statements, and keeps the order of the rows. A part has at most
+ * `ARRAYS_BYTES_MAX`, unless it is a single row.
+ */
+export function splitArrays(arrays: readonly (readonly unknown[])[]): readonly (readonly unknown[])[][] {
+  const starts = [0]
+  let bytes = 0
+  for (const row of arrays[0]?.keys() ?? []) {
+    let rowBytes = 0
+    for (const { [row]: cell } of arrays) rowBytes += CELL_BYTES + (cell instanceof Uint8Array ? cell.length : 0)
+    if (bytes > 0 && bytes + rowBytes > ARRAYS_BYTES_MAX) {
+      starts.push(row)
+      bytes = 0
+    }
+    bytes += rowBytes
+  }
+  return starts.map((start, part) => arrays.map((array) => array.slice(start, starts[part + 1])))
 }

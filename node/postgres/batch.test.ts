@@ -1,0 +1,45 @@
+import { createRequire } from 'node:module'
+import { expect, it } from 'vitest'
+import { type Task, transact } from './batch.ts'
+import type { Connection } from './connection.ts'
+import { REVISIONS, type Statement, statementsFor } from './statements.ts'
+
+/** Encodes a parameter as the driver sends it. */
+const { prepareValue }: { prepareValue(value: unknown): string } = createRequire(import.meta.url)('pg/lib/utils')
+
+/** The default of CockroachDB's `sql.conn.max_read_buffer_message_size`. */
+const MESSAGE_BYTES_MAX = 16 * 2 ** 20
+
+it('sends the keys, entries and sessions of a large batch in messages that CockroachDB accepts', async () => {
+  const statements = statementsFor('cockroach', 'decree', REVISIONS)
+  const sent: { readonly statement: Statement; readonly values: readonly unknown[] }[] = []
+  const run = async (statement: Statement, values: readonly unknown[] = []) => {
+    sent.push({ statement, values })
+    return statement === statements.head ? [{ ms: 1, revision: REVISIONS }] : []
+  }
+  const succeed = async () => undefined
+  const connection = { statements, run, begin: succeed, commit: succeed, check: succeed } as unknown as Connection
+
+  const keys = Array.from({ length: 9_000 }, (_, n) => String(n).padStart(1_000, '0'))
+  const sessions = ['s1', 's2', 's3', 's4', 's5']
+  const task: Task = {
+    keys,
+    deadlineMs: Number.POSITIVE_INFINITY,
+    failed: () => undefined,
+    change: ({ layers: { building } }) => {
+      for (const key of keys) building.entries.set(key, { revision: REVISIONS, version: 0, value: 1 })
+      const results = new Map([[1, new Uint8Array(2_000_000)]])
+      for (const id of sessions) building.sessions.set(id, { dropped: false, acked: 1, results })
+    },
+  }
+  await transact(connection, [], [task], { mayWrite: true, inTurn: false, ended: 0, nowMs: 0, committing: succeed })
+
+  const sizes = sent.map(({ values }) => values.reduce<number>((sum, value) => sum + prepareValue(value).length, 0))
+  expect(Math.max(...sizes)).toBeLessThan(MESSAGE_BYTES_MAX)
+  const namesOf = (wanted: Statement) =>
+    sent.flatMap(({ statement, values }) => (statement === wanted ? (values[0] as Buffer[]).map(String) : []))
+  // The first key is that of the access tokens.
+  expect(namesOf(statements.entries).slice(1)).toEqual(keys)
+  expect(namesOf(statements.writeEntries)).toEqual(keys)
+  expect(namesOf(statements.writeSessions)).toEqual(sessions)
+})
