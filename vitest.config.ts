@@ -22,6 +22,9 @@ const SLOW = [
   'client/session/{home,names,session-trouble}.test.ts',
   'node/{connections/connections,forward/forwarder,metrics/pages,parser/parser,server/http-thread}.test.ts',
   'proto/transport/http2/outgoing.test.ts',
+  // These need a server for each test, or tens of thousands of rows.
+  'client/cli/transfer/forms.test.ts',
+  'node/{api/session,store/sweeping}.test.ts',
 ]
 
 /** The files that only `npm run test:all` runs. */

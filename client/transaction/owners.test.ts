@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
+import { rounds } from '../../test/support/rounds.ts'
 import type { Database } from '../database.ts'
 import { openLocal } from '../local.ts'
 import { closeAll, join, serve } from '../testing/connections.ts'
@@ -76,7 +77,7 @@ test('a transaction reads and leaves what a program with the same steps does', a
     })
     expect([seen, await state()]).toEqual(expected)
   })
-  await fc.assert(property, { examples, numRuns: 50 })
+  await fc.assert(property, { examples, numRuns: rounds(50, 20) })
 })
 
 test('a transaction runs again if a key gets another owner between two of its reads', async () => {

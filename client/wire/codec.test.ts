@@ -4,6 +4,7 @@ import { limits } from '../../lang/limits.ts'
 import { valueBytes } from '../../lang/size.ts'
 import { compareKeys } from '../../lang/values.ts'
 import type { Value as ValueTree } from '../../proto/gen/decree/v1/value.ts'
+import { rounds } from '../../test/support/rounds.ts'
 import { formatValue } from '../json/value.ts'
 import { anyInput, SEEDED } from '../testing/any-value.ts'
 import { fromWire, kindOf, wireOf } from '../testing/wire.ts'
@@ -87,7 +88,7 @@ describe('the encoder', () => {
     const property = fc.property(similar, similar, (before, value) => {
       expect(hex(encodeInPlaceOf(encode(before), value, '$x'))).toBe(hex(wireOf(kindFor(value, kindFor(before)))))
     })
-    fc.assert(property, { ...SEEDED, numRuns: 3_000 })
+    fc.assert(property, { ...SEEDED, numRuns: rounds(3_000, 600) })
   })
 
   test('writes values that are larger than its buffer', () => {
@@ -195,7 +196,7 @@ test('lists and maps are built from encoded values, and taken apart again', () =
       pairs.map(({ key, value }) => [key, hex(value)]),
     )
   })
-  fc.assert(property, { ...SEEDED, numRuns: 100 })
+  fc.assert(property, { ...SEEDED, numRuns: rounds(100, 20) })
 })
 
 test('the counted size of a value is never below what the server counts', () => {

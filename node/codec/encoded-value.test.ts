@@ -73,7 +73,7 @@ describe('the size of a canonical value', () => {
         expect(!Number.isNaN(canonicalSize(bytes))).toBe(isCanonical)
         if (isCanonical) canonical += 1
       }),
-      { numRuns: 10_000 },
+      { numRuns: rounds(10_000, 2_000) },
     )
     expect(canonical).toBeGreaterThan(500)
     expect(canonical).toBeLessThan(9_000)

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { rounds } from '../../test/support/rounds.ts'
 import { LoneCluster } from './testing/lone-cluster.ts'
 
 test('a session is named by the revision that opened it', () => {
@@ -258,7 +259,7 @@ test('one batch drops a bounded number of sessions, the next ones the others', (
 })
 
 test('sessions are dropped as fast as they are opened', () => {
-  const [perCall, calls, callsUntilIdle] = [1_500, 60, 5]
+  const [perCall, calls, callsUntilIdle] = [1_500, rounds(60, 24), 5]
   const cluster = new LoneCluster({ oneShotIdleMs: 10 * callsUntilIdle }).lead()
   for (let call = 0; call < calls; call += 1) {
     for (let n = 0; n < perCall; n += 1) cluster.run(`x${call * perCall + n}`, 1, 'put a A')

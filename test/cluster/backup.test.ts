@@ -173,7 +173,7 @@ describe('client backup', () => {
         const files = ['1.gz', '2.gz', '3.gz'].map((name) => join(directory, name))
         for (const file of files) {
           const before = load.count
-          await waitFor('writes', () => load.count > before + 500)
+          await waitFor('writes', () => load.count > before + rounds(500, 150))
           expect(await done(client(cluster, 'backup', file))).toMatch(
             /^\S+ has \d+ entries as of \S+Z, revision \d+\n$/,
           )
@@ -251,7 +251,7 @@ describe('client backup', () => {
 })
 
 describe('client restore', () => {
-  const COUNT = 10_000
+  const COUNT = rounds(10_000, 4_000)
   let file: string
   let entries: readonly PatchEntry[]
 
@@ -294,18 +294,18 @@ describe('client restore', () => {
       // One at a time, and the write first: after a rejection, the client itself drops calls that have waited long for a session.
       const options = { timeoutMs: 500 }
       for (const call of [() => db.put('k', 1, options), () => db.get('key 000000001', options)]) {
-        const why = /^no program can run until the restore of a backup is completed, 1000 of 10000 entries are there/
+        const why = `^no program can run until the restore of a backup is completed, 1000 of ${COUNT} entries are there`
         await expect(call()).rejects.toMatchObject({
           code: 'overloaded',
           outcome: 'none',
-          message: expect.stringMatching(why),
+          message: expect.stringMatching(new RegExp(why)),
         })
       }
       const other = join(directory, 'other.gz')
       await makeBackup(other, 10)
       const refused = await client(cluster, 'restore', other)
       expect(refused.stderr).toMatch(
-        /^error: Another backup is being restored: 1000 of 10000 entries are there\. Repeat /,
+        new RegExp(`^error: Another backup is being restored: 1000 of ${COUNT} entries are there\\. Repeat `),
       )
       expect(await done(client(cluster, 'restore', '--undo'))).toBe(
         'the restore is undone, and the cluster has no entries\n',

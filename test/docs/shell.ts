@@ -41,6 +41,8 @@ const RUN_ELSEWHERE = [
   /--(tls-ca|ca) /,
   // The tools for measuring start clusters of their own, and run only with `npm run test:all`.
   ...(IS_SHORT ? [/^npm run (bench|perseus|wan)\b/] : []),
+  // `.ci/run` runs the simulator and the explorer itself, and test/sim/sim.test.ts prints a trace.
+  ...(IS_SHORT ? [/^npm run (--silent )?(sim|explore)\b/] : []),
 ]
 
 /**

@@ -7,7 +7,7 @@ import { naiveBuiltins } from './naive-builtins.ts'
 import { randomOperations } from './random-operation.ts'
 import { type RandomCase, randomCases } from './random-tree.ts'
 
-const PROGRAMS = rounds(100_000, 20_000)
+const PROGRAMS = rounds(100_000, 6_000)
 const OPERATIONS = rounds(40_000, 10_000)
 
 /** How the cases ended: a test in which all failed early would prove little. */

@@ -58,8 +58,8 @@ const DOCUMENT = new Map<string, Value>([
 
 describe('a program on encoded lists and maps', () => {
   test.each([
-    ['programs', randomCases(false), rounds(30_000, 5_000)],
-    ['operations', randomOperations, rounds(30_000, 5_000)],
+    ['programs', randomCases(false), rounds(30_000, 2_000)],
+    ['operations', randomOperations, rounds(30_000, 2_000)],
   ] as const)(
     'has the same result as on decoded ones, and costs no more: random %s',
     { timeout: 300_000 },

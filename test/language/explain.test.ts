@@ -5,6 +5,7 @@ import { compile } from '../../lang/program.ts'
 import type { RunResult } from '../../lang/runtime/run.ts'
 import { type Explanation, explain } from '../../lang/tools/explain.ts'
 import type { KeySet } from '../../lang/tools/explain-keys.ts'
+import { rounds } from '../support/rounds.ts'
 import { type Case, counter } from './naive.ts'
 import { viewOf } from './naive-store.ts'
 import type { LaidOut } from './print.ts'
@@ -34,7 +35,7 @@ function judged(
       count += 1
       judge(given, text, explain(text), result)
     }),
-    { numRuns: 300 },
+    { numRuns: rounds(300, 120) },
   )
   return count
 }
@@ -63,14 +64,14 @@ test('no execution writes or shows a key that the explanation rules out', () => 
     }
     if (!reads.computed) for (const key of result.reads.keys()) expect(keysOf(reads, given)).toContain(key)
   })
-  expect(count).toBeGreaterThan(40)
+  expect(count).toBeGreaterThan(rounds(40, 16))
 })
 
 test('no execution costs less than the least', () => {
   const count = judged((given, text, { cost }) => {
     if (cost.least > 0) expect(run(text, given, cost.least - 1)).toBe('exceeded')
   })
-  expect(count).toBeGreaterThan(40)
+  expect(count).toBeGreaterThan(rounds(40, 16))
 })
 
 test('none costs more than the most, where its values cost nothing', () => {

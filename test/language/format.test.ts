@@ -5,6 +5,7 @@ import { scan } from '../../lang/parse/scan.ts'
 import { explain } from '../../lang/tools/explain.ts'
 import { format } from '../../lang/tools/format.ts'
 import { Pieces } from '../../lang/tools/pieces.ts'
+import { rounds } from '../support/rounds.ts'
 import { randomTexts } from './random-text.ts'
 
 /** Without the numbers of tokens, which parentheses and commas change. */
@@ -28,7 +29,7 @@ test('a program that is formatted has the same tree, the same literals and the s
       expect(scan(formatted).literals).toEqual(scan(text).literals)
       expect(commentsOf(formatted)).toEqual(commentsOf(text))
     }),
-    { numRuns: 300 },
+    { numRuns: rounds(300, 60) },
   )
 })
 
@@ -38,7 +39,7 @@ test('what is formatted stays as it is', () => {
       const formatted = format(text)
       expect(format(formatted)).toBe(formatted)
     }),
-    { numRuns: 300 },
+    { numRuns: rounds(300, 60) },
   )
 })
 
@@ -49,7 +50,7 @@ test('texts with the same tokens have the same shape, and so has what is formatt
       if (shape === undefined) return
       expect(explainedShape(format(text))).toBe(shape)
     }),
-    { numRuns: 100 },
+    { numRuns: rounds(100, 20) },
   )
 })
 

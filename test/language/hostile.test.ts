@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { compile, LanguageError, limits } from '../../lang/index.ts'
 import { errorOf } from '../../lang/testing/errors.ts'
 import { Memory } from '../../lang/testing/memory.ts'
+import { rounds } from '../support/rounds.ts'
 import { type Choices, chosen } from './choices.ts'
 import { filled, nests } from './extremes.ts'
 import { changes, mutated } from './mutate.ts'
@@ -111,7 +112,7 @@ describe('nonsense', () => {
   test('is answered, be it any text', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 200 }), (text) => runs(text) && runs(`put "k" "${text}";`)),
-      { numRuns: 500 },
+      { numRuns: rounds(500, 150) },
     )
   })
 
@@ -119,12 +120,12 @@ describe('nonsense', () => {
     const units = chosen((choices) => choices.list(60, () => unit(choices)).join(''))
     fc.assert(
       fc.property(units, (text) => runs(text) && runs(`put "k" "${text}";`) && runs(`/*${text}*/ get "k";`)),
-      { numRuns: 500 },
+      { numRuns: rounds(500, 150) },
     )
     const bytes = fc.uint8Array({ maxLength: 100 }).map((data) => Buffer.from(data))
     fc.assert(
       fc.property(bytes, (data) => runs(data.toString('latin1')) && runs(data.toString('utf8'))),
-      { numRuns: 500 },
+      { numRuns: rounds(500, 150) },
     )
   })
 
@@ -138,7 +139,7 @@ describe('nonsense', () => {
     const soup = fc.array(token, { maxLength: 30 })
     fc.assert(
       fc.property(soup, (tokens) => runs(tokens.join(' ')) && runs(tokens.join(''))),
-      { numRuns: 800 },
+      { numRuns: rounds(800, 200) },
     )
   })
 
@@ -150,7 +151,7 @@ describe('nonsense', () => {
     })
     fc.assert(
       fc.property(changed, (text) => runs(text)),
-      { numRuns: 800 },
+      { numRuns: rounds(800, 200) },
     )
   })
 

@@ -4,6 +4,7 @@ import { TextFault } from '../../lang/errors.ts'
 import { grammar } from '../../lang/parse/grammar.ts'
 import { scan, type TokenKind } from '../../lang/parse/scan.ts'
 import { isWellFormed } from '../../lang/text.ts'
+import { rounds } from '../support/rounds.ts'
 import { type Choices, chosen } from './choices.ts'
 import { randomCases } from './random-tree.ts'
 
@@ -170,6 +171,6 @@ test('every token of a program is one of its kind for the grammar', { timeout: 1
         for (const [token, kind] of tokens) expect([token, kind, isKnown(token, kind)]).toEqual([token, kind, true])
       }
     }),
-    { numRuns: 1_500 },
+    { numRuns: rounds(1_500, 300) },
   )
 })

@@ -15,9 +15,9 @@ import { counter } from './naive.ts'
 import { viewOf } from './naive-store.ts'
 import { type RandomCase, randomCase, randomCases } from './random-tree.ts'
 
-const PRINTED = rounds(2_500, 300)
+const PRINTED = rounds(2_500, 120)
 const DIRECT = rounds(500, 60)
-const PAIRS_EACH = rounds(150, 30)
+const PAIRS_EACH = rounds(150, 12)
 
 /** Of programs in pairs: the grammar of record takes some 100 µs for each token of a wrong text. */
 const SMALL = 18

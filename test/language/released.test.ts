@@ -97,7 +97,7 @@ describe.each(RELEASES)('programs of release $file keep their trees', (release) 
 
   test('random ones', { timeout: 120_000 }, () => {
     let count = 0
-    const numRuns = rounds(300, 100)
+    const numRuns = rounds(300, 50)
     fc.assert(
       fc.property(randomCases(false, 30), ({ tokens }) => {
         if (keepsItsTree(release, renamed(release, tokens.join(' '), mixed))) count += 1
@@ -109,7 +109,7 @@ describe.each(RELEASES)('programs of release $file keep their trees', (release) 
 
   test('those with one change', { timeout: 120_000 }, () => {
     let count = 0
-    const numRuns = rounds(1_000, 300)
+    const numRuns = rounds(1_000, 150)
     const texts = chosen((choices: Choices) => {
       const text = renamed(release, randomCase(choices, false, 12).tokens.join(' '), mixed)
       return mutated(choices, text.split(' '), choices.pick(changes))

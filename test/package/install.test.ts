@@ -190,7 +190,9 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
     const newest = process.env.NEWEST_TSC || compiler
     const check = (tsc: string, ...args: string[]) =>
       succeed(project, [process.execPath, tsc, '--noEmit', '--strict', '--target', 'es2022', ...args])
-    for (const tsc of new Set([compiler, newest])) await check(tsc, '--module', 'node16', 'use.mts', 'use.cts')
+    // The short form of .ci/run runs this test once with each compiler.
+    const compilers = new Set(IS_SHORT ? [newest] : [compiler, newest])
+    for (const tsc of compilers) await check(tsc, '--module', 'node16', 'use.mts', 'use.cts')
     await check(compiler, '--module', 'commonjs', '--moduleResolution', 'node10', '--skipLibCheck', 'use.ts')
   })
 

@@ -14,6 +14,7 @@ import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { checkOnSession } from '../conformance/check-on-session.ts'
 import { readCases } from '../conformance/read-cases.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
+import { rounds } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** `npm run test:database` tests the user's database. Other runs start a PostgreSQL server, and ignore `DECREE_STORE`. */
@@ -76,7 +77,10 @@ describe.each(TARGETS)('on %s,', (_, options) => {
       return () => session.close()
     })
 
-    describe.each([...readCases()])('%s:', (_, cases) => {
+    // The cases differ in their programs, and hardly in their SQL, so a sample is enough for the second set of statements.
+    const stride = options.engine === undefined ? 1 : rounds(1, 8)
+    describe.each([...readCases()])('%s:', (_, all) => {
+      const cases = all.filter((_, index) => index % stride === 0)
       it.each(cases)('$title', (one) => checkOnSession(session, one, { hasGaps: options.revisions !== 1 }))
     })
   })

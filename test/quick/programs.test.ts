@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { agree } from '../language/agree.ts'
 import { randomCases } from '../language/random-tree.ts'
+import { rounds } from '../support/rounds.ts'
 
 test('the interpreter and a naive one agree on random programs', () => {
   let committed = 0
@@ -9,7 +10,7 @@ test('the interpreter and a naive one agree on random programs', () => {
     fc.property(randomCases(false), (given) => {
       if (agree(given) === 'committed') committed += 1
     }),
-    { numRuns: 500 },
+    { numRuns: rounds(500, 200) },
   )
   expect(committed).toBeGreaterThan(50)
 })

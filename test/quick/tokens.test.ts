@@ -4,6 +4,7 @@ import { connect } from '../../client/index.ts'
 import { type Server, startServer } from '../../client/server.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { Load } from '../support/load.ts'
+import { rounds } from '../support/rounds.ts'
 
 let server: Server
 let admin: Admin
@@ -25,14 +26,14 @@ it('calls, locks and watches go on while the token of their connection is replac
   const lock = await db.lock('changing')
   const watch = db.watch('caller 0')[Symbol.asyncIterator]()
   const load = new Load(db)
-  for (let n = 1; n <= 10; n += 1) {
+  for (let n = 1; n <= rounds(10, 4); n += 1) {
     secret = (await admin.tokens.add({ name: `app-${n}`, ...rights })).secret
     // A refusal makes the client ask for the token. Otherwise it does so every few seconds.
     await expect(db.get('secret/key')).rejects.toMatchObject({ code: 'not_allowed' })
     await admin.tokens.revoke(`app-${n - 1}`)
     // The watches still use the call of the token before.
     for await (const { changes } of db.watch('caller 1')) if (changes.length > 0) break
-    await load.progress(200)
+    await load.progress(rounds(200, 50))
   }
   await load.verify()
   const last = await db.get('caller 0')

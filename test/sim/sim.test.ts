@@ -33,7 +33,7 @@ function simulate(directory: string, options: readonly string[]): Promise<Ended>
 
 describe('a simulated cluster', () => {
   it.each(['3', '5'])('of %s nodes lives the same life in every process that runs its seed', async (nodes) => {
-    const seeds = rounds(5, 2)
+    const seeds = rounds(5, 1)
     const options = ['--nodes', nodes, '--seeds', String(seeds), '--hashes']
     const [one, other] = await Promise.all([simulate(BUILD, options), simulate(BUILD, options)])
     expect(one.status).toBe(0)

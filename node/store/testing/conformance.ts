@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe } from 'vitest'
 import type { Value } from '../../../lang/index.ts'
+import { IS_SHORT } from '../../../test/support/rounds.ts'
 import type { Ballot, Config, Decree, Write } from '../../core/index.ts'
 import {
   createMemoryDisk,
@@ -94,7 +95,7 @@ export interface StoreFixture {
 
 type Kind = readonly [name: string, place: () => StoreFixture | Promise<StoreFixture>]
 
-let kinds: readonly Kind[] = [
+const KINDS: readonly Kind[] = [
   [
     'memory',
     () => {
@@ -123,6 +124,11 @@ let kinds: readonly Kind[] = [
       }),
   ],
 ]
+
+/** The short form omits these. The other kinds still cover both backends, a reopening from the log and one from a checkpoint. */
+const LONG_ONLY = ['memory, read again from its log', 'lmdb']
+
+let kinds = KINDS.filter(([name]) => !(IS_SHORT && LONG_ONLY.includes(name)))
 
 function directoryPlace(options: Partial<LmdbStoreOptions>): StoreFixture {
   const directory = mkdtempSync(join(tmpdir(), 'decree-store-'))

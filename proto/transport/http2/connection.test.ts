@@ -3,6 +3,7 @@ import { Duplex } from 'node:stream'
 import { status } from '@grpc/grpc-js'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { rounds } from '../../../test/support/rounds.ts'
 import { nextTurn } from '../../util/timers.ts'
 import { Http2Connection } from './connection.ts'
 import {
@@ -209,7 +210,7 @@ describe("a server's end of a connection", () => {
         await receive()
         expect(events.filter((event) => event === 'closed')).toHaveLength(streams.length)
       }),
-      { numRuns: 1_000 },
+      { numRuns: rounds(1_000, 200) },
     )
   })
 })
