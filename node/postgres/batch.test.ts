@@ -26,10 +26,10 @@ it('sends the keys, entries and sessions of a large batch in messages that Cockr
     keys,
     deadlineMs: Number.POSITIVE_INFINITY,
     failed: () => undefined,
-    change: ({ layers: { building } }) => {
-      for (const key of keys) building.entries.set(key, { revision: REVISIONS, version: 0, value: 1 })
+    change: ({ layers }) => {
+      for (const key of keys) layers.put(key, { revision: REVISIONS, version: 0, value: 1 })
       const results = new Map([[1, new Uint8Array(2_000_000)]])
-      for (const id of sessions) building.sessions.set(id, { dropped: false, acked: 1, results })
+      for (const id of sessions) layers.building.sessions.set(id, { dropped: false, acked: 1, results, bytes: 0 })
     },
   }
   await transact(connection, [], [task], { mayWrite: true, inTurn: false, ended: 0, nowMs: 0, committing: succeed })

@@ -163,11 +163,12 @@ describe('the lock', () => {
     const source = ts.transpile(block?.text.replace(/^import .*/, '') ?? '', { target: ts.ScriptTarget.ES2022 })
     const waitForRelease = new Function(`${source}; return waitForRelease`)()
     const holder = await lock('early release', 0)
-    const { value, revision } = await run('lock', { name: 'early release', owner: 'waiter', ms: LONG_MS }, 1)
-    const { place, ahead } = value as { place: string; ahead: Value }
+    const taken = await run('lock', { name: 'early release', owner: 'waiter', ms: LONG_MS }, 1)
+    if (taken.status !== 'committed') throw new Error('the lock program was aborted')
+    const { place, ahead } = taken.value as { place: string; ahead: Value }
     expect(ahead).toEqual([[holder.place, 'worker 0']])
     await valueFrom('unlock', { place: holder.place })
-    await waitForRelease(callers[1], holder.place, revision)
+    await waitForRelease(callers[1], holder.place, taken.revision)
     expect(await valueFrom('renew', { place, ms: LONG_MS }, 1)).toEqual([])
   })
 
