@@ -12,7 +12,7 @@ export interface CallContext {
   /** What is known of a key, as a map; null if it does not exist. */
   entry(key: string, at: number): Value
   /** The keys that a key owns. */
-  keysOwnedBy(key: string, at: number): readonly string[]
+  keysOwnedBy(key: string, at: number, page?: OwnedPage): readonly string[]
 }
 
 /** A built-in function. */
@@ -34,4 +34,10 @@ export interface Builtin {
    * `call` never returns an argument.
    */
   readonly change?: (args: readonly Value[], context: CallContext, at: number) => Value
+}
+
+/** Selects the first `limit` keys of an owner that sort after the key `after`. */
+export interface OwnedPage {
+  readonly after: string
+  readonly limit: number
 }

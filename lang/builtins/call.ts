@@ -3,7 +3,7 @@ import { keyProblem } from '../keys.ts'
 import { limits } from '../limits.ts'
 import { opened, type Value } from '../value.ts'
 import { equalValues, isList, isMap, spendBytes, typeName } from '../values.ts'
-import type { Builtin, CallContext } from './builtin.ts'
+import type { Builtin, CallContext, OwnedPage } from './builtin.ts'
 import { entriesWeight, Meter } from './weights.ts'
 
 /** One call of a built-in function: the context, and checks with uniform error messages. */
@@ -68,8 +68,8 @@ export class Call {
   }
 
   /** See `CallContext`. */
-  owned(key: Value): Value {
-    return this.context.keysOwnedBy(this.#key(key), this.#at)
+  owned(key: Value, page?: OwnedPage): Value {
+    return this.context.keysOwnedBy(this.#key(key), this.#at, page)
   }
 
   #key(value: Value): string {

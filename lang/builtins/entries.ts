@@ -6,6 +6,15 @@ const entry = define(
   ([key = null], call) => call.entry(key),
 )
 
-const owned = define('owned(key)', 'a list of the keys that a key owns', ([key = null], call) => call.owned(key))
+const owned = define(
+  'owned(key, after?, limit?)',
+  'a list of the keys that a key owns, or the first ones after another key',
+  ([key = null, after = null, limit = null], call) => {
+    if (after === null && limit === null) return call.owned(key)
+    const most = limit === null ? Number.POSITIVE_INFINITY : Number(call.int(limit, 'limit'))
+    if (most < 0) throw call.invalid(`limit must not be negative, but is ${limit}`)
+    return call.owned(key, { after: call.string(after ?? '', 'after'), limit: most })
+  },
+)
 
 export const entries = [entry, owned]

@@ -1,7 +1,6 @@
 import type { Expression, Scan } from '../ast.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { checkedKey, later, prefixProblem } from '../keys.ts'
-import { limits } from '../limits.ts'
 import type { Frame } from '../runtime/frame.ts'
 import type { ScanRange } from '../runtime/run.ts'
 import type { Value } from '../value.ts'
@@ -13,10 +12,11 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
   const range = compileRange(scan, compile)
   return (frame) => {
     const [keys, most] = range(frame)
-    if (most !== null && most > limits.scanEntriesMax) throw tooMany(`${most} entries`, most, scan.limit?.at ?? at)
+    const bound = frame.scanEntriesMax
+    if (most !== null && most > bound) throw tooMany(`${most} entries`, most, bound, scan.limit?.at ?? at)
     frame.step(at)
-    const entries = frame.scan(keys, most ?? limits.scanEntriesMax + 1, at)
-    if (entries.length > limits.scanEntriesMax) throw tooMany(`${entries.length} entries or more`, entries.length, at)
+    const entries = frame.scan(keys, most ?? bound + 1, at)
+    if (entries.length > bound) throw tooMany(`${entries.length} entries or more`, entries.length, bound, at)
     return entries
   }
 }
@@ -73,7 +73,7 @@ function countOf(value: Value, at: number): number {
   return Number(value)
 }
 
-function tooMany(entries: string, asked: number, at: number): TokenError {
-  const advice = `; read them in parts by limit ${limits.scanEntriesMax}, and go on behind the last key by after`
-  return exceeded('scanEntriesMax', `a scan of ${entries}`, asked, at, { advice })
+function tooMany(entries: string, asked: number, bound: number, at: number): TokenError {
+  const advice = `; read them in parts by limit ${bound}, and go on behind the last key by after`
+  return exceeded('scanEntriesMax', `a scan of ${entries}`, asked, at, { bound, advice })
 }

@@ -1,4 +1,4 @@
-import type { CallContext } from '../builtins/builtin.ts'
+import type { CallContext, OwnedPage } from '../builtins/builtin.ts'
 import type { Facts } from '../compile/check.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { endOfScan, HIDDEN_OWNER, later } from '../keys.ts'
@@ -24,6 +24,7 @@ export class Frame implements CallContext {
   /** Contains every parameter that the text uses. */
   readonly parameters: ReadonlyMap<string, Value>
   readonly nowMs: number
+  readonly scanEntriesMax: number
   readonly writes = new Map<string, Written>()
   /** Undefined if the program has no `delete scan`. */
   readonly nullJoins: NullJoins | undefined
@@ -46,6 +47,8 @@ export class Frame implements CallContext {
   #ownership: Ownership | undefined = undefined
   /** The sorted keys of `writes`; undefined until a scan needs them. May contain keys that `writes` has lost. */
   #ownKeys: OwnKeys | undefined = undefined
+  /** The shared owners whose keys are known to be writable; undefined until there is one. */
+  #writableOwners: Set<string> | undefined = undefined
   readonly #costMax: number
   readonly #ownedMax: number
   readonly #onProgress: (() => void) | undefined
@@ -73,6 +76,7 @@ export class Frame implements CallContext {
     this.#ownedMax = options.ownedMax ?? Number.POSITIVE_INFINITY
     this.#view = view
     this.nowMs = options.nowMs ?? 0
+    this.scanEntriesMax = options.scanEntriesMax ?? limits.scanEntriesMax
     this.#uuid = options.uuid
     this.#guard = options.guard
     this.#costMax = options.costMax ?? limits.costMax
@@ -197,18 +201,57 @@ export class Frame implements CallContext {
   }
 
   /** The keys that it owns, in order, without those that the program may not read. */
-  keysOwnedBy(key: string, at: number): readonly string[] {
+  keysOwnedBy(key: string, at: number, page?: OwnedPage): readonly string[] {
     this.#entry(key, at)
+    const guard = this.#guard
+    if (guard?.isSharedOwner?.(key) === true) this.#checkOwned(key, guard, 'read', at)
+    if (page !== undefined) return this.#pageOwnedBy(key, page)
     const owned = new Set<string>()
-    for (const each of this.#ownedBy(key)) if (this.#guard?.mayRead(each) !== false) owned.add(each)
+    for (const each of this.#ownedBy(key)) if (guard?.mayRead(each) !== false) owned.add(each)
     return [...owned].sort(compareKeys)
   }
 
+  /** Looks at the names of all keys of the owner, but reads only the entries of the page. */
+  #pageOwnedBy(owner: string, { after, limit }: OwnedPage): readonly string[] {
+    const later: string[] = []
+    for (const key of this.#ownershipOf(owner)?.candidates(owner) ?? NONE) {
+      this.#count(costs.step)
+      if (compareKeys(key, after) > 0 && this.#guard?.mayRead(key) !== false) later.push(key)
+    }
+    const page: string[] = []
+    for (const key of later.sort(compareKeys)) {
+      if (page.length >= limit) break
+      if (key !== page.at(-1) && this.#ownerOf(key) === owner) page.push(key)
+    }
+    return page
+  }
+
+  /** Throws a TokenError unless the program has the right to all keys of the owner. The message must not name such a key. */
+  #checkOwned(owner: string, guard: Guard, right: 'read' | 'write', at: number): void {
+    for (const key of this.#ownershipOf(owner)?.candidates(owner) ?? NONE) {
+      this.#count(costs.step)
+      if ((right === 'read' ? guard.mayRead(key) : guard.mayWrite(key)) || this.#ownerOf(key) !== owner) continue
+      throw new TokenError('not_allowed', `the access token may not ${right} all keys of ${JSON.stringify(owner)}`, at)
+    }
+  }
+
+  /** One check for each owner suffices, because the program can only add keys that it may write. */
+  #checkOwnedWritable(owner: string, guard: Guard, at: number): void {
+    this.#writableOwners ??= new Set()
+    if (!this.#writableOwners.has(owner)) this.#checkOwned(owner, guard, 'write', at)
+    this.#writableOwners.add(owner)
+  }
+
   #ownedBy(owner: string): Iterable<string> {
-    if (this.#view.owned === undefined && this.#ownership === undefined) return NONE
-    if (this.deferred?.has(owner) === true) return NONE
+    return this.#ownershipOf(owner)?.of(owner) ?? NONE
+  }
+
+  /** Undefined if the owner certainly has no keys. */
+  #ownershipOf(owner: string): Ownership | undefined {
+    if (this.#view.owned === undefined && this.#ownership === undefined) return undefined
+    if (this.deferred?.has(owner) === true) return undefined
     this.#ownership ??= new Ownership(this.#view, this.#ownerOf)
-    return this.#ownership.of(owner)
+    return this.#ownership
   }
 
   /** Counts what it costs to look at a key that may be owned. */
@@ -220,11 +263,14 @@ export class Frame implements CallContext {
   /** Writes a value; null deletes the key, and with it those that it owns. */
   put(key: string, value: Value, at: number, lifetime: Lifetime = null): void {
     this.#at = at
-    if (this.#guard !== undefined) checkWrite(this.#guard, key, at)
+    const guard = this.#guard
+    if (guard !== undefined) checkWrite(guard, key, at)
+    if (value === null && guard?.isSharedOwner?.(key) === true) this.#checkOwnedWritable(key, guard, at)
     if (value !== null && this.deferred?.has(key) === true) throw recreatedTooSoon(key, at)
     if (typeof lifetime === 'object' && lifetime !== null && value !== null) {
-      // What an owner owns makes it dearer to delete.
-      if (this.#guard !== undefined) checkWrite(this.#guard, lifetime.owner, lifetime.at)
+      if (guard?.isSharedOwner?.(lifetime.owner) === true) this.#checkOwnedWritable(lifetime.owner, guard, lifetime.at)
+      // Each key makes its owner more expensive to delete.
+      else if (guard !== undefined) checkWrite(guard, lifetime.owner, lifetime.at)
       this.#ownership ??= new Ownership(this.#view, this.#ownerOf)
       this.#ownership.add(lifetime.owner, this.#entry(lifetime.owner, lifetime.at), key, lifetime.at)
     }

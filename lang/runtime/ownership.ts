@@ -35,9 +35,13 @@ export class Ownership {
 
   /** The keys that it owns now, read lazily, because there may be very many. Some may come twice. */
   *of(owner: string): Iterable<string> {
-    for (const keys of [this.#view.owned?.(owner) ?? [], this.#given.get(owner) ?? []]) {
-      for (const key of keys) if (this.#ownerOf(key) === owner) yield key
-    }
+    for (const key of this.candidates(owner)) if (this.#ownerOf(key) === owner) yield key
+  }
+
+  /** Like `of`, but without reading any entry, so the result may include keys that the owner has lost. */
+  *candidates(owner: string): Iterable<string> {
+    yield* this.#view.owned?.(owner) ?? []
+    yield* this.#given.get(owner) ?? []
   }
 }
 

@@ -71,6 +71,12 @@ export interface Guard {
   mayScan(prefix: string): boolean
   /** Whether it may put and delete this key. */
   mayWrite(key: string): boolean
+  /**
+   * Whether the rights to the keys that this key owns decide how it may be used as an owner. Giving it another key needs the
+   * right to write all of its keys instead of the right to write the owner. Deleting it needs both, and listing its keys needs the
+   * right to read all of them. Default: false.
+   */
+  isSharedOwner?(key: string): boolean
   /** Prefixes of the keys that it may learn the state of, for the message when it scans others. */
   readonly readable?: readonly string[]
 }
@@ -80,6 +86,8 @@ export interface RunOptions {
   readonly guard?: Guard
   /** The cost at which the program is stopped. Default: `limits.costMax`. */
   readonly costMax?: number
+  /** The maximum number of entries of one scan. Default: `limits.scanEntriesMax`. */
+  readonly scanEntriesMax?: number
   /**
    * The number of owned keys that the program may delete with their owners; it can be Infinity. If the program exceeds this or
    * another limit after deleting owned keys, it runs again and leaves the keys of large owners to the caller

@@ -7,6 +7,8 @@ export interface Caller {
   readonly secret: string
   /** See `hashOfSecret`; in base64url. Empty: there was no token. */
   readonly hash: string
+  /** Set if the request comes from the etcd port of a node. See `etcd-guard.ts`. */
+  readonly isEtcd?: true
 }
 
 /** A request over the network without a token. */
@@ -18,7 +20,8 @@ const KNOWN_MAX = 1_000
 /** By their secrets, so that not every request needs to have its token hashed. */
 const KNOWN = new Map<string, Caller>()
 
-export function callerWith(secret: string): Caller {
+export function callerWith(secret: string, isEtcd = false): Caller {
+  if (isEtcd) return { ...callerWith(secret), isEtcd }
   if (secret === '') return ANONYMOUS
   let caller = KNOWN.get(secret)
   if (caller === undefined) {
@@ -31,10 +34,16 @@ export function callerWith(secret: string): Caller {
 
 const BEARER = /^Bearer +(\S+) *$/i
 
+interface CallMetadata {
+  get(name: string): readonly (string | Buffer)[]
+  /** This is not a header, so a call over the network cannot set it. */
+  readonly isEtcd?: boolean
+}
+
 /** The caller of a gRPC call, by its header `authorization: Bearer SECRET`. */
-export function callerOf(metadata: { get(name: string): readonly (string | Buffer)[] }): Caller {
+export function callerOf(metadata: CallMetadata): Caller {
   const [header = ''] = metadata.get('authorization')
-  return callerWith(BEARER.exec(String(header))?.[1] ?? '')
+  return callerWith(BEARER.exec(String(header))?.[1] ?? '', metadata.isEtcd)
 }
 
 /** What the node knows of the sender of a valid token. */

@@ -35,6 +35,8 @@ export interface TokenGuard extends Guard {
   readonly canWrite: boolean
   /** Equal for equal rights. */
   readonly rights: string
+  /** Replaces this guard for programs that manage leases. Only callers from the etcd port have it. */
+  readonly forLeases?: Guard
 }
 
 /** What limits a program that runs for the holder; undefined: nothing does. */

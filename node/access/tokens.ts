@@ -1,4 +1,6 @@
 import { type Opened, opened, type Value } from '../../lang/value.ts'
+import type { Caller } from './caller.ts'
+import { etcdGuardOf } from './etcd-guard.ts'
 import { guardOf, type Token, type TokenGuard } from './token.ts'
 
 /** The key of the entry with all access tokens. Programs cannot name it, because it begins with U+0000. */
@@ -13,15 +15,20 @@ export interface KnownToken extends Token {
 export class Tokens {
   readonly all: readonly KnownToken[]
   readonly #byHash: ReadonlyMap<string, KnownToken>
+  /** The same tokens with their guards for the etcd port. */
+  readonly #forEtcd: ReadonlyMap<string, KnownToken>
 
   constructor(tokens: readonly Token[]) {
     this.all = tokens.map((token) => ({ ...token, guard: guardOf(token) }))
     this.#byHash = new Map(this.all.map((token) => [token.hash, token]))
+    this.#forEtcd = new Map(
+      this.all.map((token) => [token.hash, { ...token, guard: token.guard && etcdGuardOf(token.guard) }]),
+    )
   }
 
-  /** Undefined if there is no such token. It may have expired. */
-  withHash(hash: string): KnownToken | undefined {
-    return this.#byHash.get(hash)
+  /** The caller's token, with the guard that applies to the caller. Undefined if there is no such token. It may have expired. */
+  of({ hash, isEtcd }: Caller): KnownToken | undefined {
+    return (isEtcd ? this.#forEtcd : this.#byHash).get(hash)
   }
 
   /** Reads the value of the entry. Throws an Error if it is malformed. */

@@ -137,7 +137,7 @@ export class Gate {
     const { caller } = call
     const holder = this.#gatekeeper?.holderOf(caller) ?? null
     if (holder !== null) return enter(holder)
-    if (caller === ANONYMOUS) return call.refuse(NO_TOKEN)
+    if (caller.hash === '') return call.refuse(NO_TOKEN)
     if (performance.now() >= untilMs) return call.refuse(this.#gatekeeper?.leader === null ? CUT_OFF : NOT_VALID)
     setTimeout(() => this.#admit(call, untilMs, enter), LOOK_MS)
   }
@@ -176,7 +176,7 @@ export class Gate {
       const known = holders.get(caller.hash)
       const holder = known === undefined ? gatekeeper.holderOf(caller) : known
       holders.set(caller.hash, holder)
-      if (holder === null) call.refuse(caller === ANONYMOUS ? NO_TOKEN : NOT_VALID)
+      if (holder === null) call.refuse(caller.hash === '' ? NO_TOKEN : NOT_VALID)
       else if (call.isStream && holder.guard?.rights !== enteredAs.guard?.rights) call.refuse(CHANGED)
     }
   }

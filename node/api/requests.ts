@@ -51,6 +51,7 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
   let textAt: number | null = null
   let count = 0
   let omitsReads = false
+  let managesLeases = false
   while (reader.pos < end) {
     const tag = reader.uint32()
     if (tag === ProgramTag.parameters) {
@@ -62,10 +63,11 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
     }
     if (tag === ProgramTag.text) textAt = reader.leave(end)
     else if (tag === ProgramTag.omitReads) omitsReads = reader.bool()
+    else if (tag === ProgramTag.managesLeases) managesLeases = reader.bool()
     else reader.pass(tag, end)
   }
   reader.ends(end)
-  return programCall(textAt === null ? '' : stringAt(reader, textAt), parameters, omitsReads)
+  return programCall(textAt === null ? '' : stringAt(reader, textAt), parameters, omitsReads, managesLeases)
 }
 
 function readParameter(reader: WireReader, end: number, values: ValueReader, parameters: Map<string, Value>): void {

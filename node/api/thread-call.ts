@@ -12,7 +12,7 @@ const UNASKED_BYTES_MAX = 64 * 1024
 
 /** The node's end of a `ThreadCall`. */
 export class ServedThreadCall extends PausableCall implements StreamCall {
-  readonly metadata: Metadata = new Metadata()
+  readonly metadata: Metadata
   readonly path: string
   readonly #port: ThreadCall['port']
   /** For each frame about which the client is being asked. */
@@ -20,8 +20,9 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
   readonly #unaskedBytesMax: number
   #unaskedBytes = 0
 
-  constructor({ method, token, port }: ThreadCall) {
+  constructor({ method, token, port, isEtcd = false }: ThreadCall) {
     super()
+    this.metadata = Object.assign(new Metadata(), { isEtcd })
     if (token !== '') this.metadata.set('authorization', `Bearer ${token}`)
     this.path = StoreService[method].path
     this.#port = port

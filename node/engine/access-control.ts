@@ -43,12 +43,12 @@ export class AccessControl {
   }
 
   /** See `Gatekeeper`. `nowMs`: ms since 1970. */
-  holderOf({ hash }: Caller, config: Config | null, nowMs: number): Holder | null {
+  holderOf(caller: Caller, config: Config | null, nowMs: number): Holder | null {
     const tokens = this.#wasSecured === null ? this.#latestTokens() : this.#tokens
     if (tokens === null) return this.#wasSecured === true ? null : ANYBODY
-    const token = tokens.withHash(hash)
+    const token = tokens.of(caller)
     if (token !== undefined) return isValid(token, () => nowMs) ? token : null
-    const address = this.localAdmin(hash, config)
+    const address = this.localAdmin(caller.hash, config)
     return address === null ? null : { name: `data directory of ${address}`, isAdmin: true, guard: undefined }
   }
 

@@ -26,7 +26,7 @@ export function admission(
   rules: AccessRules,
 ): TokenGuard | Failure | undefined {
   if (tokens === null || caller === undefined) return undefined
-  const token = tokens.withHash(caller.hash)
+  const token = tokens.of(caller)
   if (token !== undefined && isValid(token, rules.timeMs)) return token.guard
   if (rules.isLocalAdmin(caller)) return undefined
   return caller.hash === '' ? NO_TOKEN : NOT_VALID

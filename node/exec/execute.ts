@@ -1,4 +1,4 @@
-import type { Guard, Program, RunOptions, Value, Written } from '../../lang/index.ts'
+import { type Guard, limits, type Program, type RunOptions, type Value, type Written } from '../../lang/index.ts'
 import type { TokenGuard } from '../access/index.ts'
 import { isOfKind, sessionName } from '../codec/session-name.ts'
 import { withTraits } from '../store/index.ts'
@@ -43,13 +43,15 @@ export function execute(term: Term, work: Work, nowMs: number, context: Executio
     case 'outcome':
       if (!mayRecord) return outcomeUnrecorded(term, request, kind.number, respond, context)
       return outcome(term, request, kind.number, respond, context)
-    case 'program':
+    case 'program': {
       if (program === null) throw new Error('a program was not compiled before its execution')
+      const programGuard = (kind.managesLeases === true ? guard?.forLeases : undefined) ?? guard
       if (program.canWrite && mayRecord) {
-        return write(term, request, kind, program, guard, respond, context)
+        return write(term, request, kind, program, programGuard, respond, context)
       }
       if (program.canWrite && hasEnded(term, request, respond, context)) return true
-      return read(term, request, kind, program, guard, respond, context)
+      return read(term, request, kind, program, programGuard, respond, context)
+    }
     default:
       return kind satisfies never
   }
@@ -113,7 +115,7 @@ function write(
   const { session, number } = request
   if (isAnsweredByRecord(term, session, number, respond, context)) return true
   if (isRefused(refusalByRestore(term), term, respond)) return true
-  const ran = runCall(term, call, program, guard, context)
+  const ran = runCall(term, request, call, program, guard, context)
   if (program.usesExpiry) {
     const refusal = refusalOfEntries(ran.writes.values(), term.layers.view, context.memberBelow)
     if (isRefused(refusal, term, respond)) return true
@@ -142,7 +144,7 @@ function withMarks(ran: Ran, layers: Layers, { batchBytesMax }: ExecutorOptions)
 
 function read(
   term: Term,
-  { backing }: Request,
+  request: Request,
   call: ProgramCall,
   program: Program,
   guard: Guard | undefined,
@@ -151,8 +153,9 @@ function read(
 ): boolean {
   if (isRefused(refusalByRestore(term), term, respond)) return true
   const { layers, established } = term
+  const { backing } = request
   layers.beginRead()
-  const { result } = runCall(term, call, program, guard, context)
+  const { result } = runCall(term, request, call, program, guard, context)
   // Before the term is established, a decree that an earlier leader proposed may be missing. And with a fast disk, all callers of a slot
   // should go on together, because their next requests then share messages and a slot again.
   const awaited = established && context.isStorageSlow() ? layers.seen : layers.unsettled
@@ -190,6 +193,7 @@ function refuse(term: Term, request: Request, why: string, respond: Respond, con
 /** Runs a program with the time and random values that it may use. The decree gets a time that is not before any `now()` in it. */
 function runCall(
   { layers }: Term,
+  { caller }: Request,
   call: ProgramCall,
   program: Program,
   guard: Guard | undefined,
@@ -205,6 +209,10 @@ function runCall(
   }
   if (context.keepAlive !== undefined) given.onProgress = context.keepAlive
   if (costMax !== undefined) given.costMax = costMax
+  if (caller?.isEtcd) {
+    given.costMax = options.etcdCostMax
+    given.scanEntriesMax = limits.elementsMax
+  }
   if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))
     given.ownedMax = options.programOwnedMax
   if (guard !== undefined) {

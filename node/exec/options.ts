@@ -8,6 +8,11 @@ export interface ExecutorOptions {
   /** Cost at which a program is stopped. Default undefined: the limit of the language. */
   readonly costMax: number | undefined
   /**
+   * The same for programs from the etcd port, because etcd deletes a range or a lease of any size in one revision. Default
+   * 1,500,000: enough to count and delete about as many small keys as fit into a decree.
+   */
+  readonly etcdCostMax: number
+  /**
    * Maximum size of a batch's encoded body. Default 3.75 MiB: the whole decree then stays below
    * `LIMITS.decreeBytesMax`, and there is room for the largest patch of one transaction (3.5 MiB) with its result.
    */
@@ -90,6 +95,7 @@ export interface ExecutorOptions {
 
 export const DEFAULT_EXECUTOR_OPTIONS: ExecutorOptions = {
   costMax: undefined,
+  etcdCostMax: 1_500_000,
   batchBytesMax: LIMITS.decreeBytesMax - 256 * KiB,
   batchRowsMax: 10_000,
   nearBatchBytes: 1 * MiB,

@@ -32,9 +32,17 @@ export interface ProgramCall {
   readonly parameters: ReadonlyMap<string, Value>
   /** Whether the result leaves `reads` empty. Default: false. */
   readonly omitsReads?: boolean
+  /** Whether the program asks for the guard `TokenGuard.forLeases`. Default: false. */
+  readonly managesLeases?: boolean
 }
 
-export function programCall(text: string, parameters: ProgramCall['parameters'], omitsReads: boolean): ProgramCall {
+export function programCall(
+  text: string,
+  parameters: ProgramCall['parameters'],
+  omitsReads: boolean,
+  managesLeases: boolean,
+): ProgramCall {
+  if (managesLeases) return { type: 'program', text, parameters, omitsReads, managesLeases }
   return omitsReads ? { type: 'program', text, parameters, omitsReads } : { type: 'program', text, parameters }
 }
 

@@ -45,7 +45,8 @@ export function encodePassed(id: number, request: Request, nowMs: number, backin
   return encodedBy((writer) => {
     const passed = writer.uint32(ForwardFrameTag.requests).fork()
     const { node = '', promised } = backing ?? {}
-    ForwardedRequest.encode({ id, session, acked, request: undefined, lane, token, node, promised }, passed)
+    const fromEtcd = request.caller?.isEtcd
+    ForwardedRequest.encode({ id, session, acked, request: undefined, lane, token, node, promised, fromEtcd }, passed)
     WireRequest.encode({ number, timeoutMs, kind: encodeKind(kind) }, writer.uint32(ForwardedRequestTag.request).fork())
     if (kind.type === 'program') writeProgram(writer, kind)
     writer.join().join()
@@ -54,7 +55,7 @@ export function encodePassed(id: number, request: Request, nowMs: number, backin
 
 /** Throws a ProtocolError with one sentence if the request violates the protocol. */
 export function decodePassed(
-  { session, lane, acked, request, token, node, promised }: ForwardedRequest,
+  { session, lane, acked, request, token, node, promised, fromEtcd }: ForwardedRequest,
   nowMs: number,
 ): Request {
   if (request === undefined) throw new ProtocolError('What was passed on is no request.')
@@ -63,7 +64,7 @@ export function decodePassed(
     number: request.number,
     acked,
     deadlineMs: nowMs + timeoutMs(request.timeoutMs),
-    caller: callerWith(token),
+    caller: callerWith(token, fromEtcd),
     ...(node !== '' && { backing: { node: decodeNodeId(node), promised: decodeBallot(promised) } }),
     kind: decodeKind(request),
   }
@@ -133,7 +134,7 @@ function encodeKind(kind: Request['kind']): WireRequest['kind'] {
   return kind.type === 'outcome' ? { $case: 'outcome', value: { number: kind.number } } : undefined
 }
 
-function writeProgram(writer: BinaryWriter, { text, parameters, omitsReads }: ProgramCall): void {
+function writeProgram(writer: BinaryWriter, { text, parameters, omitsReads, managesLeases }: ProgramCall): void {
   writer.uint32(RequestTag.program).fork().uint32(ProgramTag.text).string(text)
   for (const [name, value] of parameters) {
     writer.uint32(ProgramTag.parameters).fork()
@@ -141,13 +142,19 @@ function writeProgram(writer: BinaryWriter, { text, parameters, omitsReads }: Pr
     writer.join()
   }
   if (omitsReads === true) writer.uint32(ProgramTag.omitReads).bool(true)
+  if (managesLeases === true) writer.uint32(ProgramTag.managesLeases).bool(true)
   writer.join()
 }
 
 function decodeKind({ kind }: WireRequest): Request['kind'] {
   switch (kind?.$case) {
     case 'program':
-      return programCall(kind.value.text, decodeParameters(kind.value), kind.value.omitReads === true)
+      return programCall(
+        kind.value.text,
+        decodeParameters(kind.value),
+        kind.value.omitReads === true,
+        kind.value.managesLeases === true,
+      )
     case 'open':
       return { type: 'open' }
     case 'outcome':

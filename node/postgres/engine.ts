@@ -170,9 +170,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   /** For metrics: an engine never lags. */
   readonly lagSlots = 0
 
-  holderOf({ hash }: Caller): Holder | null {
+  holderOf(caller: Caller): Holder | null {
     if (this.#tokens === null) return ANYBODY
-    const token = this.#tokens.withHash(hash)
+    const token = this.#tokens.of(caller)
     return token !== undefined && isValid(token, Date.now) ? token : null
   }
 

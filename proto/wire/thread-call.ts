@@ -9,6 +9,8 @@ export interface ThreadCall {
   readonly method: 'session' | 'watch'
   /** The access token; empty: none. */
   readonly token: string
+  /** Whether the call comes from the etcd port, whose programs have higher limits and may use leases. Default: false. */
+  readonly isEtcd?: boolean
   readonly port: MessagePort
 }
 

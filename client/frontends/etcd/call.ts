@@ -45,16 +45,22 @@ type Serve<Method> = Method extends {
     : (call: Call, request: Request) => Promise<Response>
   : never
 
-/** Runs a program. Its result has `reads` only on request. Rejects with a `DecreeError` or an `EtcdError`. */
+/**
+ * Runs a program. Its result has `reads` only on request. Rejects with a `DecreeError` or an `EtcdError`.
+ *
+ * With `managesLeases`, the program may write and scan the keys of leases regardless of the token's prefixes. Never set it for a
+ * program that writes a key which the client has named.
+ */
 export async function run(
   call: Call,
   text: string,
   parameters: Parameters = {},
-  { reads = false } = {},
+  { reads = false, managesLeases = false } = {},
 ): Promise<ProgramResult> {
   const { timeoutMs, signal } = call
+  const program = { ...encodeProgram(text, parameters, !reads), managesLeases: managesLeases || undefined }
   const answer = await withSession(call, ({ session }) =>
-    session.execute(encodeProgram(text, parameters, !reads), mayWrite(text), { timeoutMs, signal }),
+    session.execute(program, mayWrite(text), { timeoutMs, signal }),
   )
   if (call.needsExactState && !stateOf(answer).isExact) throw compacted()
   return answer

@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer'
+import { isLease, LEASES } from '../../../proto/wire/etcd-leases.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { formatValue } from '../../json/value.ts'
 import { asBytes, asString } from '../../wire/parts.ts'
@@ -56,8 +57,7 @@ export function valueBytes(value: WireValue | undefined): Buffer {
 
 // A lease is a key that expires and owns the keys that were put with it. Its value is its time to live in seconds.
 
-/** The beginning of the keys of leases. Clients of etcd do not see them. */
-export const LEASES = 'etcd/lease/'
+export { LEASES }
 
 /** The key of the lease with this id. */
 export function leaseKey(id: bigint): string {
@@ -66,6 +66,5 @@ export function leaseKey(id: bigint): string {
 
 /** The id of the lease with this key; 0: it is none. */
 export function leaseId(key: string): bigint {
-  const digits = key.startsWith(LEASES) ? key.slice(LEASES.length) : ''
-  return /^[0-9a-f]{16}$/.test(digits) ? BigInt.asIntN(64, BigInt(`0x${digits}`)) : 0n
+  return isLease(key) ? BigInt.asIntN(64, BigInt(`0x${key.slice(LEASES.length)}`)) : 0n
 }

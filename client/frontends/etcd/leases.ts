@@ -1,9 +1,12 @@
 import { randomBytes } from 'node:crypto'
 import { TTL_MS_MAX } from '../../../lang/runtime/ttl.ts'
 import type { LeaseDefinition } from '../../../proto/gen/etcd.ts'
+import { isLease } from '../../../proto/wire/etcd-leases.ts'
+import { DecreeError } from '../../errors.ts'
+import type { Parameters } from '../../program/program.ts'
 import { listOf } from '../../program/requests.ts'
 import { isNull } from '../../wire/parts.ts'
-import { headerAt, headerOf, run, type Serving } from './call.ts'
+import { type Call, headerAt, headerOf, run, type Serving } from './call.ts'
 import { intOf, textIn } from './entries.ts'
 import { leaseExists, leaseNotFound, leaseTooLong } from './errors.ts'
 import { bytesOf, LEASES, leaseId, leaseKey } from './keys.ts'
@@ -14,8 +17,22 @@ const SECONDS_MIN = 2n
 const GRANT = 'if exists $lease { abort null; } put $lease $seconds ttl $seconds * 1000;'
 const REVOKE = 'if !exists $lease { abort null; } delete $lease;'
 const KEEP = 'seconds = get $lease ?? 0; if seconds > 0 { put $lease seconds ttl seconds * 1000; } return seconds;'
-const LOOK = 'if !exists $lease { return null; } return [(expires $lease) - now(), get $lease, owned($lease)];'
-const LIST = 'found = []; for lease, seconds in scan $leases { found = append(found, lease); } return found;'
+const LIST = `
+found = [];
+for lease, seconds in scan $leases after $after limit $limit { found = append(found, [lease, (expires (lease)) ?? 0]); }
+return found;`
+
+const looking = (keys: string) =>
+  `if !exists $lease { return null; } return [(expires $lease) - now(), get $lease, ${keys}];`
+const LOOK = looking('[]')
+const LOOK_AT_KEYS = looking('owned($lease)')
+const LOOK_AT_PAGE = looking('owned($lease, $after, $limit)')
+
+/** A page of leases stays within the limits of ordinary programs, which older leaders apply. */
+const LEASES_PER_PAGE = 2_000
+const KEYS_PER_PAGE = 16_384
+
+const MANAGING = { managesLeases: true }
 
 export const leases = {
   async leaseGrant(call, { ID, TTL }) {
@@ -23,42 +40,81 @@ export const leases = {
     if (seconds * 1000n > TTL_MS_MAX) throw leaseTooLong()
     // Clients in JavaScript and JSON can read it without loss, and CoreDNS takes its lower half for a time.
     const id = ID === 0n ? BigInt(randomBytes(6).readUIntBE(0, 6)) + (1n << 48n) : ID
-    const answer = await run(call, GRANT, { lease: leaseKey(id), seconds })
+    const answer = await run(call, GRANT, { lease: leaseKey(id), seconds }, MANAGING)
     if (answer.$case === 'aborted') throw leaseExists()
     return { header: headerAt(answer.value.revision), ID: id, TTL: seconds, error: '' }
   },
 
   async leaseRevoke(call, { ID }) {
-    const answer = await run(call, REVOKE, { lease: leaseKey(ID) })
+    const answer = await run(call, REVOKE, { lease: leaseKey(ID) }, MANAGING)
     if (answer.$case === 'aborted') throw leaseNotFound()
     return { header: headerAt(answer.value.revision) }
   },
 
   async leaseKeepAlive(call, requests, send) {
     for await (const { ID } of requests) {
-      const answer = await run(call, KEEP, { lease: leaseKey(ID) })
+      const answer = await run(call, KEEP, { lease: leaseKey(ID) }, MANAGING)
       await send({ header: headerOf(answer), ID, TTL: intOf(answer.value.value) })
     }
   },
 
   async leaseTimeToLive(call, { ID, keys }) {
-    const answer = await run(call, LOOK, { lease: leaseKey(ID) })
+    const lease = leaseKey(ID)
+    const { answer, owned } = keys ? await lookWithKeys(call, lease) : await look(call, lease)
     const header = headerOf(answer)
     const { value } = answer.value
     if (isNull(value)) return { header, ID, TTL: -1n, grantedTTL: 0n, keys: [] }
-    const [leftMs, granted, owned] = listOf(value)
-    return {
-      header,
-      ID,
-      TTL: BigInt(Math.max(0, Math.floor(Number(intOf(leftMs)) / 1_000))),
-      grantedTTL: intOf(granted),
-      keys: keys ? listOf(owned).map((key) => bytesOf(textIn(key))) : [],
-    }
+    const [leftMs, granted] = listOf(value)
+    // etcd rounds down, and some time has always passed since the renewal.
+    const TTL = (intOf(leftMs) - 1n) / 1_000n
+    return { header, ID, TTL: TTL < 0n ? 0n : TTL, grantedTTL: intOf(granted), keys: owned.map(bytesOf) }
   },
 
   async leaseLeases(call) {
-    const answer = await run(call, LIST, { leases: LEASES })
-    const found = listOf(answer.value.value).map((key) => ({ ID: leaseId(textIn(key)) }))
-    return { header: headerOf(answer), leases: found }
+    const found: { readonly ID: bigint; readonly expiresMs: number }[] = []
+    for (let after = ''; ; ) {
+      const answer = await run(call, LIST, { leases: LEASES, after, limit: LEASES_PER_PAGE }, MANAGING)
+      const page = listOf(answer.value.value).map(listOf)
+      for (const [key, expiresMs] of page) {
+        after = textIn(key)
+        if (isLease(after)) found.push({ ID: leaseId(after), expiresMs: Number(intOf(expiresMs)) })
+      }
+      if (page.length === LEASES_PER_PAGE) continue
+      // etcd lists the leases in the order in which they expire.
+      found.sort((a, b) => a.expiresMs - b.expiresMs)
+      return { header: headerOf(answer), leases: found.map(({ ID }) => ({ ID })) }
+    }
   },
 } satisfies Serving<typeof LeaseDefinition>
+
+/** Runs a program that was made by `looking`. */
+async function look(call: Call, lease: string, text = LOOK, parameters: Parameters = {}) {
+  const answer = await run(call, text, { lease, ...parameters })
+  const { value } = answer.value
+  return { answer, owned: isNull(value) ? [] : listOf(listOf(value)[2]).map(textIn) }
+}
+
+/** Reads the keys of a lease in one transaction if possible, and otherwise in pages. */
+async function lookWithKeys(call: Call, lease: string): ReturnType<typeof look> {
+  try {
+    return await look(call, lease, LOOK_AT_KEYS)
+  } catch (error) {
+    if (!isTooLarge(error)) throw error
+  }
+  const all: string[] = []
+  for (let limit = KEYS_PER_PAGE; ; ) {
+    try {
+      const { answer, owned } = await look(call, lease, LOOK_AT_PAGE, { after: all.at(-1) ?? '', limit })
+      for (const key of owned) all.push(key)
+      if (owned.length < limit) return { answer, owned: all }
+    } catch (error) {
+      if (!isTooLarge(error) || limit === 1) throw error
+      // The keys are long, or their values are large.
+      limit = Math.ceil(limit / 8)
+    }
+  }
+}
+
+function isTooLarge(error: unknown): boolean {
+  return error instanceof DecreeError && error.code === 'limit_exceeded'
+}

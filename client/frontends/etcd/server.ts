@@ -27,7 +27,7 @@ export async function serveEtcd(
 ): Promise<() => Promise<void>> {
   const { address, servers, connectionsMax } = options
   const tls = options.tls === null || options.tls.isOptional ? null : options.tls
-  const sessions = new SessionPool(options, callNode)
+  const sessions = new SessionPool(options, callNode, { isEtcd: true })
   const methods = methodsOf({ address: servers[0] ?? '', url: `${tls === null ? 'http' : 'https'}://${address}` })
   const json = createHttpServer((request, response) => {
     request.socket.setTimeout(0)

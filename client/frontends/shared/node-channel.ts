@@ -17,6 +17,8 @@ interface NodeAccess {
   readonly callNode: CallNode
   /** The access token; empty: none. */
   readonly token: string
+  /** See `ThreadCall`. */
+  readonly isEtcd?: boolean
   /** For calls over the network. */
   readonly credentials: ChannelCredentials
 }
@@ -25,7 +27,7 @@ interface NodeAccess {
  * Connects to the node of this process, without sockets. The node forwards all requests to the leader, so that this thread needs no
  * connection to it while the node responds.
  */
-export function nodeChannel({ address, callNode, token, credentials }: NodeAccess): Channel {
+export function nodeChannel({ address, callNode, token, isEtcd = false, credentials }: NodeAccess): Channel {
   const channel = channelOf(address, credentials, (method, events) => {
     const { port1: port, port2 } = new MessageChannel()
     let ending: Status | null = null
@@ -42,7 +44,7 @@ export function nodeChannel({ address, callNode, token, credentials }: NodeAcces
     })
     // The node sends its headers before it reads the first request, so it has executed nothing if its first message is a rejection.
     port.on('close', () => events.ended(ending ?? WITHOUT_CAUSE, hasResponded || ending === null))
-    callNode({ method, token, port: port2 })
+    callNode({ method, token, isEtcd, port: port2 })
     return { write: (bytes) => port.postMessage(unshared(bytes)), cancel: () => port.close() }
   })
   return {

@@ -40,16 +40,25 @@ interface Known {
 export class SessionPool {
   readonly #servers: readonly string[]
   readonly #callNode: CallNode | null
+  readonly #isEtcd: boolean
   readonly #protection: Protection
   readonly admission: Admission
   readonly #outage = new Outage()
   readonly #known = new Map<string, Known>()
   readonly #timer: NodeJS.Timeout
 
-  /** `callNode`: reaches the first of the servers; null: it is reached as the others are. */
-  constructor({ servers, tls }: Pick<ServingOptions, 'servers' | 'tls'>, callNode: CallNode | null = null) {
+  /**
+   * `callNode`: reaches the first of the servers; null: it is reached as the others are. `isEtcd`: see `ThreadCall`. Only calls
+   * through `callNode` can claim that, so such a pool sends all requests and watches there, whichever server its session chooses.
+   */
+  constructor(
+    { servers, tls }: Pick<ServingOptions, 'servers' | 'tls'>,
+    callNode: CallNode | null = null,
+    { isEtcd = false } = {},
+  ) {
     this.#servers = servers
     this.#callNode = callNode
+    this.#isEtcd = isEtcd
     this.#protection = {
       tls: tls === null ? null : () => contextOf(readIdentity(tls.files, SERVER_NAMES)),
       isTlsOptional: tls?.isOptional ?? false,
@@ -149,10 +158,11 @@ export class SessionPool {
     const credentials = this.#credentialsOf(token)
     const servers = this.#servers
     const callNode = this.#callNode
+    const isEtcd = this.#isEtcd
     const byNetwork = dialGrpc(credentials)
     const dial: Dial = (address) => {
-      if (callNode === null || address !== servers[0]) return byNetwork(address)
-      return nodeChannel({ address, callNode, token, credentials })
+      if (callNode === null || (address !== servers[0] && !isEtcd)) return byNetwork(address)
+      return nodeChannel({ address, callNode, token, isEtcd, credentials })
     }
     const session = await connectSession({ servers }, undefined, dial)
     return { token, credentials, session, watches: new Watches(session) }

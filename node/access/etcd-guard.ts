@@ -1,0 +1,23 @@
+import { isLease, LEASES } from '../../proto/wire/etcd-leases.ts'
+import type { TokenGuard } from './token.ts'
+
+/**
+ * Returns the guard of a token for calls from the etcd port. As in etcd, a lease belongs to no token: every token may look at
+ * it, and the rights to its keys decide who may attach another key, list the keys or revoke the lease.
+ *
+ * Only the programs of the Lease service may write a lease (`forLeases`). Otherwise a client could replace a lease by putting its key.
+ * A token without any right to write cannot write leases either, because such a token must not be able to fill the disks.
+ */
+export function etcdGuardOf(guard: TokenGuard): TokenGuard {
+  // Checking the keys of a lease takes time, and cannot fail for this token.
+  if (guard.mayScan('') && guard.mayWrite('')) return guard
+  const forKeys: TokenGuard = { ...guard, mayRead: (key) => guard.mayRead(key) || isLease(key), isSharedOwner: isLease }
+  return {
+    ...forKeys,
+    forLeases: {
+      ...forKeys,
+      mayScan: (prefix) => guard.mayScan(prefix) || prefix === LEASES,
+      mayWrite: (key) => guard.mayWrite(key) || (guard.canWrite && isLease(key)),
+    },
+  }
+}
