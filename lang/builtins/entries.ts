@@ -1,3 +1,4 @@
+import { prefixProblem } from '../keys.ts'
 import { define } from './call.ts'
 
 const entry = define(
@@ -13,6 +14,8 @@ const owned = define(
     if (after === null && limit === null) return call.owned(key)
     const most = limit === null ? Number.POSITIVE_INFINITY : Number(call.int(limit, 'limit'))
     if (most < 0) throw call.invalid(`limit must not be negative, but is ${limit}`)
+    const problem = prefixProblem(after ?? '')
+    if (problem !== undefined) throw call.invalid(`after ${problem}`)
     return call.owned(key, { after: call.string(after ?? '', 'after'), limit: most })
   },
 )

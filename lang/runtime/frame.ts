@@ -51,6 +51,7 @@ export class Frame implements CallContext {
   #writableOwners: Set<string> | undefined = undefined
   readonly #costMax: number
   readonly #ownedMax: number
+  readonly #writeLimit: NonNullable<RunOptions['writeLimit']>
   readonly #onProgress: (() => void) | undefined
   /** Beyond this cost, the program reports its progress or has reached `#costMax`. */
   #checkAt: number
@@ -74,6 +75,7 @@ export class Frame implements CallContext {
     this.nullJoins = facts.deletesRanges ? new NullJoins() : undefined
     this.deferred = defers ? new Set() : undefined
     this.#ownedMax = options.ownedMax ?? Number.POSITIVE_INFINITY
+    this.#writeLimit = options.writeLimit ?? USUAL_WRITE_LIMIT
     this.#view = view
     this.nowMs = options.nowMs ?? 0
     this.scanEntriesMax = options.scanEntriesMax ?? limits.scanEntriesMax
@@ -205,34 +207,18 @@ export class Frame implements CallContext {
     this.#entry(key, at)
     const guard = this.#guard
     if (guard?.isSharedOwner?.(key) === true) this.#checkOwned(key, guard, 'read', at)
-    if (page !== undefined) return this.#pageOwnedBy(key, page)
+    const isShown = (each: string) => guard?.mayRead(each) !== false
+    if (page !== undefined) return this.#ownershipOf(key)?.page(key, page, isShown) ?? NONE
     const owned = new Set<string>()
-    for (const each of this.#ownedBy(key)) if (guard?.mayRead(each) !== false) owned.add(each)
+    for (const each of this.#ownedBy(key)) if (isShown(each)) owned.add(each)
     return [...owned].sort(compareKeys)
-  }
-
-  /** Looks at the names of all keys of the owner, but reads only the entries of the page. */
-  #pageOwnedBy(owner: string, { after, limit }: OwnedPage): readonly string[] {
-    const later: string[] = []
-    for (const key of this.#ownershipOf(owner)?.candidates(owner) ?? NONE) {
-      this.#count(costs.step)
-      if (compareKeys(key, after) > 0 && this.#guard?.mayRead(key) !== false) later.push(key)
-    }
-    const page: string[] = []
-    for (const key of later.sort(compareKeys)) {
-      if (page.length >= limit) break
-      if (key !== page.at(-1) && this.#ownerOf(key) === owner) page.push(key)
-    }
-    return page
   }
 
   /** Throws a TokenError unless the program has the right to all keys of the owner. The message must not name such a key. */
   #checkOwned(owner: string, guard: Guard, right: 'read' | 'write', at: number): void {
-    for (const key of this.#ownershipOf(owner)?.candidates(owner) ?? NONE) {
-      this.#count(costs.step)
-      if ((right === 'read' ? guard.mayRead(key) : guard.mayWrite(key)) || this.#ownerOf(key) !== owner) continue
-      throw new TokenError('not_allowed', `the access token may not ${right} all keys of ${JSON.stringify(owner)}`, at)
-    }
+    const prefixes = (right === 'read' ? guard.readable : guard.writable) ?? NONE
+    if (this.#ownershipOf(owner)?.hasKeyOutside(owner, prefixes, () => this.#count(costs.scan)) !== true) return
+    throw new TokenError('not_allowed', `the access token may not ${right} all keys of ${JSON.stringify(owner)}`, at)
   }
 
   /** One check for each owner suffices, because the program can only add keys that it may write. */
@@ -299,10 +285,11 @@ export class Frame implements CallContext {
     const own = this.writes.get(key)
     if (own === undefined && !this.#keys.has(key)) this.#count(costs.untouched)
     const { before } = this.#known(key)
+    const { keysMax, entryBytes } = this.#writeLimit
     if (own !== undefined) {
       const bytes = valueBytes(own.value)
       spendBytes(bytes, this.spend)
-      this.#patchBytes -= keyBytes(key) + bytes
+      this.#patchBytes -= Buffer.byteLength(key) + entryBytes + bytes
     }
     // Deleting a key that did not exist before the transaction leaves no trace.
     if (value === null && before === undefined) {
@@ -311,7 +298,10 @@ export class Frame implements CallContext {
     }
     const bytes = valueBytes(value, limits.valueBytesMax)
     this.#checkWritten(value, bytes, at)
-    this.#patchBytes += keyBytes(key) + bytes
+    if (own === undefined && this.writes.size >= keysMax) {
+      throw new TokenError('limit_exceeded', `the program writes more than ${keysMax} keys`, at)
+    }
+    this.#patchBytes += Buffer.byteLength(key) + entryBytes + bytes
     if (this.#patchBytes > limits.patchBytesMax) {
       throw exceeded('patchBytesMax', `writing ${this.#patchBytes} bytes`, this.#patchBytes, at)
     }
@@ -456,13 +446,9 @@ interface KnownKey {
   isRead: boolean
 }
 
-/** The size of a key in a patch, without its value. */
-function keyBytes(key: string): number {
-  return Buffer.byteLength(key) + ENTRY_BYTES
-}
-
 /** The size of the revision, the version, the time of expiry and the tags of an entry in a patch. */
 const ENTRY_BYTES = 40
+const USUAL_WRITE_LIMIT = { keysMax: Number.POSITIVE_INFINITY, entryBytes: ENTRY_BYTES }
 
 const NONE: readonly string[] = []
 /** Nothing is added to it. */

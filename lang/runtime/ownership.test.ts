@@ -18,6 +18,17 @@ describe('a key with an owner', () => {
     }
   })
 
+  test('is listed in pages, together with the keys that the program has added or removed', () => {
+    const page = (args: string) =>
+      store().run(`put "aa" 1 ttl "session"; put "d" 1 ttl "session"; delete "a"; return owned("session", ${args});`)
+    expect(page('null, 2').value).toEqual(['aa', 'b'])
+    expect(page('"aa", 1').value).toEqual(['b'])
+    expect(page('"b"').value).toEqual(['d'])
+    expect(page('"", 0').value).toEqual([])
+    expect(errorOf(() => page('"", -1')).code).toBe('invalid_argument')
+    expect(errorOf(() => page('1')).code).toBe('invalid_argument')
+  })
+
   test('is deleted with it by the program that has put it', () => {
     const memory = store()
     memory.run('put "d" 4 ttl "session"; put "a" 2; delete "session";')

@@ -1,4 +1,7 @@
+import type { OwnedPage } from '../builtins/builtin.ts'
 import { TokenError } from '../errors.ts'
+import { endOfScan } from '../keys.ts'
+import { compareKeys } from '../values.ts'
 import type { ProgramView, Written } from './run.ts'
 
 /** Which keys own others, in one execution of a program. A key is deleted together with its owner. */
@@ -35,13 +38,46 @@ export class Ownership {
 
   /** The keys that it owns now, read lazily, because there may be very many. Some may come twice. */
   *of(owner: string): Iterable<string> {
-    for (const key of this.candidates(owner)) if (this.#ownerOf(key) === owner) yield key
+    for (const keys of [this.#view.owned?.(owner) ?? [], this.#given.get(owner) ?? []]) {
+      for (const key of keys) if (this.#ownerOf(key) === owner) yield key
+    }
   }
 
-  /** Like `of`, but without reading any entry, so the result may include keys that the owner has lost. */
-  *candidates(owner: string): Iterable<string> {
-    yield* this.#view.owned?.(owner) ?? []
-    yield* this.#given.get(owner) ?? []
+  /** The first keys of the owner that sort after `after` and that `isShown` accepts, in order. */
+  page(owner: string, { after, limit }: OwnedPage, isShown: (key: string) => boolean): readonly string[] {
+    const belongs = (key: string) => this.#ownerOf(key) === owner && compareKeys(key, after) > 0 && isShown(key)
+    const found = new Set<string>()
+    for (const key of this.#view.owned?.(owner, after) ?? []) {
+      if (found.size >= limit) break
+      if (belongs(key)) found.add(key)
+    }
+    for (const key of this.#given.get(owner) ?? []) if (belongs(key)) found.add(key)
+    return [...found].sort(compareKeys).slice(0, limit)
+  }
+
+  /**
+   * Whether the owner has a key that begins with none of the prefixes. It skips all stored keys with a prefix in one step, so
+   * the time does not grow with their number. `onSeek` is called for each such step.
+   */
+  hasKeyOutside(owner: string, prefixes: readonly string[], onSeek: () => void): boolean {
+    const prefixOf = (key: string) => prefixes.find((prefix) => key.startsWith(prefix))
+    for (const key of this.#given.get(owner) ?? []) {
+      if (prefixOf(key) === undefined && this.#ownerOf(key) === owner) return true
+    }
+    for (let next: string | null = prefixes.includes('') ? null : ''; next !== null; ) {
+      onSeek()
+      const keys: Iterable<string> = this.#view.owned?.(owner, next) ?? []
+      next = null
+      for (const key of keys) {
+        const prefix = prefixOf(key)
+        if (prefix !== undefined) {
+          next = endOfScan(prefix, '')
+          break
+        }
+        if (this.#ownerOf(key) === owner) return true
+      }
+    }
+    return false
   }
 }
 

@@ -34,10 +34,10 @@ export interface ProgramView {
    */
   scan(...range: ScanRange): Iterable<readonly [key: string, entry: ViewEntry]>
   /**
-   * The keys that `owner` owns, read on demand. There may be others among them, and some may come twice. Absent: no key has an
-   * owner.
+   * The keys that `owner` owns, read on demand. There may be others among them, and some may come twice. With `from`, they
+   * are in key order and start there. Absent: no key has an owner.
    */
-  readonly owned?: ((owner: string) => Iterable<string>) | undefined
+  readonly owned?: ((owner: string, from?: string) => Iterable<string>) | undefined
 }
 
 /**
@@ -79,6 +79,8 @@ export interface Guard {
   isSharedOwner?(key: string): boolean
   /** Prefixes of the keys that it may learn the state of, for the message when it scans others. */
   readonly readable?: readonly string[]
+  /** Prefixes of keys that it may write. The keys of a shared owner are checked against this list and `readable`. */
+  readonly writable?: readonly string[]
 }
 
 export interface RunOptions {
@@ -88,6 +90,11 @@ export interface RunOptions {
   readonly costMax?: number
   /** The maximum number of entries of one scan. Default: `limits.scanEntriesMax`. */
   readonly scanEntriesMax?: number
+  /**
+   * For a `costMax` that allows many more writes than usual: the maximum number of written keys, and the bytes that each
+   * counts towards `limits.patchBytesMax` besides its key and value.
+   */
+  readonly writeLimit?: { readonly keysMax: number; readonly entryBytes: number }
   /**
    * The number of owned keys that the program may delete with their owners; it can be Infinity. If the program exceeds this or
    * another limit after deleting owned keys, it runs again and leaves the keys of large owners to the caller

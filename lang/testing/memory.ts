@@ -39,8 +39,8 @@ export class Memory implements ProgramView {
     }
   }
 
-  get owned(): ((owner: string) => Iterable<string>) | undefined {
-    return this.#hasOwners ? (owner) => ownedBy(this.#entries, owner) : undefined
+  get owned(): ProgramView['owned'] {
+    return this.#hasOwners ? (owner, from) => ownedBy(this.#entries, owner, from) : undefined
   }
 
   /** Compiles and runs a program and applies its writes here. `view` replaces the state that the program sees. */

@@ -15,6 +15,9 @@ export function scanned<T>(
 export function ownedBy(
   entries: Iterable<readonly [key: string, entry: { readonly owner?: string }]>,
   owner: string,
+  from = '',
 ): readonly string[] {
-  return [...entries].filter(([, entry]) => entry.owner === owner).map(([key]) => key)
+  return scanned(entries, '', from)
+    .filter(([, entry]) => entry.owner === owner)
+    .map(([key]) => key)
 }

@@ -9,8 +9,6 @@ import type { TokenGuard } from './token.ts'
  * A token without any right to write cannot write leases either, because such a token must not be able to fill the disks.
  */
 export function etcdGuardOf(guard: TokenGuard): TokenGuard {
-  // Checking the keys of a lease takes time, and cannot fail for this token.
-  if (guard.mayScan('') && guard.mayWrite('')) return guard
   const forKeys: TokenGuard = { ...guard, mayRead: (key) => guard.mayRead(key) || isLease(key), isSharedOwner: isLease }
   return {
     ...forKeys,

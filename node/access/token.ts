@@ -45,5 +45,5 @@ export function guardOf({ read, write, isAdmin }: Rights): TokenGuard | undefine
   const mayRead = (key: string): boolean => read.some((prefix) => key.startsWith(prefix))
   const mayWrite = (key: string): boolean => write.some((prefix) => key.startsWith(prefix))
   const rights = JSON.stringify([read, write])
-  return { mayRead, mayScan: mayRead, mayWrite, readable: read, canWrite: write.length > 0, rights }
+  return { mayRead, mayScan: mayRead, mayWrite, readable: read, writable: write, canWrite: write.length > 0, rights }
 }

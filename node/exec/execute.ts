@@ -17,7 +17,7 @@ import { refusalByRestore } from './restore.ts'
 import { type EncodedResult, encodeResult } from './results.ts'
 import { ended, failureOf, type Ran, responseBytes, run } from './run.ts'
 import { heldBy, lookUp, recordResult } from './sessions.ts'
-import { entryBytes } from './size.ts'
+import { ENTRY_FIELDS_BYTES, entryBytes } from './size.ts'
 import type { Term } from './term.ts'
 import { hasEnded, NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded } from './unrecorded.ts'
 
@@ -212,6 +212,8 @@ function runCall(
   if (caller?.isEtcd) {
     given.costMax = options.etcdCostMax
     given.scanEntriesMax = limits.elementsMax
+    // With the language's own estimate, so many keys could pass its limit and still not fit into a decree.
+    given.writeLimit = { keysMax: options.etcdWritesMax, entryBytes: ENTRY_FIELDS_BYTES }
   }
   if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))
     given.ownedMax = options.programOwnedMax
@@ -260,6 +262,7 @@ function record(
   const isTracked = writes.size > 0 && mayTrack(term.layers.view, context.memberBelow)
   for (const [key, { value, version, expiresMs = 0, created = 0, owner = '' }] of writes) {
     term.layers.put(key, withTraits({ revision, version, value }, expiresMs, isTracked ? created : 0, owner))
+    if (building.entries.size % KEEP_ALIVE_KEYS === 0) context.keepAlive?.()
   }
   building.bytes += bytes - around
   recordResult(building, request.session, number, request.acked, kept)
@@ -305,6 +308,9 @@ function tooLarge(bytes: number, bytesMax: number): Ran['result'] {
     `a transaction of about ${bytes} bytes does not fit into a decree (${bytesMax} bytes)`,
   )
 }
+
+/** While a transaction's writes are added to the batch, the leader shows that it is alive after this many keys. */
+const KEEP_ALIVE_KEYS = 4_096
 
 /** How often the available storage is measured. */
 const ROOM_MS = 1_000

@@ -1,4 +1,4 @@
-import type { Guard, ProgramView, ScanRange } from '../../lang/index.ts'
+import { compareKeys, type Guard, type ProgramView, type ScanRange } from '../../lang/index.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { Gaps, scanLiving } from '../shared/gaps.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
@@ -286,14 +286,28 @@ export class Layers implements ProgramView {
   }
 
   /** Undefined as long as no key has an owner, so that deleting keys costs no more. */
-  get owned(): ((owner: string) => Iterable<string>) | undefined {
+  get owned(): ProgramView['owned'] {
     if (!this.view.expires && !this.fromTop.some(({ hasOwners }) => hasOwners)) return undefined
-    return (owner) => this.#owned(owner)
+    return (owner, from) => (from === undefined ? this.#owned(owner) : this.#ownedFrom(owner, from))
   }
 
   *#owned(owner: string): Iterable<string> {
     for (const layer of this.fromTop) yield* layer.given(owner)
     yield* this.view.owned(owner)
+  }
+
+  *#ownedFrom(owner: string, from: string): Iterable<string> {
+    const given = this.fromTop.flatMap((layer) => [...layer.given(owner)]).filter((key) => compareKeys(key, from) >= 0)
+    // Descending, so that the next key is at the end.
+    given.sort((a, b) => compareKeys(b, a))
+    for (const stored of this.view.owned(owner, from)) {
+      for (let key = given.at(-1); key !== undefined && compareKeys(key, stored) < 0; key = given.at(-1)) {
+        given.pop()
+        yield key
+      }
+      yield stored
+    }
+    yield* given.reverse()
   }
 
   /** Puts an entry into the layer being built. */

@@ -9,9 +9,14 @@ export interface ExecutorOptions {
   readonly costMax: number | undefined
   /**
    * The same for programs from the etcd port, because etcd deletes a range or a lease of any size in one revision. Default
-   * 1,500,000: enough to count and delete about as many small keys as fit into a decree.
+   * 1,500,000: enough to count and delete `etcdWritesMax` keys with values of about 3 KB.
    */
   readonly etcdCostMax: number
+  /**
+   * The number of keys that such a program may write. Encoding and decoding a decree cannot be interrupted, and must take much less
+   * time than followers wait for a heartbeat. Default 30,000.
+   */
+  readonly etcdWritesMax: number
   /**
    * Maximum size of a batch's encoded body. Default 3.75 MiB: the whole decree then stays below
    * `LIMITS.decreeBytesMax`, and there is room for the largest patch of one transaction (3.5 MiB) with its result.
@@ -96,6 +101,7 @@ export interface ExecutorOptions {
 export const DEFAULT_EXECUTOR_OPTIONS: ExecutorOptions = {
   costMax: undefined,
   etcdCostMax: 1_500_000,
+  etcdWritesMax: 30_000,
   batchBytesMax: LIMITS.decreeBytesMax - 256 * KiB,
   batchRowsMax: 10_000,
   nearBatchBytes: 1 * MiB,

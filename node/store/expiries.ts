@@ -86,13 +86,13 @@ export class Expiries {
     }
   }
 
-  /** The keys whose rows have this owner. Read them as those of `until`. */
-  *with(owner: string): IterableIterator<string> {
+  /** The keys whose rows have this owner, in order, starting at `from`. Read them as those of `until`. */
+  *with(owner: string, from = ''): IterableIterator<string> {
     if (!this.hasOwners) return
     const prefix = rowOf(owner, '')
     if (this.#owners === null && ++this.#lookups > OWNERS_MAX) this.#collectOwners()
     if (this.#owners?.has(prefix) === false) return
-    for (const [row] of this.#rows(prefix)) yield row.slice(prefix.length)
+    for (const [row] of this.#rows(prefix, prefix + from)) yield row.slice(prefix.length)
   }
 
   /**

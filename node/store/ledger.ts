@@ -129,7 +129,7 @@ export class Ledger {
       },
       expiring: (timeMs, isSkipped) => settled().#entries.expiring(timeMs, isSkipped),
       mergePending: (budget) => this.settle(budget),
-      owned: (owner) => settled().#entries.expiries.with(owner),
+      owned: (owner, from) => settled().#entries.expiries.with(owner, from),
       get isMerging() {
         return !pending.isEmpty
       },

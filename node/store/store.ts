@@ -35,8 +35,8 @@ export interface ReadView {
   expiring(timeMs: number, isSkipped?: (key: string) => boolean): Iterable<string>
   /** Whether an entry that expires, or has an owner, was ever merged. */
   readonly expires: boolean
-  /** The keys that `owner` owns, and perhaps some that it has owned. Read it as `scan` is read. */
-  owned(owner: string): Iterable<string>
+  /** The keys that `owner` owns, and perhaps some that it has owned, in order, starting at `from`. Read it as `scan` is read. */
+  owned(owner: string, from?: string): Iterable<string>
   /** Whether access tokens were ever merged. */
   readonly isSecured: boolean
   /** Whether an entry with `created` or `owner` was ever merged. */

@@ -68,3 +68,33 @@ test('JSON has the token in a header, over a connection with a certificate', asy
   expect(await ask(...proof, '-H', 'Authorization: wrong')).toContain('etcdserver: invalid auth token')
   expect(await ask('-H', `Authorization: ${admin}`)).toBe('')
 })
+
+test('the rights to the keys of a lease decide who may use it, on every node', async () => {
+  const other = await addToken('c', '--read', 'c', '--write', 'c')
+  const base64 = (text: string) => Buffer.from(text).toString('base64')
+  const denied = { message: 'etcdserver: permission denied' }
+  for (const [index, address] of cluster.addresses.entries()) {
+    const ask = async (token: string, path: string, request: object): Promise<unknown> => {
+      const tls = ['--cacert', client.ca, '--cert', client.cert, '--key', client.key]
+      const post = ['-H', `Authorization: ${token}`, '-d', JSON.stringify(request), `https://${address}/v3/${path}`]
+      return JSON.parse((await runCommand(['curl', '-s', ...tls, ...post])).stdout)
+    }
+    const ID = String(index + 1)
+    const key = base64('a/leased')
+    expect(await ask(limited, 'lease/grant', { ID, TTL: 600 })).toMatchObject({ ID })
+    await ask(limited, 'kv/put', { key, lease: ID })
+    expect(await ask(limited, 'kv/range', { key })).toMatchObject({ kvs: [{ lease: ID }] })
+    expect(await ask(other, 'lease/keepalive', { ID })).toMatchObject({ result: { TTL: '600' } })
+    expect(await ask(other, 'lease/leases', {})).toMatchObject({ leases: [{ ID }] })
+    expect(await ask(other, 'lease/timetolive', { ID, keys: true })).toMatchObject(denied)
+    expect(await ask(other, 'lease/revoke', { ID })).toMatchObject(denied)
+    expect(await ask(other, 'kv/put', { key: base64('c'), lease: ID })).toMatchObject(denied)
+    expect(await ask(other, 'kv/put', { key: base64(`etcd/lease/${ID.padStart(16, '0')}`) })).toMatchObject(denied)
+    expect(await ask(limited, 'lease/timetolive', { ID, keys: true })).toMatchObject({ keys: [key] })
+    expect(await ask(limited, 'lease/revoke', { ID })).toEqual({ header: expect.anything() })
+  }
+})
+
+test('a token needs no right to the leases for a lock', async () => {
+  expect(await etcdctl(limited, 'lock', 'a/lock', 'echo', 'locked')).toBe('locked')
+})

@@ -12,7 +12,7 @@ export interface State {
 
 /** A state as the real interpreter sees one. */
 export function viewOf({ revision, entries }: State): ProgramView {
-  const owned = (owner: string) => ownedBy(entries, owner)
+  const owned = (owner: string, from?: string) => ownedBy(entries, owner, from)
   return { revision, get: (key) => entries.get(key), scan: (...range) => scanned(entries, ...range), owned }
 }
 

@@ -45,8 +45,8 @@ export class MergedView implements ReadView {
     }
   }
 
-  owned(owner: string): Iterable<string> {
-    return ownedBy(this.entries, owner)
+  owned(owner: string, from?: string): Iterable<string> {
+    return ownedBy(this.entries, owner, from)
   }
 
   get isTracked(): boolean {

@@ -1,0 +1,56 @@
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { leaseKey } from '../../client/frontends/etcd/keys.ts'
+import { serveEtcd } from '../../client/frontends/etcd/server.ts'
+import { connect, type Database } from '../../client/index.ts'
+import { freeAddress } from '../../proto/testing/addresses.ts'
+import { startFreshNode } from '../conformance/fresh-node.ts'
+
+const SILENT = { info: () => {}, warn: () => {}, error: () => {} }
+
+let address: string
+let db: Database
+let stop: () => Promise<void>
+
+beforeAll(async () => {
+  const node = await startFreshNode()
+  address = await freeAddress()
+  const options = { address, servers: [node.address], tls: null, origins: [], connectionsMax: 100, version: '1' }
+  const close = await serveEtcd(options, SILENT, node.accept)
+  db = await connect({ servers: [node.address] })
+  stop = async () => {
+    await db.close()
+    await close()
+    await node.stop()
+  }
+})
+
+afterAll(() => stop?.())
+
+async function ask(method: string, request: object): Promise<unknown> {
+  const init = { method: 'POST', headers: { connection: 'close' }, body: JSON.stringify(request) }
+  return (await fetch(`http://${address}/v3/lease/${method}`, init)).json()
+}
+
+it('a lease whose keys exceed one result and one decree can be inspected and revoked', async () => {
+  const keys = Array.from({ length: 5_000 }, (_, n) => String(n).padStart(800, '0'))
+  await ask('grant', { ID: 1, TTL: 600 })
+  for (let from = 0; from < keys.length; from += 500) {
+    const parameters = { keys: keys.slice(from, from + 500), lease: leaseKey(1n) }
+    await db.run('for key in $keys { put (key) 1 ttl $lease; }', parameters)
+  }
+  expect(await ask('timetolive', { ID: 1 })).toMatchObject({ grantedTTL: '600' })
+  const encoded = keys.map((key) => Buffer.from(key).toString('base64'))
+  expect(await ask('timetolive', { ID: 1, keys: true })).toMatchObject({ keys: encoded })
+  expect(await ask('revoke', { ID: 1 })).toEqual({ header: expect.anything() })
+  expect((await db.run('return scan "" limit 1;')).value).toEqual([])
+})
+
+it('more leases than one scan returns are listed in the order in which they expire', async () => {
+  const ids = Array.from({ length: 4_500 }, (_, n) => BigInt(4_500 - n))
+  for (let from = 0; from < ids.length; from += 500) {
+    const leases = ids.slice(from, from + 500).map((id, n) => [leaseKey(id), 600 + from + n])
+    await db.run('for key, seconds in $leases { put (key) seconds ttl seconds * 1000; }', { leases })
+  }
+  await db.run('put "etcd/lease/other" 1;')
+  expect(await ask('leases', {})).toMatchObject({ leases: ids.map((id) => ({ ID: String(id) })) })
+})
