@@ -45,6 +45,14 @@ it('a lease whose keys exceed one result and one decree can be inspected and rev
   expect((await db.run('return scan "" limit 1;')).value).toEqual([])
 })
 
+it("a lease can have etcd's longest time to live", async () => {
+  expect(await ask('grant', { ID: 1, TTL: 9_000_000_001 })).toMatchObject({ error: 'etcdserver: too large lease TTL' })
+  expect(await ask('grant', { ID: 1, TTL: 9_000_000_000 })).toMatchObject({ TTL: '9000000000' })
+  expect(await ask('keepalive', { ID: 1 })).toMatchObject({ result: { TTL: '9000000000' } })
+  expect(await ask('timetolive', { ID: 1 })).toMatchObject({ TTL: expect.stringMatching(/^89999999\d\d$/) })
+  await ask('revoke', { ID: 1 })
+})
+
 it('more leases than one scan returns are listed in the order in which they expire', async () => {
   const ids = Array.from({ length: 4_500 }, (_, n) => BigInt(4_500 - n))
   for (let from = 0; from < ids.length; from += 500) {

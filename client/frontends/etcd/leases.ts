@@ -13,10 +13,15 @@ import { bytesOf, LEASES, leaseId, leaseKey } from './keys.ts'
 
 /** As in etcd, which rounds up to what its election of a leader may take. */
 const SECONDS_MIN = 2n
+/** As in etcd. A key lives for `TTL_MS_MAX` at most, so a longer lease expires after ten years without a renewal. */
+const SECONDS_MAX = 9_000_000_000n
 
-const GRANT = 'if exists $lease { abort null; } put $lease $seconds ttl $seconds * 1000;'
+const GRANT = `if exists $lease { abort null; } put $lease $seconds ttl min($seconds * 1000, ${TTL_MS_MAX});`
 const REVOKE = 'if !exists $lease { abort null; } delete $lease;'
-const KEEP = 'seconds = get $lease ?? 0; if seconds > 0 { put $lease seconds ttl seconds * 1000; } return seconds;'
+const KEEP = `
+seconds = get $lease ?? 0;
+if seconds > 0 { put $lease seconds ttl min(seconds * 1000, ${TTL_MS_MAX}); }
+return seconds;`
 const LIST = `
 found = [];
 for lease, seconds in scan $leases after $after limit $limit { found = append(found, [lease, (expires (lease)) ?? 0]); }
@@ -37,7 +42,7 @@ const MANAGING = { managesLeases: true }
 export const leases = {
   async leaseGrant(call, { ID, TTL }) {
     const seconds = TTL < SECONDS_MIN ? SECONDS_MIN : TTL
-    if (seconds * 1000n > TTL_MS_MAX) throw leaseTooLong()
+    if (seconds > SECONDS_MAX) throw leaseTooLong()
     // Clients in JavaScript and JSON can read it without loss, and CoreDNS takes its lower half for a time.
     const id = ID === 0n ? BigInt(randomBytes(6).readUIntBE(0, 6)) + (1n << 48n) : ID
     const answer = await run(call, GRANT, { lease: leaseKey(id), seconds }, MANAGING)
@@ -65,9 +70,8 @@ export const leases = {
     const { value } = answer.value
     if (isNull(value)) return { header, ID, TTL: -1n, grantedTTL: 0n, keys: [] }
     const [leftMs, granted] = listOf(value)
-    // etcd rounds down, and some time has always passed since the renewal.
-    const TTL = (intOf(leftMs) - 1n) / 1_000n
-    return { header, ID, TTL: TTL < 0n ? 0n : TTL, grantedTTL: intOf(granted), keys: owned.map(bytesOf) }
+    const grantedTTL = intOf(granted)
+    return { header, ID, TTL: secondsLeft(intOf(leftMs), grantedTTL), grantedTTL, keys: owned.map(bytesOf) }
   },
 
   async leaseLeases(call) {
@@ -86,6 +90,14 @@ export const leases = {
     }
   },
 } satisfies Serving<typeof LeaseDefinition>
+
+/** The remaining time as etcd reports it. `leftMs` is that of the lease's key. */
+function secondsLeft(leftMs: bigint, grantedSeconds: bigint): bigint {
+  const cutOffMs = grantedSeconds * 1_000n - TTL_MS_MAX
+  const ms = cutOffMs > 0n ? leftMs + cutOffMs : leftMs
+  // etcd rounds down, and some time has always passed since the renewal.
+  return ms > 0n ? (ms - 1n) / 1_000n : 0n
+}
 
 /** Runs a program that was made by `looking`. */
 async function look(call: Call, lease: string, text = LOOK, parameters: Parameters = {}) {
