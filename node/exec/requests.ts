@@ -1,4 +1,5 @@
 import type { Value } from '../../lang/index.ts'
+import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import type { Caller, Token } from '../access/index.ts'
 import type { Result } from '../codec/result.ts'
 import type { Backing } from '../core/index.ts'
@@ -34,6 +35,8 @@ export interface ProgramCall {
   readonly omitsReads?: boolean
   /** Whether the program asks for the guard `TokenGuard.forLeases`. Default: false. */
   readonly managesLeases?: boolean
+  /** Answered by the node that received the request. The executor ignores it. */
+  readonly rows?: RowsQuery
 }
 
 export function programCall(
