@@ -34,10 +34,10 @@ export interface ProgramView {
    */
   scan(...range: ScanRange): Iterable<readonly [key: string, entry: ViewEntry]>
   /**
-   * The keys that `owner` owns, read on demand. There may be others among them, and some may come twice. Absent: no key has an
-   * owner.
+   * The keys that `owner` owns, read on demand. There may be others among them, and some may come twice. With `from`, they
+   * are in key order and start there. Absent: no key has an owner.
    */
-  readonly owned?: ((owner: string) => Iterable<string>) | undefined
+  readonly owned?: ((owner: string, from?: string) => Iterable<string>) | undefined
 }
 
 /**
@@ -71,8 +71,16 @@ export interface Guard {
   mayScan(prefix: string): boolean
   /** Whether it may put and delete this key. */
   mayWrite(key: string): boolean
+  /**
+   * Whether the rights to the keys that this key owns decide how it may be used as an owner. Giving it another key needs the
+   * right to write all of its keys instead of the right to write the owner. Deleting it needs both, and listing its keys needs the
+   * right to read all of them. Default: false.
+   */
+  isSharedOwner?(key: string): boolean
   /** Prefixes of the keys that it may learn the state of, for the message when it scans others. */
   readonly readable?: readonly string[]
+  /** Prefixes of keys that it may write. The keys of a shared owner are checked against this list and `readable`. */
+  readonly writable?: readonly string[]
 }
 
 export interface RunOptions {
@@ -80,6 +88,13 @@ export interface RunOptions {
   readonly guard?: Guard
   /** The cost at which the program is stopped. Default: `limits.costMax`. */
   readonly costMax?: number
+  /** The maximum number of entries of one scan. Default: `limits.scanEntriesMax`. */
+  readonly scanEntriesMax?: number
+  /**
+   * For a `costMax` that allows many more writes than usual: the maximum number of written keys, and the bytes that each
+   * counts towards `limits.patchBytesMax` besides its key and value.
+   */
+  readonly writeLimit?: { readonly keysMax: number; readonly entryBytes: number }
   /**
    * The number of owned keys that the program may delete with their owners; it can be Infinity. If the program exceeds this or
    * another limit after deleting owned keys, it runs again and leaves the keys of large owners to the caller

@@ -1,5 +1,7 @@
 import type { Value } from '../../lang/index.ts'
+import { endOfScan, later } from '../../lang/keys.ts'
 import { limits } from '../../lang/limits.ts'
+import { compareKeys } from '../../lang/values.ts'
 import { ParameterTag, ProgramTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
@@ -52,6 +54,7 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
   let textAt: number | null = null
   let count = 0
   let omitsReads = false
+  let managesLeases = false
   let query: Uint8Array | null = null
   while (reader.pos < end) {
     const tag = reader.uint32()
@@ -64,19 +67,35 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
     }
     if (tag === ProgramTag.text) textAt = reader.leave(end)
     else if (tag === ProgramTag.omitReads) omitsReads = reader.bool()
+    else if (tag === ProgramTag.managesLeases) managesLeases = reader.bool()
     else if (tag === ProgramTag.rows) query = reader.bytes()
     else reader.pass(tag, end)
   }
   reader.ends(end)
-  const call = programCall(textAt === null ? '' : stringAt(reader, textAt), parameters, omitsReads)
+  const call = programCall(textAt === null ? '' : stringAt(reader, textAt), parameters, omitsReads, managesLeases)
   if (query === null) return call
   if (call.text !== '') throw broken('A program with a query must have an empty text.')
   return { ...call, rows: readQuery(query) }
 }
 
 function readQuery(bytes: Uint8Array): RowsQuery {
-  if (bytes.length <= LIMITS.queryBytesMax) return RowsQuery.decode(bytes)
-  throw new BadRequest('limit_exceeded', `The ranges of a query can have up to ${LIMITS.queryBytesMax} bytes.`)
+  const { queryBytesMax, queryRangesMax } = LIMITS
+  const query = bytes.length > queryBytesMax ? null : RowsQuery.decode(bytes)
+  if (query === null || query.ranges.length > queryRangesMax) {
+    throw new BadRequest(
+      'limit_exceeded',
+      `A query can have up to ${queryRangesMax} ranges and ${queryBytesMax} bytes.`,
+    )
+  }
+  let lastEnd = ''
+  for (const { prefix, from, to } of query.ranges) {
+    const [start, end] = [later(prefix, from), endOfScan(prefix, to)]
+    if (compareKeys(start, end) >= 0) continue
+    if (compareKeys(start, lastEnd) < 0)
+      throw broken('The ranges of a query must be in key order, and must not overlap.')
+    lastEnd = end
+  }
+  return query
 }
 
 function readParameter(reader: WireReader, end: number, values: ValueReader, parameters: Map<string, Value>): void {
