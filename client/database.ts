@@ -3,6 +3,8 @@ import { type Change, type ChangeOf, Changes } from './change/queue.ts'
 import { Collection } from './collection/collection.ts'
 import type { Schema } from './collection/schema.ts'
 import { UntrackedUse } from './collection/untracked.ts'
+import { countKeys, readEntryAt, readPageAt, scanAt } from './history/entries.ts'
+import { type ReadOptions, rejectAt } from './history/options.ts'
 import { InProgress } from './in-progress.ts'
 import { load } from './load/load.ts'
 import type { LoadEntries, LoadOptions, LoadProgress } from './load/options.ts'
@@ -19,9 +21,10 @@ import {
   type Program,
   type RunOptions,
 } from './program/program.ts'
-import { asking, type Request } from './program/requests.ts'
+import { asking, programOf, type Request, stateOf } from './program/requests.ts'
 import { decodeAnswer, decodeConclusion, type Ended, type Result, withoutReads } from './program/result.ts'
 import {
+  type CountOptions,
   checkRange,
   decodeEntry,
   type KeysOptions,
@@ -38,7 +41,7 @@ import type { Connection } from './session/connection.ts'
 import { parseRequestId } from './session/unknown-outcomes.ts'
 import type { Transaction } from './transaction/attempt.ts'
 import { ConflictQueues, getMany, transact } from './transaction/transact.ts'
-import type { Input, Storable, StorableParameters, Value } from './value.ts'
+import { decodeValue, type Input, type Storable, type StorableParameters, type Value } from './value.ts'
 import { iterate } from './watch/iterate.ts'
 import type { WatchBatch, WatchOptions } from './watch/options.ts'
 import { Watches } from './watch/watches.ts'
@@ -106,12 +109,14 @@ export class Database implements AsyncDisposable {
 
   /**
    * Returns the value of a key, or null if the key does not exist. `get<User>(key)` types the value as `User` without
-   * checking it. Throws `DecreeError`.
+   * checking it. With `at`, it returns the value at that revision. Throws `DecreeError`.
    */
-  get(key: string, options?: CallOptions): Promise<Value>
-  get<T extends Value>(key: string, options?: CallOptions): Promise<T | null>
-  get(key: string, options?: CallOptions): Promise<Value> {
-    return this.#call('get', () => this.#entries.get(key, options))
+  get(key: string, options?: ReadOptions): Promise<Value>
+  get<T extends Value>(key: string, options?: ReadOptions): Promise<T | null>
+  get(key: string, options?: ReadOptions): Promise<Value> {
+    return this.#call('get', () =>
+      options?.at === undefined ? this.#entries.get(key, options) : this.#getAt(key, options),
+    )
   }
 
   /**
@@ -122,11 +127,13 @@ export class Database implements AsyncDisposable {
   getMany<T extends Value>(keys: Iterable<string>, options?: CallOptions): Promise<ReadonlyMap<string, T>>
   async getMany(keys: Iterable<string>, options?: CallOptions): Promise<ReadonlyMap<string, Value>> {
     const list = checkKeys(keys)
+    rejectAt(options, 'getMany')
     return this.#call('getMany', () => getMany(this.#entries, (work) => this.#transact(work, options), list, options))
   }
 
   /** Returns whether a key exists. Throws `DecreeError`. */
-  has(key: string, options?: CallOptions): Promise<boolean> {
+  async has(key: string, options?: CallOptions): Promise<boolean> {
+    rejectAt(options, 'has')
     return this.#call('has', () => this.#entries.has(key, options))
   }
 
@@ -164,7 +171,7 @@ export class Database implements AsyncDisposable {
    *
    * Entries are fetched in pages, each when the previous one is used up; `timeoutMs` is the deadline of each page. Each
    * page shows one state of the store, and later pages show later states: a write to a key that the scan has not
-   * reached yet appears in them.
+   * reached yet appears in them. With `at`, all pages show the same state.
    *
    * The iteration throws `DecreeError`, such as `invalid_argument` for an invalid `prefix`, `after` or `limit`.
    */
@@ -180,9 +187,35 @@ export class Database implements AsyncDisposable {
     const { timeoutMs, signal, keysOnly } = options
     const ask = asking(this.#session)
     const request: Request = (program) => this.#call('scan', () => ask(program, { timeoutMs, signal }))
-    for await (const { entries } of scanPages(request, prefix, options)) {
+    const pages =
+      options.at === undefined
+        ? scanPages(request, prefix, options)
+        : scanAt((rest) => this.#call('scan', () => readPageAt(this.#session, prefix, rest)), options)
+    for await (const { entries } of pages) {
       for (const entry of entries) yield keysOnly ? withoutValue(entry) : decodeEntry(entry)
     }
+  }
+
+  /**
+   * Returns the number of keys that start with `prefix`, in one state of the store, without transferring them. A server without
+   * history cannot count, so the library then scans the keys, and each page shows a later state. Throws `DecreeError`.
+   */
+  async count(prefix: string, options: CountOptions = {}): Promise<number> {
+    checkWaiting(options, OPTIONS)
+    checkRange(prefix, options)
+    return this.#call('count', () => countKeys(this.#session, prefix, options))
+  }
+
+  /**
+   * Returns the current revision. Pass it as `at` to several reads so that they see one state, and as `after` to a watch that
+   * continues from that state. Throws `DecreeError`.
+   */
+  async revision(options?: CallOptions): Promise<bigint> {
+    checkWaiting(options, OPTIONS)
+    return this.#call(
+      'revision',
+      async () => stateOf(await this.#session.execute(programOf('', {}), false, options)).at,
+    )
   }
 
   /**
@@ -244,6 +277,7 @@ export class Database implements AsyncDisposable {
   async transact<T>(work: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
     checkWaiting(options, OPTIONS)
     checkFunction(work)
+    rejectAt(options, 'transact')
     return this.#call('transact', () => this.#transact((tx) => this.#untracked.run(() => work(tx)), options))
   }
 
@@ -360,6 +394,12 @@ export class Database implements AsyncDisposable {
     return this.#inProgress.make(() => traced(this.#session, operation, act, text))
   }
 
+  async #getAt(key: string, options: ReadOptions): Promise<Value> {
+    checkWaiting(options, OPTIONS)
+    const entry = await readEntryAt(this.#session, key, options)
+    return entry === undefined ? null : decodeValue(entry.value)
+  }
+
   async #outcome(requestId: string, options?: CallOptions): Promise<Ended> {
     checkWaiting(options, OPTIONS)
     return decodeConclusion(await this.#session.outcome(parseRequestId(requestId), options))
@@ -371,6 +411,7 @@ export class Database implements AsyncDisposable {
 
   async #run(text: string, parameters?: Parameters, options?: RunOptions): Promise<Result> {
     checkWaiting(options, OPTIONS)
+    rejectAt(options, 'run')
     const { reads = true } = options ?? {}
     if (typeof reads !== 'boolean') throw invalid(`reads is ${shownArgument(reads)}; it must be true or false`)
     const program = encodeProgram(text, parameters, !reads)

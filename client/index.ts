@@ -12,6 +12,7 @@ export type { Schema } from './collection/schema.ts'
 export { type ConnectOptions, connect } from './connect.ts'
 export type { Database } from './database.ts'
 export { DecreeError, type ErrorCode, type Note, type Outcome, type Position } from './errors.ts'
+export type { ReadOptions } from './history/options.ts'
 export { type KeyPart, key, keyPrefix, parseKey } from './key.ts'
 export type { LoadEntries, LoadEntry, LoadOptions, LoadProgress } from './load/options.ts'
 export type { Leader, LeaderOptions } from './lock/election.ts'
@@ -19,7 +20,15 @@ export type { Lock } from './lock/lock.ts'
 export type { LockOptions } from './lock/options.ts'
 export { type Parameters, type Program, program, type RunOptions } from './program/program.ts'
 export type { Ended, Result } from './program/result.ts'
-export type { KeysOptions, KeysRange, ScanEntry, ScanKey, ScanOptions, ScanRange } from './program/scan.ts'
+export type {
+  CountOptions,
+  KeysOptions,
+  KeysRange,
+  ScanEntry,
+  ScanKey,
+  ScanOptions,
+  ScanRange,
+} from './program/scan.ts'
 export {
   type CostEstimate,
   type CostReason,

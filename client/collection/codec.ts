@@ -5,6 +5,7 @@ import { DecreeError } from '../errors.ts'
 import { withJson } from '../program/result.ts'
 import type { ScanEntry, ScanRange } from '../program/scan.ts'
 import { decodeValue, encodeValue, type Input, type Value } from '../value.ts'
+import type { WatchChange } from '../watch/options.ts'
 import { decodeBy, encodeBy, isSchema, type Schema } from './schema.ts'
 import { withUnknownFields } from './unknown-fields.ts'
 
@@ -73,6 +74,14 @@ export class Codec<T> {
       }
       limit &&= skipped
     } while (limit)
+  }
+
+  /** Decodes a change of a watch. If only its previous value is passed to `onInvalid`, the change is kept without that value. */
+  async decodeChange({ previous, ...change }: WatchChange, option: InvalidOption): Promise<WatchChange<T> | undefined> {
+    const decoded = await this.decodeEntry(change, option)
+    if (decoded === undefined || previous === undefined) return decoded
+    const replaced = await this.decodeEntry({ key: change.key, value: previous }, option)
+    return replaced === undefined ? decoded : withJson({ ...decoded, previous: replaced.value })
   }
 
   /** Decodes an entry of a scan or a change of a watch. Returns undefined for one that was passed to `onInvalid`. */

@@ -1,7 +1,8 @@
 import { invalid } from '../arguments.ts'
+import type { ReadOptions } from '../history/options.ts'
 import type { Deleted, Written } from '../program/entries.ts'
 import { withJson } from '../program/result.ts'
-import type { ScanEntry, ScanOptions } from '../program/scan.ts'
+import type { CountOptions, ScanEntry, ScanOptions } from '../program/scan.ts'
 import type { ChangeOptions, PutOptions } from '../program/ttl.ts'
 import type { CallOptions } from '../session/call.ts'
 import type { Input, Value } from '../value.ts'
@@ -12,11 +13,13 @@ import type { UntrackedUse } from './untracked.ts'
 
 /** The methods of `Database` on which a collection is built. */
 interface Untyped {
-  get(key: string, options?: CallOptions): Promise<Value>
+  get(key: string, options?: ReadOptions): Promise<Value>
   put(key: string, value: Input, options?: PutOptions): Promise<Written>
   delete(key: string, options?: CallOptions): Promise<Deleted>
   change(key: string, next: (old: Value) => Promise<Input>, options?: ChangeOptions): Promise<Value>
   scan(prefix: string, options?: ScanOptions): AsyncIterable<ScanEntry>
+  count(prefix: string, options?: CountOptions): Promise<number>
+  revision(options?: CallOptions): Promise<bigint>
   watch(prefix: string, options?: WatchOptions): AsyncIterable<WatchBatch>
 }
 
@@ -48,7 +51,7 @@ export class Collection<T> {
   }
 
   /** Returns a value, or null if the key does not exist. */
-  async get(key: string, options?: CallOptions): Promise<T | null> {
+  async get(key: string, options?: ReadOptions): Promise<T | null> {
     return this.#codec.decode(key, await this.#use().get(this.#codec.fullKey(key), options))
   }
 
@@ -81,8 +84,15 @@ export class Collection<T> {
   }
 
   /** Iterates over the entries, in key order. */
-  scan(options: ScanOptions & InvalidOption = {}): AsyncGenerator<ScanEntry<T>, void, undefined> {
-    return this.#codec.scan((prefix, range) => this.#use().scan(prefix, range), options)
+  async *scan(options: ScanOptions & InvalidOption = {}): AsyncGenerator<ScanEntry<T>, void, undefined> {
+    // Further scans replace the entries that were skipped, and must see the same state as the first one.
+    const at = options.at === 'now' ? await this.#db.revision(options) : options.at
+    yield* this.#codec.scan((prefix, range) => this.#use().scan(prefix, range), { ...options, at })
+  }
+
+  /** Returns the number of keys. Their values are not read, so those that do not fit the schema count too. */
+  async count(options: CountOptions = {}): Promise<number> {
+    return this.#use().count(this.prefix, { ...options, after: options.after && this.#codec.fullKey(options.after) })
   }
 
   /** Follows the changes, from the call on. */
@@ -97,7 +107,7 @@ export class Collection<T> {
     options: InvalidOption,
   ): AsyncGenerator<WatchBatch<T>, void, undefined> {
     for await (const batch of batches) {
-      const changes = await Promise.all(batch.changes.map((change) => this.#codec.decodeEntry(change, options)))
+      const changes = await Promise.all(batch.changes.map((change) => this.#codec.decodeChange(change, options)))
       yield withJson({ ...batch, changes: changes.filter((change) => change !== undefined) })
     }
   }

@@ -5,7 +5,7 @@ import type { Codec, InvalidOption } from './codec.ts'
 
 /** What a collection needs of an attempt at a transaction. */
 interface Untyped {
-  get(key: string): Promise<Value>
+  get(key: string, options?: unknown): Promise<Value>
   delete(key: string): void
   scan(prefix: string, range: ScanRange): AsyncIterable<ScanEntry>
   putComputed(key: string, compute: (replaced: Value) => Promise<Input>, options?: TtlOption): Promise<void>
@@ -26,8 +26,10 @@ export class TransactionCollection<T> {
   }
 
   /** Returns a value, or null if the key does not exist. */
-  async get(key: string): Promise<T | null> {
-    return this.#codec.decode(key, await this.#tx.get(this.#codec.fullKey(key)))
+  get(key: string): Promise<T | null>
+  async get(key: string, options?: unknown): Promise<T | null> {
+    // The transaction rejects the option `at`.
+    return this.#codec.decode(key, await this.#tx.get(this.#codec.fullKey(key), options))
   }
 
   /**

@@ -13,9 +13,15 @@ export function* batchJson({ revision, changes, merged, reset }: WholeBatch): Ge
   yield `],"merged":${merged},"reset":${reset}}`
 }
 
-function changeJson({ key, value, version, revision }: KeyChange): string {
-  const text = value === undefined ? 'null' : formatValue(value, 'compact')
-  return `{"key":${quoted(key)},"value":${text},"version":${version},"revision":${revision}}`
+/** Formats an entry or a change. */
+export function changeJson(change: KeyChange): string {
+  const { key, version, revision, previous } = change
+  const replaced = previous === undefined ? '' : `,"previous":${valueJson(previous)}`
+  return `{"key":${quoted(key)},"value":${valueJson(change)},"version":${version},"revision":${revision}${replaced}}`
+}
+
+function valueJson({ value }: KeyChange): string {
+  return value === undefined ? 'null' : formatValue(value, 'compact')
 }
 
 export function answerJson(answer: ProgramResult): string {

@@ -1,8 +1,9 @@
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { invalid, shownArgument } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
+import type { ReadOptions } from '../history/options.ts'
 import { LIMITS } from '../limits.ts'
-import type { CallOptions, ProgramResult } from '../session/call.ts'
+import type { ProgramResult } from '../session/call.ts'
 import { checkText, decodeValue, encodeValue, type Value } from '../value.ts'
 import { asInt, asString } from '../wire/parts.ts'
 import { countedBytes } from '../wire/size.ts'
@@ -20,7 +21,7 @@ export interface ScanEntry<T = Value> {
 export type ScanKey = Omit<ScanEntry, 'value'>
 
 /** Which entries of a prefix to scan. */
-interface Bounds {
+export interface Bounds {
   /** Only the keys in which this text, or a later one, follows the prefix. */
   readonly from?: string | undefined
   /** Only the keys in which an earlier text than this one follows the prefix. */
@@ -45,10 +46,13 @@ export interface KeysRange extends Bounds {
 }
 
 /** Options of a scan. `timeoutMs` applies to each page, which is one request. */
-export interface ScanOptions extends ScanRange, CallOptions {}
+export interface ScanOptions extends ScanRange, ReadOptions {}
 
 /** Options of a scan that leaves out the values. */
-export interface KeysOptions extends KeysRange, CallOptions {}
+export interface KeysOptions extends KeysRange, ReadOptions {}
+
+/** Options of a count. The bounds are those of a scan. */
+export interface CountOptions extends Pick<Bounds, 'from' | 'to' | 'after'>, ReadOptions {}
 
 /** An entry with its value as encoded on the wire. */
 export interface FoundEntry {

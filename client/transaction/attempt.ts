@@ -6,6 +6,7 @@ import type { Collection } from '../collection/collection.ts'
 import { TransactionCollection } from '../collection/in-transaction.ts'
 import type { Schema } from '../collection/schema.ts'
 import { DecreeError } from '../errors.ts'
+import { rejectAt } from '../history/options.ts'
 import { type Request, readKey } from '../program/requests.ts'
 import {
   checkRange,
@@ -54,8 +55,8 @@ export class Attempt implements Transaction {
     this.reads = new ReadSet(request)
   }
 
-  get(key: string): Promise<Value> {
-    const value = this.#get(key)
+  get(key: string, options?: unknown): Promise<Value> {
+    const value = this.#get(key, options)
     // Prevents an unhandled rejection if the caller ignores the promise.
     value.catch(() => undefined)
     return value
@@ -95,6 +96,7 @@ export class Attempt implements Transaction {
   async *scan(prefix: string, range: ScanRange | KeysRange = {}): AsyncGenerator<ScanEntry | ScanKey, void, undefined> {
     this.#check(prefix)
     checkRange(prefix, range)
+    rejectAt(range, 'a transaction')
     const { limit = Number.POSITIVE_INFINITY, reverse, keysOnly } = range
     const compare = (one: string, other: string) => (reverse ? compareKeys(other, one) : compareKeys(one, other))
     const own = [...this.#writes.latest.values()]
@@ -129,8 +131,9 @@ export class Attempt implements Transaction {
     return this.reads.isUnchanged(await commit(this.#request, this.reads.check, this.#writes.ordered))
   }
 
-  async #get(key: string): Promise<Value> {
+  async #get(key: string, options?: unknown): Promise<Value> {
     this.#check(key)
+    rejectAt(options, 'a transaction')
     const written = this.#writes.latest.get(key)
     const earlier = { own: new Map(written && [[key, written]]), deleteCount: this.#writes.deleteCount }
     if (written !== undefined && !mayHaveLostOwner(key, earlier)) return decodeValue(written.value)

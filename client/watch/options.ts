@@ -25,8 +25,8 @@ export interface WatchChange<T = Value> {
   /** The revision of the transaction that made the change. */
   readonly revision: bigint
   /**
-   * With the option `previous`: the value that this transaction replaced, or null if the key did not exist. Absent if the node's
-   * history does not contain the change, for example after a long outage.
+   * With the option `previous`: the value that this transaction replaced, or null if the key did not exist. Absent in batches that
+   * are `merged` or `reset`, and if the node's history does not contain the change, for example after a restart.
    */
   readonly previous?: T | null
 }

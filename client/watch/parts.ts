@@ -46,7 +46,9 @@ export class Parts {
       this.#changes.set(change.key, change)
     }
     if (more) return undefined
-    const latest = [...this.#changes.values()]
+    const all = [...this.#changes.values()]
+    // After a merge, the value that the last transaction replaced may be one that the reader has never received.
+    const latest = this.#merged || this.#reset ? all.map(withoutPrevious) : all
     const whole = {
       revision,
       // A key that was deleted while the server read the entries is one of the absent keys.
@@ -65,6 +67,10 @@ export class Parts {
     this.#reset = false
     this.#bytes = 0
   }
+}
+
+function withoutPrevious(change: KeyChange): KeyChange {
+  return change.previous === undefined ? change : { ...change, previous: undefined }
 }
 
 function changeBytes({ key, value, previous }: KeyChange): number {

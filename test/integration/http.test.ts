@@ -495,7 +495,7 @@ describe('lists', () => {
     const revision = String(headers.etag).slice(1, -1)
     await store(['b', 'c/1', 'd'])
     expect((await list('?limit=1')).text).toBe(
-      `{"entries":[{"key":"a","value":1.0,"version":0,"revision":${revision}}],"prefixes":[],"next":"a"}`,
+      `{"entries":[{"key":"a","value":1.0,"version":0,"revision":${revision}}],"prefixes":[],"next":"a","revision":${Number(revision) + 1}}`,
     )
     expect(await list('?limit=3&after=a')).toMatchObject({ keys: ['b', 'c/1', 'd'], next: null })
     expect(await list('?prefix=c')).toMatchObject({ keys: ['c/1'], next: null })

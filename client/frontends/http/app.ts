@@ -15,6 +15,7 @@ import { tokenOf } from './calls.ts'
 import { certificateOptions, protect } from './certificates.ts'
 import { closeInTime } from './connections.ts'
 import { addConsole } from './console.ts'
+import { addCountRoute } from './count.ts'
 import { addDkvRoutes } from './dkv.ts'
 import { addEntryRoutes } from './entries.ts'
 import { addHandOffRoute } from './hand-off.ts'
@@ -40,6 +41,7 @@ import { addWatchRoute } from './watch.ts'
 const ROUTES: readonly AddRoutes[] = [
   addEntryRoutes,
   addListRoute,
+  addCountRoute,
   addProgramRoutes,
   addWatchRoute,
   addStatusRoute,

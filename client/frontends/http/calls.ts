@@ -3,7 +3,8 @@ import type { FastifyReply } from 'fastify'
 import { DecreeError } from '../../errors.ts'
 import type { Parsed } from '../../json/value.ts'
 import { encodeProgram, mayWrite } from '../../program/program.ts'
-import type { ProgramResult } from '../../session/call.ts'
+import type { CallOptions, ProgramResult } from '../../session/call.ts'
+import type { Session } from '../../session/session.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { goneSignal } from './connections.ts'
 import { executeOnce } from './once.ts'
@@ -72,6 +73,18 @@ export async function runCall(
       throw isOfClient ? error : aboutTheRequest(error)
     }
   })
+}
+
+/** Calls `read` with the session of the request's access token, and with its deadline. */
+export function runRead<T>(
+  sessions: SessionPool,
+  request: Asked,
+  reply: Pick<FastifyReply, 'raw'>,
+  read: (session: Session, waiting: CallOptions) => Promise<T>,
+): Promise<T> {
+  const { timeoutMs } = request.query
+  const waiting = { timeoutMs, signal: goneSignal(reply) }
+  return sessions.run(tokenOf(request), timeoutMs, ({ session }) => read(session, waiting))
 }
 
 /** Removes what only makes sense to the author of the program: a position in it, and that the key is its parameter `$key`. */

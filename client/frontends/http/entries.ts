@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { TTL_MS_MAX } from '../../../lang/runtime/ttl.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
+import { readEntryAt } from '../../history/entries.ts'
 import { formatValue, type Parsed } from '../../json/value.ts'
 import { listOf, unexpected } from '../../program/requests.ts'
 import { needingTtl, ttlFor } from '../../program/ttl.ts'
@@ -9,13 +10,14 @@ import type { ProgramResult } from '../../session/call.ts'
 import { asBool, asBytes, asInt, asString } from '../../wire/parts.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { prefersRaw } from './accept.ts'
-import { type Asked, type HttpProgram, runCall } from './calls.ts'
+import { type Asked, type HttpProgram, runCall, runRead } from './calls.ts'
 import { exemptIfAmbiguous } from './compression.ts'
 import { bodyType, decodeText, mayBeJson, parseBody } from './json-body.ts'
 import { CHECK, etagOf, isCurrent, preconditionOf } from './preconditions.ts'
 import { HttpError, invalid } from './problem.ts'
 import type { Api } from './schema-types.ts'
 import {
+  AT,
   DELETED,
   ETAG,
   IDEMPOTENCY,
@@ -48,7 +50,7 @@ function writing(statement: string): { readonly checked: string; readonly plain:
 
 /** A request about one key. */
 interface ReadRequest extends Asked {
-  readonly query: Asked['query'] & { readonly raw?: string }
+  readonly query: Asked['query'] & { readonly raw?: string; readonly at?: number }
 }
 
 interface WriteRequest extends Asked {
@@ -88,6 +90,20 @@ function runWrite(
   return runCall(sessions, request, reply, program)
 }
 
+/** Returns the entry of the key. Its value is undefined if the key does not exist. */
+async function findEntry(sessions: SessionPool, key: string, request: ReadRequest, reply: FastifyReply) {
+  const { at } = request.query
+  if (at !== undefined) {
+    const entry = await runRead(sessions, request, reply, (session, waiting) =>
+      readEntryAt(session, key, { ...waiting, at }),
+    )
+    return { value: entry?.value, version: entry?.version, revision: BigInt(entry?.revision ?? 0) }
+  }
+  const answer = await runCall(sessions, request, reply, { name: 'read', text: READ, parameters: { key }, reads: true })
+  const [version, revision] = listOf(answer.value.value).map(asInt)
+  return { value: answer.value.reads[0]?.value, version, revision }
+}
+
 /** Responds with the entry of the key. */
 export async function readEntry(
   sessions: SessionPool,
@@ -95,10 +111,8 @@ export async function readEntry(
   request: ReadRequest,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
-  const answer = await runCall(sessions, request, reply, { name: 'read', text: READ, parameters: { key }, reads: true })
+  const { value, version, revision } = await findEntry(sessions, key, request, reply)
   const quoted = JSON.stringify(key)
-  const [version, revision] = listOf(answer.value.value).map(asInt)
-  const value = answer.value.reads[0]?.value
   if (value === undefined || version === undefined || revision === undefined) {
     throw new HttpError('not_found', 404, `There is no key ${quoted}.`)
   }
@@ -211,7 +225,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
       schema: {
         operationId: 'getEntry',
         summary: 'Read a key',
-        querystring: some({ ...TIMEOUT, ...RAW }),
+        querystring: some({ ...TIMEOUT, ...RAW, ...AT }),
         headers: some({
           'if-match': text('Only if the key still has this `ETag`, otherwise 412.'),
           'if-none-match': text('An `ETag`. If it is still that of the key: 304.'),
@@ -221,7 +235,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
             200: { description: 'The entry.', headers: ETAG, content: json({ $ref: 'Entry#' }) },
             304: { description: 'The key still has the `ETag` of `If-None-Match`.', headers: ETAG, type: 'null' },
           },
-          ['404', '412'],
+          ['404', '410', '412'],
         ),
       },
     },

@@ -2,16 +2,19 @@ import type { FastifyRequest } from 'fastify'
 import { limits } from '../../../lang/limits.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { DecreeError } from '../../errors.ts'
+import { readPageAt } from '../../history/entries.ts'
+import type { RowsPage } from '../../history/read.ts'
+import { changeJson } from '../../json/answer.ts'
 import { formatValue } from '../../json/value.ts'
-import { listOf, type Reads, readsOf } from '../../program/requests.ts'
+import { listOf, type Reads, readsOf, stateOf } from '../../program/requests.ts'
 import { asString } from '../../wire/parts.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
-import { runCall } from './calls.ts'
+import { runCall, runRead } from './calls.ts'
 import { KEY_PARAMETER, RAW, readEntry } from './entries.ts'
 import { LIMITS } from './limits.ts'
 import { HttpError, invalid } from './problem.ts'
 import type { Api } from './schema-types.ts'
-import { jsonResponse, responses, some, TIMEOUT, text } from './schemas.ts'
+import { AT, jsonResponse, PREFIX, responses, some, TIMEOUT, text } from './schemas.ts'
 
 /** Returns up to `$limit` items: `[key, version, revision]` of an entry. The values are in the result's `reads`. */
 const FLAT = `
@@ -65,7 +68,7 @@ interface Query {
 }
 
 const QUERY = {
-  prefix: { type: 'string', default: '', description: 'Only keys that start with this.' },
+  ...PREFIX,
   after: text(
     'Only what comes after this key, which need not exist, or after all keys with this element of `prefixes`.',
   ),
@@ -90,10 +93,13 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
     operationId: 'listEntries',
     summary: 'List keys with their values',
     description: 'With `key`, it reads this key, and the response is that of `/v1/kv/{key}`, an `Entry`.',
-    querystring: some({ ...KEY_PARAMETER, ...RAW, ...QUERY, ...TIMEOUT }),
-    response: responses({
-      200: jsonResponse('A page of the list, from one state of the store.', { $ref: 'List#' }),
-    }),
+    querystring: some({ ...KEY_PARAMETER, ...RAW, ...QUERY, ...AT, ...TIMEOUT }),
+    response: responses(
+      {
+        200: jsonResponse('A page of the list, from one state of the store.', { $ref: 'List#' }),
+      },
+      ['410'],
+    ),
   }
   // Before the defaults of the parameters are added.
   const preValidation = async ({ query }: FastifyRequest) => {
@@ -108,11 +114,20 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
   app.get('/v1/kv', { schema, preValidation }, async (request, reply) => {
     const query = request.query
     if (query.key !== undefined) return readEntry(sessions, query.key, request, reply)
+    if (query.at !== undefined) {
+      if (query.delimiter !== undefined) throw invalid('at cannot be combined with delimiter; omit one of them.')
+      const { prefix, after, limit, at } = query
+      const page = await runRead(sessions, request, reply, (session, waiting) =>
+        readPageAt(session, prefix, { ...waiting, after, limit, at }),
+      )
+      return reply.type('application/json').send(rowsJson(page))
+    }
     // One more than wanted shows whether there is a next page.
     const items = await fitting(query.limit + 1, async (count) => {
       const answer = await runCall(sessions, request, reply, { ...programFor(query, count), reads: true })
       const found = listOf(answer.value.value)
-      return { shown: found.slice(0, query.limit), values: readsOf(answer), hasMore: found.length === count }
+      const shown = found.slice(0, query.limit)
+      return { shown, values: readsOf(answer), hasMore: found.length === count, at: stateOf(answer).at }
     })
     return reply.type('application/json').send(pageJson(items))
   })
@@ -123,6 +138,8 @@ interface Items {
   readonly shown: readonly WireValue[]
   readonly values: Reads
   readonly hasMore: boolean
+  /** The revision of the state that was read. */
+  readonly at: bigint
 }
 
 /** Calls `list` with smaller counts for as long as the entries exceed what one program may read. */
@@ -162,7 +179,7 @@ function skipping(after: string, prefix: string, delimiter: string): string {
   return start + LAST[4].repeat(Math.floor(room / 4)) + LAST[room % 4]
 }
 
-function pageJson({ shown, values, hasMore }: Items): string {
+function pageJson({ shown, values, hasMore, at }: Items): string {
   const entries: string[] = []
   const prefixes: string[] = []
   let last = 'null'
@@ -179,5 +196,19 @@ function pageJson({ shown, values, hasMore }: Items): string {
       entries.push(`{"key":${key},"value":${value},"version":${version},"revision":${revision}}`)
     }
   }
-  return `{"entries":[${entries.join()}],"prefixes":[${prefixes.join()}],"next":${hasMore ? last : 'null'}}`
+  return listJson(entries, prefixes, hasMore ? last : 'null', at)
+}
+
+function rowsJson({ entries, more, revision }: RowsPage): string {
+  return listJson(entries.map(changeJson), [], JSON.stringify(more ? entries.at(-1)?.key : null), revision)
+}
+
+/** All parts except the revision are JSON already. */
+function listJson(
+  entries: readonly string[],
+  prefixes: readonly string[],
+  next: string,
+  revision: bigint | number,
+): string {
+  return `{"entries":[${entries.join()}],"prefixes":[${prefixes.join()}],"next":${next},"revision":${revision}}`
 }

@@ -48,6 +48,7 @@ export const LIST = {
       description: 'With `delimiter`: the beginnings of further keys, up to the delimiter. Sorted, each once.',
     },
     next: { type: ['string', 'null'], description: 'Pass it as `after` for the next page; null: there is none.' },
+    revision: { ...REVISION, description: 'Of the state that the page shows. Pass it as `at` for the next page.' },
   }),
 } as const
 
@@ -90,12 +91,10 @@ export const CHANGES = {
     changes: {
       type: 'array',
       description: 'At most one for each key.',
-      items: object({
-        key: TEXT,
-        value: { description: 'Null: the key was deleted.' },
-        version: VERSION,
-        revision: REVISION,
-      }),
+      items: object(
+        { key: TEXT, value: { description: 'Null: the key was deleted.' }, version: VERSION, revision: REVISION },
+        { previous: { description: 'On request: the replaced value. Null: the key is new. Absent: not known.' } },
+      ),
     },
     merged: { ...BOOLEAN, description: 'The latest states of keys that several transactions have changed.' },
     reset: { ...BOOLEAN, description: 'All entries with the prefix. Other keys do not exist.' },
@@ -134,6 +133,7 @@ export const PROBLEM = {
 /** Problems that only some routes have, by their status. */
 const PROBLEMS = {
   404: 'There is no such key.',
+  410: 'The revision of `at` is older than the history of the node.',
   412: 'The key has not the state that `If-Match` or `If-None-Match` demands.',
   422: 'The `Idempotency-Key` belongs to another request.',
 } as const
@@ -163,6 +163,15 @@ export function jsonResponse(description: string, schema: object) {
 /** How long to wait for the cluster. */
 export const TIMEOUT = {
   timeoutMs: { type: 'integer', minimum: 1, maximum: 600_000, default: 5_000, description: 'Deadline of the call.' },
+} as const
+
+export const PREFIX = {
+  prefix: { type: 'string', default: '', description: 'Only keys that start with this.' },
+} as const
+
+/** The revision to read. */
+export const AT = {
+  at: { ...INT_64, minimum: 0, description: 'Read the state after this recent revision. Default: the current state.' },
 } as const
 
 /** The parameter of a path that ends with a key. */

@@ -6,19 +6,24 @@ import { closed, goneSignal } from './connections.ts'
 import { eventsOf, sendEvents } from './events.ts'
 import { invalid } from './problem.ts'
 import type { Api, HttpContext } from './schema-types.ts'
-import { responses, some, TEXT, text } from './schemas.ts'
+import { PREFIX, responses, some, TEXT, text } from './schemas.ts'
 
 const SCHEMA = {
   operationId: 'watch',
   summary: 'Follow changes, as server-sent events',
   querystring: some({
-    prefix: { type: 'string', default: '', description: 'Only keys that start with this.' },
+    ...PREFIX,
     after: {
       type: 'integer',
       format: 'int64',
       minimum: 0,
       description:
         'Start with the changes after this revision; 0: with all entries. Default: only changes from now on.',
+    },
+    previous: {
+      type: 'string',
+      enum: ['', 'true', 'false'],
+      description: 'Changes include the values that they replace, as `previous`.',
     },
     lastEventId: text('The same as the header `Last-Event-ID`, for clients that cannot send it.'),
   }),
@@ -41,11 +46,12 @@ export function addWatchRoute(app: Api, sessions: SessionPool, { limits }: HttpC
   app.get('/v1/watch', { schema: SCHEMA, exposeHeadRoute: false }, async (request, reply) => {
     const { prefix, after: given, lastEventId } = request.query
     const after = lastOf(request.headers['last-event-id']) ?? lastOf(lastEventId) ?? given
+    const previous = (request.query.previous ?? 'false') !== 'false'
     checkWatch(prefix, { after })
     const signal = goneSignal(reply)
     await sessions.with(tokenOf(request), async ({ watches }) => {
       const start = after === undefined ? watches.now(signal) : Promise.resolve(after)
-      const watching = watches.begin(prefix, { after: start, showsFirst: true, signal })
+      const watching = watches.begin(prefix, { after: start, showsFirst: true, signal, previous })
       try {
         const first = watching.next()
         // A refusal comes at once, and is a response of its own. Without a leader nothing comes, and the client waits for events.

@@ -1,0 +1,23 @@
+import { countKeys } from '../../history/entries.ts'
+import type { SessionPool } from '../shared/session-pool.ts'
+import { runRead } from './calls.ts'
+import type { Api } from './schema-types.ts'
+import { AT, INTEGER, jsonResponse, object, PREFIX, responses, some, TIMEOUT, text } from './schemas.ts'
+
+const SCHEMA = {
+  operationId: 'countKeys',
+  summary: 'Count keys, without transferring them',
+  querystring: some({ ...PREFIX, after: text('Only keys after this one, which need not exist.'), ...AT, ...TIMEOUT }),
+  response: responses({ 200: jsonResponse('The number of keys.', object({ count: INTEGER })) }, ['410']),
+} as const
+
+/** Adds the count of the keys with a prefix. */
+export function addCountRoute(app: Api, sessions: SessionPool): void {
+  app.get('/v1/count', { schema: SCHEMA }, async (request, reply) => {
+    const { prefix, after, at } = request.query
+    const count = await runRead(sessions, request, reply, (session, waiting) =>
+      countKeys(session, prefix, { ...waiting, after, at }),
+    )
+    return reply.type('application/json').send(`{"count":${count}}`)
+  })
+}

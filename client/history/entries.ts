@@ -1,0 +1,110 @@
+import { keyProblem, later, prefixProblem } from '../../lang/keys.ts'
+import { compareKeys } from '../../lang/values.ts'
+import type { KeyChange, KeyRange, RowsQuery } from '../../proto/gen/decree/v1/store.ts'
+import { DecreeError } from '../errors.ts'
+import { LIMITS } from '../limits.ts'
+import { asking } from '../program/requests.ts'
+import {
+  type Bounds,
+  type CountOptions,
+  type FoundEntry,
+  type KeysOptions,
+  type ScanOptions,
+  scanPages,
+} from '../program/scan.ts'
+import type { CallOptions } from '../session/call.ts'
+import type { Connection } from '../session/connection.ts'
+import { checkText } from '../value.ts'
+import { NULL_VALUE } from '../wire/parts.ts'
+import { parseAt, type ReadOptions } from './options.ts'
+import { type RowsPage, readRows } from './read.ts'
+
+type Executor = Pick<Connection, 'execute'>
+
+/** Reads a key at a revision. Returns undefined if the key did not exist. */
+export async function readEntryAt(
+  session: Executor,
+  key: string,
+  options: ReadOptions,
+): Promise<KeyChange | undefined> {
+  checkKey(key, keyProblem, 'the key')
+  const { entries } = await readAt(session, { ranges: [{ prefix: key, from: '', to: `${key}\0` }], limit: 1 }, options)
+  return entries[0]
+}
+
+/** Reads the first page of a scan at a revision. Large values can make the page shorter than `limit`. */
+export function readPageAt(session: Executor, prefix: string, options: ScanOptions | KeysOptions): Promise<RowsPage> {
+  const { limit = LIMITS.pageEntriesMax, reverse = false, keysOnly = false } = options
+  const ranges = [rangeOf(prefix, options)]
+  return readAt(session, { ranges, limit: Math.min(limit, LIMITS.pageEntriesMax), reverse, keysOnly }, options)
+}
+
+/** Scans a prefix page by page. All pages show the same state as the first one. */
+export async function* scanAt(
+  readPage: (options: ScanOptions | KeysOptions) => Promise<RowsPage>,
+  options: ScanOptions | KeysOptions,
+): AsyncGenerator<{ readonly entries: readonly FoundEntry[] }, void, undefined> {
+  let { at, after, limit = Number.POSITIVE_INFINITY } = options
+  parseAt(at)
+  while (limit > 0) {
+    const { entries, more, revision } = await readPage({ ...options, at, after, limit })
+    yield { entries: entries.map(foundEntryOf) }
+    if (!more) return
+    at = revision
+    after = entries.at(-1)?.key
+    limit -= entries.length
+  }
+}
+
+/** Counts the keys in a range. Without `at`, it also works on a server without history, by scanning the keys. */
+export async function countKeys(session: Executor, prefix: string, options: CountOptions): Promise<number> {
+  const { at, from, to, after } = options
+  try {
+    return (await readAt(session, { ranges: [rangeOf(prefix, { from, to, after })], count: true }, options)).count
+  } catch (error) {
+    if (at !== undefined || !(error instanceof DecreeError) || error.code !== 'version_mismatch') throw error
+  }
+  const ask = asking(session)
+  const pages = scanPages((program) => ask(program, waitingOf(options)), prefix, { from, to, after, keysOnly: true })
+  let count = 0
+  for await (const { entries } of pages) count += entries.length
+  return count
+}
+
+async function readAt(
+  session: Executor,
+  query: Pick<RowsQuery, 'ranges'> & Partial<RowsQuery>,
+  options: ReadOptions,
+): Promise<RowsPage> {
+  const revision = parseAt(options.at)
+  if (revision !== 0) return readRows(session, { ...query, revision: revision ?? 0 }, waitingOf(options))
+  // The store was empty at revision 0, but a query takes 0 for the current revision. The node still checks the access token.
+  const page = await readRows(session, { ranges: query.ranges }, waitingOf(options))
+  return { ...page, revision, more: false }
+}
+
+/** Converts the bounds of a scan to whole keys. A key followed by U+0000 is the smallest string after that key. */
+function rangeOf(prefix: string, { from = '', to, after = '', reverse = false }: Bounds): KeyRange {
+  for (const [name, text] of Object.entries({ 'the prefix': prefix, from, to: to ?? '', after })) {
+    checkKey(text, prefixProblem, name)
+  }
+  const start = prefix + from
+  // An empty `to` selects nothing in a scan, but everything in a query.
+  const end = to === undefined ? '' : prefix + to || '\0'
+  if (after === '') return { prefix, from: start, to: end }
+  if (!reverse) return { prefix, from: later(start, `${after}\0`), to: end }
+  return { prefix, from: start, to: end === '' || compareKeys(after, end) < 0 ? after : end }
+}
+
+function checkKey(text: string, problemOf: typeof keyProblem, name: string): void {
+  const problem = typeof text === 'string' ? problemOf(checkText(text, name)) : 'must be a string'
+  if (problem !== undefined) throw new DecreeError('invalid_key', `${name} ${problem}`)
+}
+
+function foundEntryOf({ key, value = NULL_VALUE, revision }: KeyChange): FoundEntry {
+  return { key, value, revision: BigInt(revision) }
+}
+
+function waitingOf({ timeoutMs, signal }: CallOptions): CallOptions {
+  return { timeoutMs, signal }
+}
