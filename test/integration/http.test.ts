@@ -597,7 +597,7 @@ describe('query parameters', () => {
     expect((await ask('GET', '/v1/kv/a')).status).toBe(404)
     expect(await refused(ask('GET', '/v1/kv?prefx=user/'))).toContain('did you mean prefix?')
     expect(await refused(ask('GET', '/v1/kv?cursor=a'))).toContain(
-      'key, raw, prefix, after, limit, delimiter, and timeoutMs',
+      'key, raw, prefix, after, limit, delimiter, at, and timeoutMs',
     )
     expect(await refused(ask('GET', '/v1/openapi.json?v=1'))).toContain('It has none.')
   })
