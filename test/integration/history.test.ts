@@ -9,12 +9,19 @@ import { readPageAt } from '../../client/history/entries.ts'
 import { SILENT } from '../../client/in-process/local-cluster.ts'
 import { type ServerOptions, startServer } from '../../client/server.ts'
 import { failure } from '../../client/testing/connections.ts'
+import type { WatchBatch } from '../../client/watch/options.ts'
 import { Watches } from '../../client/watch/watches.ts'
 import { HIDDEN_OWNER } from '../../lang/keys.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { type HttpNode, startHttpNode } from '../support/http-node.ts'
 
 const codeOf = async (call: Promise<unknown>) => (await failure(call)).code
+
+/** The first batch of a watch is empty if the node has not merged the changes yet. */
+async function firstChanges(watch: AsyncIterable<WatchBatch>) {
+  for await (const { changes } of watch) if (changes.length > 0) return changes
+  throw new Error('the watch has ended')
+}
 
 /** Starts a node in this process for one test, and returns its address. */
 async function start(options: Partial<ServerOptions> = {}): Promise<string> {
@@ -114,8 +121,8 @@ it('a revision is compacted when the history has moved on', async () => {
   for (const url of ['kv/a', 'kv', 'count']) {
     expect((await get(`/v1/${url}?at=${at}`)).json()).toMatchObject({ status: 410, code: 'compacted' })
   }
-  const { value } = await db.watch('a', { after: at, previous: true })[Symbol.asyncIterator]().next()
-  expect(value.changes).toStrictEqual([{ key: 'a', value: 2, version: 1n, revision: at + 1n }])
+  const changes = await firstChanges(db.watch('a', { after: at, previous: true }))
+  expect(changes).toStrictEqual([{ key: 'a', value: 2, version: 1n, revision: at + 1n }])
 })
 
 it('a node without history rejects at, but counts and serves watches', async () => {
@@ -126,8 +133,8 @@ it('a node without history rejects at, but counts and serves watches', async () 
   expect(await Promise.all(calls.map(codeOf))).toEqual(calls.map(() => 'version_mismatch'))
   expect([await db.count('a/'), await db.count('a/', { after: 'a/1009', to: '1020' })]).toEqual([600, 10])
   const { revision } = await db.put('a/1000', 'new')
-  const { value } = await db.watch('a/', { after: at, previous: true })[Symbol.asyncIterator]().next()
-  expect(value.changes).toStrictEqual([{ key: 'a/1000', value: 'new', version: 1n, revision }])
+  const changes = await firstChanges(db.watch('a/', { after: at, previous: true }))
+  expect(changes).toStrictEqual([{ key: 'a/1000', value: 'new', version: 1n, revision }])
 })
 
 it('the history of a restored cluster starts at the restore', async () => {
