@@ -75,6 +75,11 @@ export class Gate {
     this.#timer = setInterval(() => this.#check(gatekeeper), CHECK_MS).unref()
   }
 
+  /** Whether the node runs and knows a leader. */
+  get hasLeader(): boolean {
+    return (this.#gatekeeper?.leader ?? null) !== null
+  }
+
   /** Warns if the cluster has no tokens, because clients prove who they are by nothing else. */
   needTokens(): void {
     this.#needsTokens = true

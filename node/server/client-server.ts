@@ -66,6 +66,11 @@ export class ClientServer {
     })
   }
 
+  /** Whether the node runs and knows a leader. */
+  get hasLeader(): boolean {
+    return this.#gate.hasLeader
+  }
+
   readonly countStreams = (): number => this.#clients?.countStreams() ?? 0
 
   /** Listens for clients from now on. Returns a function that counts their connections. */

@@ -33,6 +33,9 @@ type Face = (typeof FACES)['http']
 /** Maximum number of connections to each thread. Browsers open six each. */
 const CONNECTIONS_MAX = 1_000
 
+/** How often the node reports to the etcd port whether it knows a leader, in ms. */
+const LEADER_REPORT_MS = 100
+
 /** The thread knows that a call had no effect if it is rejected before any response, and tries other nodes. */
 const NOT_YET = { code: status.UNAVAILABLE, details: 'This node is starting.' } as const
 
@@ -135,9 +138,18 @@ export function serveOthers(settings: Settings, clients: number, log: ServerLog,
   const connectionsMax = Math.min(CONNECTIONS_MAX, Math.floor(clients / 4))
   const isPlain = tls === null || tls.isOptional
   const threads: HttpThread[] = []
+  let server: ClientServer | null = null
+  const leaderlessMs = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)).fill(LEADER_REPORT_MS)
+  // Counts reports instead of reading the clock, so that a pause of the process does not look like a long time without a leader.
+  const reportLeader = () => {
+    const ms = server?.hasLeader ? 0 : Atomics.load(leaderlessMs, 0) + LEADER_REPORT_MS
+    Atomics.store(leaderlessMs, 0, Math.min(ms, 2 ** 30))
+  }
+  const reporting = etcd === null ? undefined : setInterval(reportLeader, LEADER_REPORT_MS).unref()
   const open = async (name: keyof typeof FACES, own: Settings['http']): Promise<void> => {
     if (own === null) return
-    const thread = new HttpThread(FACES[name], { ...own, servers, tls, connectionsMax, version: VERSION }, log)
+    const options = { ...own, servers, tls, connectionsMax, version: VERSION, leaderlessMs }
+    const thread = new HttpThread(FACES[name], options, log)
     threads.push(thread)
     try {
       await thread.open()
@@ -158,9 +170,13 @@ export function serveOthers(settings: Settings, clients: number, log: ServerLog,
     ready: Promise.all(opened).then(() => undefined),
     /** The node now serves clients. */
     begin: (node: ClientServer): void => {
+      server = node
       for (const thread of threads) thread.serve = (call) => node.accept(call)
     },
-    close: async () => void (await Promise.all(threads.map((thread) => thread.close()))),
+    close: async () => {
+      clearInterval(reporting)
+      await Promise.all(threads.map((thread) => thread.close()))
+    },
   }
 }
 

@@ -1,10 +1,11 @@
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CertificateFiles, TestAuthority } from '../support/certificates.ts'
 import { CLIENT, run, runCommand } from '../support/commands.ts'
 import { type EtcdCluster, startEtcdCluster } from '../support/etcd-cluster.ts'
+import { waitFor } from '../support/wait.ts'
 
 let directory: string
 let client: CertificateFiles
@@ -67,4 +68,21 @@ test('JSON has the token in a header, over a connection with a certificate', asy
   expect(await ask(...proof, '-H', `Authorization: ${admin}`)).toContain('"count":"1"')
   expect(await ask(...proof, '-H', 'Authorization: wrong')).toContain('etcdserver: invalid auth token')
   expect(await ask('-H', `Authorization: ${admin}`)).toBe('')
+})
+
+// This test comes last, because it kills two nodes.
+test('/health needs no token. Without a majority it fails, and so does a watch that needs a leader', async () => {
+  const files = ['--cacert', client.ca, '--cert', client.cert, '--key', client.key]
+  const curl = async (path: string, ...more: readonly string[]) =>
+    (await runCommand(['curl', '-s', '-m', '30', ...files, ...more, `https://${cluster.addresses[0]}${path}`])).stdout
+  expect(await curl('/health')).toBe('{"health":"true"}')
+
+  const output = join(directory, 'watch')
+  const headers = ['-H', `Authorization: ${admin}`, '-H', 'Grpc-Metadata-Hasleader: true']
+  const watch = curl('/v3/watch', ...headers, '-N', '-o', output, '-d', '{"create_request":{"key":"YQ=="}}')
+  await waitFor('the watch', () => readFileSync(output, 'utf8').includes('"created":true'))
+  await Promise.all(cluster.nodes.addresses.slice(1).map((address) => cluster.nodes.kill(address)))
+  await watch
+  expect(readFileSync(output, 'utf8')).toContain('"message":"etcdserver: no leader"')
+  expect(await curl('/health')).toBe('{"health":"false"}')
 })

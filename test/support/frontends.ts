@@ -13,10 +13,14 @@ export async function startWithFrontends() {
   const server = await startServer({ myIp: address, nodeIps: [address], memory: true, logLevel: 'silent' })
   const db = await connect(address)
   const options = { address: etcdAddress, servers: [address], tls: null, origins: [], connectionsMax: 99, version: '1' }
-  const closeEtcd = await serveEtcd(options, SILENT, null)
+  const leaderlessMs = new Int32Array(1)
+  const closeEtcd = await serveEtcd({ ...options, leaderlessMs }, SILENT, null)
   const http = await createApp(options, SILENT)
   return {
     address,
+    etcdAddress,
+    /** What the etcd port takes for the node's report: see `ServingOptions`. */
+    leaderlessMs,
     db,
     http,
     admin: administer({ servers: address }),

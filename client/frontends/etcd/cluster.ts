@@ -1,15 +1,16 @@
 import { status } from '@grpc/grpc-js'
 import type { StatusResponse as NodeStatus } from '../../../proto/gen/decree/v1/store.ts'
-import type {
-  AuthDefinition,
-  ClusterDefinition,
-  MaintenanceDefinition,
-  ResponseHeader,
+import {
+  AlarmRequest_AlarmAction as AlarmAction,
+  type AuthDefinition,
+  type ClusterDefinition,
+  type MaintenanceDefinition,
+  type ResponseHeader,
 } from '../../../proto/gen/etcd.ts'
 import { askOne } from '../../admin/ask.ts'
 import { DecreeError } from '../../errors.ts'
 import { type Call, headerAt, headerOf, run, type Serving } from './call.ts'
-import { authenticationFailed, EtcdError } from './errors.ts'
+import { authenticationFailed, EtcdError, unserved } from './errors.ts'
 
 /** The version of etcd whose API this is. Some clients choose their paths by it. */
 export const VERSION = '3.4.23'
@@ -27,7 +28,9 @@ export interface Place {
  * given, so all nodes must use one port.
  */
 export const cluster = ({ address, url }: Place): Serving<typeof ClusterDefinition> => ({
-  async memberList(call) {
+  async memberList(call, { linearizable }) {
+    // A node that is cut off from the majority may know outdated members.
+    if (linearizable) await headerNow(call)
     const node = await statusAt(call, address)
     // A server for PostgreSQL knows no others.
     const members = node.members.length === 0 ? [node] : node.members
@@ -61,8 +64,13 @@ export const maintenance = ({ address }: Place): Serving<typeof MaintenanceDefin
       isLearner: false,
     }
   },
-  /** Alarms are on the page of the console, and among the metrics. */
-  alarm: async (call) => ({ header: await headerNow(call) }),
+  /** No alarm is ever active. The console and the metrics show Decree's warnings. */
+  async alarm(call, { action }) {
+    if (action !== AlarmAction.GET && action !== AlarmAction.DEACTIVATE) {
+      throw unserved('activation of alarms', 'To stop writes, use access tokens that may only read.')
+    }
+    return { header: await headerNow(call) }
+  },
   /** There is nothing to do. */
   defragment: async (call) => ({ header: await headerNow(call) }),
 })

@@ -1,5 +1,6 @@
 import { status } from '@grpc/grpc-js'
 import { DecreeError, type ErrorCode } from '../../errors.ts'
+import { isAboutTheToken } from '../shared/refusal.ts'
 
 /** An error with the code and the text of etcd, which its clients compare. */
 export class EtcdError extends Error {
@@ -30,6 +31,9 @@ export const leaseTooLong = () => new EtcdError(status.OUT_OF_RANGE, 'too large 
 
 export const noLeader = () => new EtcdError(status.UNKNOWN, 'no leader', 'election: ')
 export const notLeader = () => new EtcdError(status.UNKNOWN, 'not leader', 'election: ')
+export const sessionExpired = () => new EtcdError(status.UNKNOWN, 'session is expired', 'mutex: ')
+export const clusterHasNoLeader = () => new EtcdError(status.UNAVAILABLE, 'no leader')
+export const tooManyRequests = () => new EtcdError(status.RESOURCE_EXHAUSTED, 'too many requests')
 export const noLeaderKey = () => new EtcdError(status.UNKNOWN, '"leader" field must be provided', '')
 
 /** What Decree does not do in etcd's way. `instead`: a sentence that says how it is done. */
@@ -51,9 +55,10 @@ const ANSWERS: { readonly [code in ErrorCode]?: readonly [status, string] } = {
 /** What etcd would answer in place of an error of the library. `token`: that of the call; empty: none. */
 export function etcdError(error: unknown, token = ''): EtcdError {
   if (error instanceof EtcdError) return error
-  const { code, message } = DecreeError.from(error)
+  const cause = DecreeError.from(error)
+  const { code, message } = cause
   if (code === 'not_allowed') {
-    if (/may not|does not allow/.test(message)) return permissionDenied()
+    if (!isAboutTheToken(cause)) return permissionDenied()
     if (token === '') return new EtcdError(status.INVALID_ARGUMENT, 'user name is empty')
     return new EtcdError(status.UNAUTHENTICATED, 'invalid auth token')
   }

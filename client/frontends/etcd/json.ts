@@ -1,12 +1,12 @@
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http'
 import { status } from '@grpc/grpc-js'
-import type { SessionPool } from '../shared/session-pool.ts'
-import { run } from './call.ts'
+import { DecreeError } from '../../errors.ts'
+import { type Call, run } from './call.ts'
 import { VERSION } from './cluster.ts'
-import { etcdError, tooLarge, unserved } from './errors.ts'
-import { written } from './grpc.ts'
+import { etcdError } from './errors.ts'
+import { requestsIn } from './json-requests.ts'
 import { LIMITS } from './limits.ts'
-import { type Method, unknownMethod } from './methods.ts'
+import { converse, type Port, unknownMethod } from './methods.ts'
 
 /** The paths below `/v3`, with those of the methods that they stand for. Some clients look for leases among the keys. */
 const PATHS: { readonly [path: string]: string } = {
@@ -53,85 +53,75 @@ const HTTP_STATUS: { readonly [code: number]: number } = {
 }
 
 /** Serves a request of the JSON API. The content type does not matter: some clients send none, and others that of a form. */
-export async function serveJson(
-  request: IncomingMessage,
-  response: ServerResponse,
-  { methods, sessions }: { readonly methods: ReadonlyMap<string, Method>; readonly sessions: SessionPool },
-): Promise<void> {
+export async function serveJson(request: IncomingMessage, response: ServerResponse, port: Port): Promise<void> {
+  const { methods, sessions, leadership } = port
   const gone = new AbortController()
   response.once('close', () => gone.abort())
   const { url = '', headers } = request
-  const { authorization: token = '' } = headers
+  const token = String(headers['grpc-metadata-token'] ?? headers.authorization ?? '')
+  const needsLeader = headers['grpc-metadata-hasleader'] === 'true'
   const call = { token, timeoutMs: LIMITS.timeoutMs, signal: gone.signal, sessions }
-  const reply = (status: number, body: unknown) =>
-    response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))
+  const reply = (status: number, body: unknown) => response.writeHead(status, CONTENT).end(JSON.stringify(body))
+  let isStream = false
   try {
     const path = url.replace(/\?.*/, '').replace(/^\/v3(alpha|beta)?\//, '/')
     if (path === '/version') return void reply(200, { etcdserver: VERSION, etcdcluster: `${VERSION.slice(0, 4)}0` })
     if (path === '/health') {
-      const isHealthy = await run(call, '').then(
-        () => true,
-        () => false,
-      )
+      const isHealthy = (await leadership.hasLeader()) && (await responds(call))
       return void reply(isHealthy ? 200 : 503, { health: String(isHealthy) })
     }
     const method = methods.get(PATHS[path] ?? '')
     if (method === undefined) throw unknownMethod(path)
-    const message = method.requestType.fromJSON(parsed(await bodyOf(request)))
+    // The default iterator would close the connection after a malformed request, before the client has the error.
+    const requests = requestsIn(request.iterator({ destroyOnReturn: false }), method.requestType)
+    const { value: first = method.requestType.fromJSON({}) } = await requests.next()
+    isStream = method.answer === undefined
+    if (needsLeader) leadership.check()
     if (method.answer !== undefined) {
-      return void reply(200, method.responseType.toJSON(await method.answer(call, message)))
+      await requests.return()
+      return void reply(200, method.responseType.toJSON(await method.answer(call, first)))
     }
-    response.writeHead(200, { 'content-type': 'application/json' }).flushHeaders()
+    response.writeHead(200, CONTENT).flushHeaders()
     // Clients read a line at a time.
     const send = (result: unknown) =>
       written(response, `${JSON.stringify({ result: method.responseType.toJSON(result) })}\n`)
-    await method.converse?.(call, requestsOf(message, path === '/watch' ? gone.signal : null), send)
+    const all = async function* () {
+      yield first
+      yield* requests
+    }
+    await converse(method, call, all(), send, needsLeader ? leadership : null)
     response.end()
   } catch (error) {
-    if (response.headersSent) return void response.end()
     const { code, message } = etcdError(error, token)
-    reply(HTTP_STATUS[code] ?? 500, { error: message, message, code })
+    const httpCode = HTTP_STATUS[code] ?? 500
+    if (!isStream) return void reply(httpCode, { error: message, message, code })
+    if (!response.headersSent) response.writeHead(httpCode, CONTENT)
+    const failure = { grpc_code: code, http_code: httpCode, message, http_status: STATUS_CODES[httpCode] }
+    response.end(`${JSON.stringify({ error: failure })}\n`)
+  } finally {
+    // The connection can carry the next request only after the rest of this one.
+    request.resume()
   }
 }
 
-/** The only request of a stream, which stays open until the signal fires; null: which ends. */
-async function* requestsOf(message: unknown, signal: AbortSignal | null): AsyncGenerator<unknown, void> {
-  yield message
-  if (signal === null || signal.aborted) return
-  await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))
-}
+const CONTENT = { 'content-type': 'application/json' } as const
 
-async function bodyOf(request: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = []
-  let bytes = 0
-  for await (const chunk of request as AsyncIterable<Buffer>) {
-    bytes += chunk.length
-    // Bytes take a third more in JSON.
-    if (bytes > (LIMITS.requestBytesMax * 4) / 3) throw tooLarge()
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks).toString()
-}
-
-function parsed(text: string): unknown {
-  try {
-    return withNames(JSON.parse(text === '' ? '{}' : text.replace(LARGE_NUMBERS, '$1"$2"')))
-  } catch {
-    throw unserved('request that is no JSON', 'Send an object.')
-  }
-}
-
-/** Ids have up to 64 bits, which numbers of JavaScript do not. Strings in these requests have no colons: they are base64. */
-const LARGE_NUMBERS = /(:\s*)(-?\d{16,})(?=\s*[,}])/g
-
-/** Some clients write `rangeEnd` where others write `range_end`. */
-function withNames(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withNames)
-  if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(
-    Object.entries(value).map(([name, part]) => [
-      name.replace(/(?<=[a-z])[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
-      withNames(part),
-    ]),
+/** Whether the cluster responds to a read. Load balancers have no access token, so a rejection counts as a response. */
+function responds(call: Call): Promise<boolean> {
+  return run(call, '').then(
+    () => true,
+    (error) => error instanceof DecreeError && error.code === 'not_allowed',
   )
+}
+
+/** Resolves when the client can take more, or the response is over. */
+function written(response: ServerResponse, text: string): Promise<void> {
+  if (response.destroyed || response.writableEnded || response.write(text)) return Promise.resolve()
+  return new Promise((resolve) => {
+    const done = () => {
+      response.off('drain', done).off('close', done)
+      resolve()
+    }
+    response.on('drain', done).on('close', done)
+  })
 }

@@ -2,8 +2,12 @@
 export const LIMITS = {
   /** A request with the largest parameters of a program. etcd takes 1.5 MiB. */
   requestBytesMax: 3 * 1024 * 1024,
-  /** What the requests and responses of one connection may take in memory, in MB. A range may have many large values. */
+  /** A connection's new calls are rejected while its client has more than this to read, in MB. A range may have many large values. */
   connectionMbMax: 256,
+  /** The gRPC calls in progress on one connection. Each client that waits for a lock has one. */
+  callsMax: 10_000,
+  /** Calls with the header `hasleader: true` fail when the node has had no leader for this long. etcd's streams wait as long. */
+  leaderlessMs: 3_000,
   /** For requests without a deadline. */
   timeoutMs: 7_000,
   timeoutMsMax: 600_000,

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import {
   AuthDefinition,
   ClusterDefinition,
@@ -8,10 +9,12 @@ import {
 } from '../../../proto/gen/etcd.ts'
 import { ElectionDefinition } from '../../../proto/gen/etcd-election.ts'
 import { LockDefinition } from '../../../proto/gen/etcd-lock.ts'
+import type { SessionPool } from '../shared/session-pool.ts'
 import type { Call, Codec, Send } from './call.ts'
 import { authentication, cluster, maintenance, type Place } from './cluster.ts'
-import { type EtcdError, unserved } from './errors.ts'
+import { clusterHasNoLeader, type EtcdError, unserved } from './errors.ts'
 import { keyValues } from './kv.ts'
+import type { Leadership } from './leadership.ts'
 import { leases } from './leases.ts'
 import { election, locks } from './queues.ts'
 import { watches } from './watches.ts'
@@ -24,6 +27,13 @@ export interface Method {
   readonly converse?: (call: Call, requests: AsyncIterable<unknown>, send: Send<unknown>) => Promise<void>
   /** Whether it may wait for others, for as long as the client does. */
   readonly waits: boolean
+}
+
+/** What all calls of the port share. */
+export interface Port {
+  readonly methods: ReadonlyMap<string, Method>
+  readonly sessions: SessionPool
+  readonly leadership: Leadership
 }
 
 /** A method as its service defines it. */
@@ -54,6 +64,30 @@ export function methodsOf(place: Place): ReadonlyMap<string, Method> {
     }),
   )
   return new Map(methods as [path: string, method: Method][])
+}
+
+/**
+ * Serves a call of a method with a stream of responses. With `leadership`, it rejects when the node has lost its leader. The caller
+ * must then end the call, which fires the call's signal and thereby stops the method.
+ */
+export function converse(
+  method: Method,
+  call: Call,
+  requests: AsyncIterable<unknown>,
+  send: Send<unknown>,
+  leadership: Leadership | null,
+): Promise<void> {
+  // Watches continue after the client has closed its half of the stream.
+  const untilCancelled = async function* () {
+    yield* requests
+    if (!call.signal.aborted) await once(call.signal, 'abort')
+  }
+  const isWatch = method.requestType === WatchDefinition.methods.watch.requestType
+  let forget: (() => void) | undefined
+  return new Promise<void>((resolve, reject) => {
+    forget = leadership?.onLost(() => reject(clusterHasNoLeader()))
+    method.converse?.(call, isWatch ? untilCancelled() : requests, send).then(resolve, reject)
+  }).finally(() => forget?.())
 }
 
 /** What a method that is not served is called, and how Decree does it. */

@@ -1,11 +1,13 @@
 import { status } from '@grpc/grpc-js'
+import type { KeyValue } from '../../../proto/gen/etcd.ts'
 import type { ElectionDefinition, LeaderKey } from '../../../proto/gen/etcd-election.ts'
 import type { LockDefinition } from '../../../proto/gen/etcd-lock.ts'
+import type { Parameters } from '../../program/program.ts'
 import { listOf, readsOf } from '../../program/requests.ts'
 import { isNull } from '../../wire/parts.ts'
 import { type Call, headerOf, run, type Serving, withSession } from './call.ts'
 import { foundEntry, intOf, textIn } from './entries.ts'
-import { leaseNotFound, noLeader, noLeaderKey, notLeader } from './errors.ts'
+import { type EtcdError, leaseNotFound, noLeader, noLeaderKey, notLeader, sessionExpired } from './errors.ts'
 import { bytesOf, keyOf, leaseKey, storedValue, textOf } from './keys.ts'
 import { leases } from './leases.ts'
 
@@ -20,21 +22,40 @@ if !exists $key { put $key $value ttl $lease; }
 else if get $key != $value { put $key $value ttl keep; }
 return entry($key).created;`
 
-const FIRST = `
-first = null;
-for key, value in scan $queue {
-  e = entry(key);
-  if first == null || e.created < first[1].created { first = [key, e]; }
-}
-if first != null { get (first[0]); first[1].value = null; }
-return first;`
+/** A page of a queue must fit into the cost limit of a program. */
+const PAGE_KEYS = 1_000
 
+/** Both programs return the last key of the page, or null if no page follows, and the best key of the page with its entry, or null. */
+const PAGE = `page = scan $queue after $after limit ${PAGE_KEYS};
+last = null;
+if len(page) == ${PAGE_KEYS} { last = page[${PAGE_KEYS - 1}][0]; }
+best = null;`
+
+const FIRST = `${PAGE}
+for key, value in page {
+  e = entry(key);
+  if best == null || e.created < best[1].created { best = [key, e]; }
+}
+if best != null { get (best[0]); best[1].value = null; }
+return [last, best];`
+
+const PREDECESSOR = `own = entry($key) ?? {};
+if own.created != $created { abort null; }
+${PAGE}
+for key, value in page {
+  e = entry(key);
+  if e.created < $created && (best == null || e.created > best[1].created) { best = [key, e]; }
+}
+if best != null { best[1].value = ""; }
+return [last, best];`
+
+const CREATED = 'e = entry($key) ?? {}; return e.created ?? 0;'
 const LEAVE = 'e = entry($key) ?? {}; if e.created == $created { delete $key; }'
 const PROCLAIM = 'e = entry($key) ?? {}; if e.created != $created { abort null; } put $key $value ttl keep;'
 
 export const locks = {
   async lock(call, { name, lease }) {
-    const { header, key } = await lead(call, name, lease, Buffer.alloc(0))
+    const { header, key } = await lead(call, name, lease, Buffer.alloc(0), sessionExpired)
     return { header, key }
   },
 
@@ -45,7 +66,7 @@ export const locks = {
 
 export const election = {
   async campaign(call, { name, lease, value }) {
-    const { header, ...leader } = await lead(call, name, lease, value)
+    const { header, ...leader } = await lead(call, name, lease, value, notLeader)
     return { header, leader: { name, ...leader } }
   },
 
@@ -68,18 +89,21 @@ export const election = {
   /** Tells of each leader, and of each value that one proclaims. */
   async observe(call, requests, send) {
     for await (const { name } of requests) {
-      let told = 0n
-      await follow(call, queueOf(name), async ({ header, first }) => {
+      const queue = queueOf(name)
+      for (let told = 0n; ; ) {
+        const since = headerOf(await run(call, '')).revision
+        const { header, first } = await firstIn(call, queue)
         if (first !== undefined && first.modRevision !== told) await send({ header, kv: first })
         told = first?.modRevision ?? 0n
-        return false
-      })
+        // Candidates that join or leave do not concern the observer while there is a leader.
+        await changed(call, first === undefined ? queue : textOf(first.key), since)
+      }
     }
   },
 } satisfies Serving<typeof ElectionDefinition>
 
-/** Takes a place in a queue, and resolves when it is at the head. */
-async function lead(call: Call, name: Buffer, given: bigint, value: Buffer) {
+/** Takes a place in a queue, and resolves when it is at the head. Rejects with `lost()` if its key was deleted meanwhile. */
+async function lead(call: Call, name: Buffer, given: bigint, value: Buffer, lost: () => EtcdError) {
   const lease = given || (await leases.leaseGrant(call, { ID: 0n, TTL: SECONDS })).ID
   const queue = queueOf(name)
   const key = `${queue}${lease.toString(16)}`
@@ -87,8 +111,13 @@ async function lead(call: Call, name: Buffer, given: bigint, value: Buffer) {
   if (entered.$case === 'aborted') throw leaseNotFound(status.UNKNOWN)
   const rev = intOf(entered.value.value)
   try {
-    const header = await follow(call, queue, async ({ header, first }) => first?.createRevision === rev && header)
-    return { header, key: bytesOf(key), rev, lease }
+    // Each client waits only for its predecessor, so a release wakes one client, however many wait.
+    for (;;) {
+      const { header, found, since } = await search(call, PREDECESSOR, { queue, key, created: rev }, lost)
+      const predecessor = found.at(-1)
+      if (predecessor === undefined) return { header, key: bytesOf(key), rev, lease }
+      await changed(call, textOf(predecessor.key), since)
+    }
   } catch (error) {
     // Nobody would use the place.
     await run({ ...call, signal: new AbortController().signal }, LEAVE, { key, created: rev })
@@ -96,36 +125,46 @@ async function lead(call: Call, name: Buffer, given: bigint, value: Buffer) {
   }
 }
 
-type Head = Awaited<ReturnType<typeof firstIn>>
-
 /** The head of a queue. `first` is undefined if the queue is empty. */
 async function firstIn(call: Call, queue: string) {
-  const answer = await run(call, FIRST, { queue }, { reads: true })
-  const { value } = answer.value
-  const header = headerOf(answer)
-  if (isNull(value)) return { header, first: undefined }
-  const [key, entry] = listOf(value)
-  return { header, first: foundEntry(textIn(key), entry, readsOf(answer)) }
+  for (;;) {
+    const { header, found, since } = await search(call, FIRST, { queue }, noLeader)
+    const [first] = found
+    if (first === undefined || header.revision === since) return { header, first }
+    // The pages show different states. They contain every older key that still exists, so a key that outlived them is the head.
+    const { value } = await run(call, CREATED, { key: textOf(first.key) })
+    if (first.createRevision <= since && intOf(value.value) === first.createRevision) return { header, first }
+  }
 }
 
-/** Looks at the head of a queue whenever it may have changed, until `look` returns something. */
-function follow<T>(call: Call, queue: string, look: (head: Head) => Promise<T | false>): Promise<T> {
-  const patient = { ...call, timeoutMs: Number.POSITIVE_INFINITY }
-  return withSession(patient, async ({ watches }) => {
-    const { signal } = call
-    // What changes after the first look must be told.
-    const after = Promise.resolve(await watches.now(signal))
-    const watching = watches.begin(queue, { after, showsFirst: false, signal })
-    try {
-      for (;;) {
-        const found = await look(await firstIn(call, queue))
-        if (found !== false) return found
-        await watching.next()
-        signal.throwIfAborted()
-      }
-    } finally {
-      watching.end()
-    }
+/**
+ * Runs a program for each page of a queue, and rejects with `aborted()` if it aborts. `found`: the best key of each page, oldest
+ * first. `since`: the revision of the first page. `header`: that of the last page.
+ */
+async function search(call: Call, program: string, parameters: Parameters, aborted: () => EtcdError) {
+  const found: KeyValue[] = []
+  let since: bigint | undefined
+  for (let after: string | null = null; ; ) {
+    const answer = await run(call, program, { ...parameters, after }, { reads: true })
+    if (answer.$case === 'aborted') throw aborted()
+    const header = headerOf(answer)
+    since ??= header.revision
+    const [last, best] = listOf(answer.value.value)
+    const [key, entry] = isNull(best) ? [] : listOf(best)
+    const kv = key === undefined ? undefined : foundEntry(textIn(key), entry, readsOf(answer))
+    if (kv !== undefined) found.push(kv)
+    if (isNull(last)) return { header, since, found: found.sort((a, b) => Number(a.createRevision - b.createRevision)) }
+    after = textIn(last)
+  }
+}
+
+/** Resolves when a key with the prefix has changed after the revision. */
+function changed(call: Call, prefix: string, revision: bigint): Promise<void> {
+  const { signal } = call
+  return withSession({ ...call, timeoutMs: Number.POSITIVE_INFINITY }, async ({ watches }) => {
+    const watching = watches.begin(prefix, { after: Promise.resolve(Number(revision)), showsFirst: false, signal })
+    await watching.next().finally(() => watching.end())
+    signal.throwIfAborted()
   })
 }
 

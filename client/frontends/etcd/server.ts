@@ -1,20 +1,19 @@
 import { once } from 'node:events'
 import { createServer as createHttpServer } from 'node:http'
-import { performServerHandshake, type ServerHttp2Session } from 'node:http2'
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls'
 import { hostOf, portOf } from '../../../proto/transport/address.ts'
+import { PREFACE } from '../../../proto/transport/http2/frames.ts'
 import type { CallNode } from '../shared/node-channel.ts'
 import type { ServingLog, ServingOptions } from '../shared/options.ts'
 import { renewIdentity } from '../shared/renew-identity.ts'
 import { SessionPool } from '../shared/session-pool.ts'
+import { acceptCalls } from './connection.ts'
 import { serveGrpc } from './grpc.ts'
 import { serveJson } from './json.ts'
+import { Leadership } from './leadership.ts'
 import { LIMITS } from './limits.ts'
 import { methodsOf } from './methods.ts'
-
-/** With what a connection with HTTP/2 begins. No method of HTTP/1.1 does. */
-const HTTP2 = 'PRI'
 
 /**
  * Serves etcd's clients: gRPC by HTTP/2, and JSON by HTTP/1.1, on one port. Resolves when it listens, with a function that
@@ -29,41 +28,28 @@ export async function serveEtcd(
   const tls = options.tls === null || options.tls.isOptional ? null : options.tls
   const sessions = new SessionPool(options, callNode)
   const methods = methodsOf({ address: servers[0] ?? '', url: `${tls === null ? 'http' : 'https'}://${address}` })
+  const port = { methods, sessions, leadership: new Leadership(options.leaderlessMs) }
   const json = createHttpServer((request, response) => {
     request.socket.setTimeout(0)
-    void serveJson(request, response, { methods, sessions })
+    void serveJson(request, response, port)
   })
   const open = new Set<Socket>()
 
-  const accept = (socket: Socket, isHttp2: boolean) => {
-    if (!isHttp2) {
-      json.emit('connection', socket)
-      return
-    }
-    socket.setTimeout(0)
-    const gone = new AbortController()
-    const session: ServerHttp2Session = performServerHandshake(socket, {
-      maxSessionMemory: LIMITS.connectionMbMax,
-    })
-    session.on('close', () => gone.abort())
-    session.on('error', (error) => log.info({ why: error.message }, 'a client of etcd has broken off'))
-    session.on('stream', (stream, headers) => {
-      stream.on('error', () => stream.close())
-      if (/^application\/grpc/.test(headers['content-type'] ?? '')) {
-        void serveGrpc(stream, headers, { methods, sessions, gone: gone.signal })
-      } else stream.respond({ ':status': 415 }, { endStream: true })
-    })
-  }
-  const admit = (socket: Socket) => {
+  const accept = (socket: Socket) => {
     open.add(socket)
     socket.once('close', () => open.delete(socket))
     socket.on('error', () => socket.destroy())
     socket.setNoDelay(true)
     socket.setTimeout(LIMITS.silentMs, () => socket.destroy())
+    tellApart(socket, (isHttp2) => {
+      if (!isHttp2) return void json.emit('connection', socket)
+      socket.setTimeout(0)
+      acceptCalls(socket, (call, disconnected) => void serveGrpc(call, port, disconnected))
+    })
   }
 
   let server: Server
-  if (tls === null) server = createServer((socket) => tellApart(socket, admit, accept))
+  if (tls === null) server = createServer(accept)
   else {
     const secure = createTlsServer({
       requestCert: tls.certifiesClients,
@@ -74,10 +60,7 @@ export async function serveEtcd(
     })
     const end = (socket: TLSSocket) => void socket.destroy()
     renewIdentity(secure, tls, log, end, end)
-    secure.on('secureConnection', (socket: TLSSocket) => {
-      admit(socket)
-      accept(socket, socket.alpnProtocol === 'h2')
-    })
+    secure.on('secureConnection', accept)
     server = secure
   }
   server.maxConnections = connectionsMax
@@ -97,18 +80,16 @@ export async function serveEtcd(
 }
 
 /** Waits for the first bytes of a connection, which tell its protocol. */
-function tellApart(
-  socket: Socket,
-  admit: (socket: Socket) => void,
-  accept: (socket: Socket, isHttp2: boolean) => void,
-): void {
-  admit(socket)
+function tellApart(socket: Socket, found: (isHttp2: boolean) => void): void {
+  let first = Buffer.alloc(0)
   const look = () => {
-    const first: Buffer | null = socket.read(HTTP2.length)
-    if (first === null) return
+    for (let more = socket.read(); more !== null; more = socket.read()) first = Buffer.concat([first, more])
+    const known = Math.min(first.length, PREFACE.length)
+    const isHttp2 = first.compare(PREFACE, 0, known, 0, known) === 0
+    if (isHttp2 && known < PREFACE.length) return
     socket.off('readable', look)
     socket.unshift(first)
-    accept(socket, first.toString('latin1') === HTTP2)
+    found(isHttp2)
   }
   socket.on('readable', look)
 }

@@ -1,7 +1,7 @@
 import { STATUS_CODES } from 'node:http'
-import { status } from '@grpc/grpc-js'
 import { Refusal } from '../../admin/leader-client.ts'
 import { DecreeError, type ErrorCode, type Note, type Position } from '../../errors.ts'
+import { isAboutTheToken } from '../shared/refusal.ts'
 
 /** Codes that only HTTP has, beside those of `ErrorCode`, with their status. */
 export const HTTP_ONLY = {
@@ -103,21 +103,6 @@ const WITHOUT_LOOKING: ReadonlySet<string> = new Set([
 export function problemOfRepeat(problem: Problem): Problem {
   const isOpen = WITHOUT_LOOKING.has(problem.code) || problem.status === 401
   return isOpen ? { ...problem, outcome: 'unknown' } : problem
-}
-
-/** Within a stream, nodes distinguish an invalid token from one with too few rights only by the message. */
-const TOKEN_WANTED = /the access token is not valid|only be used with an access token/i
-
-/**
- * Whether the cluster refuses the token itself, not only what is done with it. It then ends the stream of the connection, or
- * refuses each call of a stream that it had accepted before the token was revoked.
- */
-function isAboutTheToken(error: DecreeError): boolean {
-  if (TOKEN_WANTED.test(error.message)) return true
-  for (let cause = error.cause; cause instanceof Error; cause = cause.cause) {
-    if ('code' in cause && cause.code === status.UNAUTHENTICATED) return true
-  }
-  return false
 }
 
 function titleOf(httpStatus: number): string {

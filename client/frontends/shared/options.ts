@@ -16,6 +16,8 @@ export interface ServingOptions {
   readonly connectionsMax: number
   /** The version of the software. */
   readonly version: string
+  /** Shared memory with one element, which the node updates: the time for which it has known no leader, in ms. Default: always 0. */
+  readonly leaderlessMs?: Int32Array
 }
 
 /** What the thread that serves clients tells its node. */

@@ -6,10 +6,12 @@ import {
   DATA,
   END_HEADERS,
   END_STREAM,
+  FIRST_TABLE_BYTES,
   FIRST_WINDOW_BYTES,
   frame,
   GOAWAY,
   HEAD_BYTES,
+  HEADER_TABLE_SIZE,
   HEADERS,
   INITIAL_WINDOW_SIZE,
   NO_ERROR,
@@ -28,7 +30,8 @@ import {
   Violation,
   WINDOW_UPDATE,
 } from './frames.ts'
-import { decodeHeaders, type Headers } from './hpack.ts'
+import { HeaderTable } from './header-table.ts'
+import { decodeHeaders, encodeHeaders, type Headers } from './hpack.ts'
 import { type Carrier, Stream, type StreamEvents, type Written } from './stream.ts'
 import { Unread } from './unread.ts'
 
@@ -43,15 +46,29 @@ export interface ConnectionEvents {
   closed?(why: string): void
 }
 
+/** What a server offers on each connection. */
+export interface ServerProfile {
+  /** Its first `SETTINGS` frame. */
+  readonly opening: Buffer
+  /** The size of the dynamic table of headers, as the opening announces it. */
+  readonly tableBytes: number
+  /** The most calls at a time. */
+  readonly callsMax: number
+  /**
+   * The server retires a connection after so many calls. Otherwise a client that resets each call at once could begin them faster than
+   * they are served.
+   */
+  readonly callsInAllMax: number
+}
+
+/** For Decree's own clients, which make two calls: one for requests, one for watches. */
+const DIRECT: ServerProfile = { opening: OPENINGS.server, tableBytes: 0, callsMax: 16, callsInAllMax: 1_000 }
+
+/** Tells the receiver of headers that the sender's dynamic table has the size 0. */
+const EMPTY_TABLE = Buffer.of(0x20)
+
 /** The window of the whole connection. It is large, because those of the streams limit the memory. */
 const WINDOW_BYTES = 2 ** 30
-/** The most calls at a time that a server accepts on a connection. Clients make two: one for requests, one for watches. */
-const CALLS_MAX = 16
-/**
- * A server retires a connection after so many calls. Otherwise a client that resets each call at once could begin them faster than they
- * are served.
- */
-const CALLS_IN_ALL_MAX = 1_000
 /** Data waits in its stream while the socket holds more than this, whatever the windows allow. */
 const UNWRITTEN_BYTES_MAX = 2 ** 20
 /** The largest block of headers that is read. */
@@ -76,6 +93,10 @@ export class Http2Connection implements Carrier {
   isDirect = false
   readonly #events: ConnectionEvents
   readonly #isServer: boolean
+  readonly #profile: ServerProfile
+  readonly #table: HeaderTable
+  /** Whether a client has reduced its table of headers, which the server must confirm although it uses none. */
+  #confirmsTable = false
   #socket: Socket | null = null
   readonly #streams = new Map<number, Stream>()
   /** The id of the latest stream. Those of clients are odd. */
@@ -94,7 +115,9 @@ export class Http2Connection implements Carrier {
   #isClosed = false
 
   /** It is the server's end if `events` has `called`. */
-  constructor(events: ConnectionEvents) {
+  constructor(events: ConnectionEvents, profile = DIRECT) {
+    this.#profile = profile
+    this.#table = new HeaderTable(profile.tableBytes)
     this.#events = events
     this.#isServer = events.called !== undefined
   }
@@ -113,7 +136,7 @@ export class Http2Connection implements Carrier {
     this.#socket = socket
     if (this.#isServer) {
       socket.read(PREFACE.length)
-      socket.write(OPENINGS.server)
+      socket.write(this.#profile.opening)
     }
     socket.setNoDelay(true)
     socket.on('data', (chunk: Buffer) => this.#receive(chunk, socket))
@@ -164,6 +187,10 @@ export class Http2Connection implements Carrier {
 
   write(frames: Buffer, written?: Written): void {
     if (this.#socket?.writable === true) this.#socket.write(frames, written)
+  }
+
+  encodeHeaders(headers: Headers): Buffer {
+    return this.#confirmsTable ? Buffer.concat([EMPTY_TABLE, encodeHeaders(headers)]) : encodeHeaders(headers)
   }
 
   writeData(bytes: Buffer, written?: Written): void {
@@ -279,7 +306,9 @@ export class Http2Connection implements Carrier {
     if (payload.length % 6 !== 0) throw new Violation('settings that are cut off')
     const before = this.#streamWindow
     for (let at = 0; at < payload.length; at += 6) {
-      if (payload.readUInt16BE(at) === INITIAL_WINDOW_SIZE) this.#streamWindow = payload.readUInt32BE(at + 2)
+      const [id, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)]
+      if (id === INITIAL_WINDOW_SIZE) this.#streamWindow = value
+      if (id === HEADER_TABLE_SIZE && value < FIRST_TABLE_BYTES) this.#confirmsTable = this.#profile !== DIRECT
     }
     this.#reply(frame(SETTINGS, ACK, 0))
     const wasReady = this.isReady
@@ -301,7 +330,7 @@ export class Http2Connection implements Carrier {
     if (block.length > HEADERS_BYTES_MAX) throw new Violation('headers that are too large')
     this.#begun = flags & END_HEADERS ? null : begun
     if (this.#begun !== null) return
-    const headers = decodeHeaders(block.bytes.subarray(block.start, block.end))
+    const headers = decodeHeaders(block.bytes.subarray(block.start, block.end), this.#table)
     if (id > this.#lastId) this.#called(id, headers)
     else this.#streams.get(id)?.receiveHeaders(headers, isLast)
     if (isLast) this.#streams.get(id)?.receiveEnd()
@@ -310,9 +339,10 @@ export class Http2Connection implements Carrier {
   #called(id: number, headers: Headers): void {
     if (this.#events.called === undefined || id % 2 === 0) throw new Violation('headers of a stream that nobody opened')
     this.#lastId = id
-    if (this.#isRetired || this.#streams.size >= CALLS_MAX) this.#reply(numbersFrame(RST_STREAM, id, REFUSED_STREAM))
+    const { callsMax, callsInAllMax } = this.#profile
+    if (this.#isRetired || this.#streams.size >= callsMax) this.#reply(numbersFrame(RST_STREAM, id, REFUSED_STREAM))
     else this.#events.called(headers, (events) => this.#add(id, true, events))
-    if (id >= 2 * CALLS_IN_ALL_MAX - 1) this.goAway()
+    if (id >= 2 * callsInAllMax - 1) this.goAway()
   }
 
   /** Replies are not under flow control, so they would fill the memory if the other end did not read them. */

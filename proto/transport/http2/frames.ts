@@ -20,7 +20,7 @@ export const NO_ERROR = 0
 export const REFUSED_STREAM = 7
 export const CANCEL = 8
 
-const HEADER_TABLE_SIZE = 1
+export const HEADER_TABLE_SIZE = 1
 const ENABLE_PUSH = 2
 export const INITIAL_WINDOW_SIZE = 4
 /** From the range for private use, so other servers ignore it. The client will call only methods with streams. */
@@ -32,6 +32,8 @@ export const HEAD_BYTES = 9
 export const PAYLOAD_BYTES_MAX = 16_384
 /** Every flow-control window has this size until its receiver says otherwise. */
 export const FIRST_WINDOW_BYTES = 65_535
+/** The dynamic table of headers has this size until its receiver says otherwise. */
+export const FIRST_TABLE_BYTES = 4_096
 /** The window of a stream holds the largest decree or result, so that sending one takes a single round trip. */
 export const STREAM_WINDOW_BYTES = 4 * 2 ** 20
 /** The largest gRPC message, on both ends of every connection. */
@@ -90,6 +92,9 @@ export const OPENINGS: Readonly<Record<'client' | 'server', Buffer>> = {
   client: Buffer.concat([PREFACE, settingsFrame([[ONLY_STREAMS, 1], [ENABLE_PUSH, 0], ...COMMON])]),
   server: settingsFrame(COMMON),
 }
+
+/** The first bytes of a server for any gRPC client. It keeps the dynamic table, which such clients may use before they read this. */
+export const PUBLIC_OPENING: Buffer = settingsFrame([[INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES]])
 
 /** The other end has violated HTTP/2, so the connection cannot go on. */
 export class Violation extends Error {

@@ -1,9 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Violation } from './frames.ts'
+import { HeaderTable } from './header-table.ts'
 import { decodeHeaders, encodeHeaders } from './hpack.ts'
 
-const decode = (hex: string) => decodeHeaders(Buffer.from(hex.replaceAll(' ', ''), 'hex'))
+const decode = (hex: string, table?: HeaderTable) => decodeHeaders(Buffer.from(hex.replaceAll(' ', ''), 'hex'), table)
 
 describe('headers', () => {
   it('are read as they were written, at any length', () => {
@@ -15,9 +16,19 @@ describe('headers', () => {
   it('are read in the forms that RFC 7541 has examples of', () => {
     expect(decode('40 88 25a849e95ba97d7f 89 25a849e95bb8e8b4bf')).toEqual({ 'custom-key': 'custom-value' })
     expect(decode('10 08 70617373776f7264 06 736563726574')).toEqual({ password: 'secret' })
-    // A new size of the table, the status by its index, and `cache-control`, which is left out.
-    expect(decode('20 88 58 85 aec3771a4b')).toEqual({ ':status': '200' })
+    // A new size of the table, the status by its index, and `cache-control`.
+    expect(decode('20 88 58 85 aec3771a4b')).toEqual({ ':status': '200', 'cache-control': 'private' })
     expect(decode('48 82 6402')).toEqual({ ':status': '302' })
+  })
+
+  it('refer to earlier ones until the table evicts them', () => {
+    // Room for two entries of 34 bytes.
+    const table = new HeaderTable(70)
+    expect(decode('40 0161 0131 40 0162 0132', table)).toEqual({ a: '1', b: '2' })
+    expect(decode('bf 7e 0133', table)).toEqual({ a: '1', b: '3' })
+    expect(decode('bf bd', table)).toEqual({ b: '2', 'www-authenticate': '' })
+    expect(() => decode('c0', table)).toThrow(Violation)
+    expect(() => decode('20 be', table)).toThrow(Violation)
   })
 
   it.each([

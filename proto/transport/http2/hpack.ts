@@ -1,6 +1,7 @@
 import { Violation } from './frames.ts'
+import { HeaderTable } from './header-table.ts'
 
-// The encoding of headers (RFC 7541), for connections without a dynamic table.
+// The encoding of headers (RFC 7541).
 
 /** Values by names in lower case. Each character is one byte. */
 export type Headers = Readonly<Record<string, string>>
@@ -19,17 +20,8 @@ function literal(text: string): string {
   return String.fromCharCode(...length, rest) + text
 }
 
-/** The size of the static table. */
-const INDEX_MAX = 61
-/** The values of `:status` in the static table, and the index of the first. */
-const STATUSES = ['200', '204', '206', '304', '400', '404', '500']
-const FIRST_STATUS = 8
-
-/**
- * Leaves out headers that are named by their index in the static table, except for `:status`: gRPC needs none of them in a
- * response, and requests come from `encodeHeaders`. Throws a `Violation` if the block is malformed.
- */
-export function decodeHeaders(block: Buffer): Headers {
+/** `table`: that of the connection, which the block may change. Throws a `Violation` if the block is malformed. */
+export function decodeHeaders(block: Buffer, table = new HeaderTable()): Headers {
   let at = 0
   const byte = (): number => {
     if (at >= block.length) throw new Violation('headers that are cut off')
@@ -59,13 +51,13 @@ export function decodeHeaders(block: Buffer): Headers {
   while (at < block.length) {
     const first = byte()
     const index = number(first, first >= 128 ? 127 : first >= 64 ? 63 : first >= 32 ? 31 : 15)
-    // Only confirms the size of the table.
-    if (first >> 5 === 1) continue
-    if (index > INDEX_MAX) throw new Violation('a header from a table that does not exist')
-    const status = STATUSES[index - FIRST_STATUS]
-    const name = first < 128 && index === 0 ? text() : status && ':status'
-    const value = first < 128 ? text() : status
-    if (name !== undefined && value !== undefined) headers.set(name, value)
+    if (first >> 5 === 1) table.resize(index)
+    else if (first >= 128) headers.set(...table.at(index))
+    else {
+      const field = [index === 0 ? text() : table.at(index)[0], text()] as const
+      if (first >= 64) table.add(field)
+      headers.set(...field)
+    }
   }
   return Object.fromEntries(headers)
 }

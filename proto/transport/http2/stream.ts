@@ -18,7 +18,7 @@ import {
   WINDOW_UPDATE,
   withHead,
 } from './frames.ts'
-import { encodeHeaders, type Headers } from './hpack.ts'
+import type { Headers } from './hpack.ts'
 
 /** How a call has ended. */
 export interface Status {
@@ -51,6 +51,7 @@ export interface Carrier {
   /** The number of bytes of data that can be written now. */
   readonly room: number
   write(frames: Buffer): void
+  encodeHeaders(headers: Headers): Buffer
   /** Writes one frame with data, for which there must be room. */
   writeData(frame: Buffer, written?: Written): void
   forget(stream: Stream): void
@@ -100,7 +101,7 @@ export class Stream {
   }
 
   sendHeaders(headers: Headers): void {
-    this.#add({ bytes: headersFrames(this.id, encodeHeaders(headers), 0), kind: 'frames' })
+    this.#add({ bytes: headersFrames(this.id, this.#carrier.encodeHeaders(headers), 0), kind: 'frames' })
   }
 
   /** Sends a message. It waits for room in the windows without any bound, so the owner must heed `written`. */
@@ -117,7 +118,7 @@ export class Stream {
     const bytes =
       trailers === undefined
         ? frame(DATA, END_STREAM, this.id)
-        : headersFrames(this.id, encodeHeaders(trailers), END_STREAM)
+        : headersFrames(this.id, this.#carrier.encodeHeaders(trailers), END_STREAM)
     this.#add({ bytes, kind: 'last frames' })
     if (this.#own === 'open') this.#own = 'ending'
     if (trailers !== undefined) this.#ignore()

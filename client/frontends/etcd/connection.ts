@@ -1,0 +1,160 @@
+import type { Socket } from 'node:net'
+import { status } from '@grpc/grpc-js'
+import { Http2Connection, type ServerProfile } from '../../../proto/transport/http2/connection.ts'
+import { FIRST_TABLE_BYTES, PUBLIC_OPENING } from '../../../proto/transport/http2/frames.ts'
+import type { Headers } from '../../../proto/transport/http2/hpack.ts'
+import type { Stream, StreamEvents } from '../../../proto/transport/http2/stream.ts'
+import { EtcdError, tooLarge, tooManyRequests, unserved } from './errors.ts'
+import { LIMITS } from './limits.ts'
+
+// `node:http2` cannot serve this port. It resets calls whose `:authority` is not a host name, and some of etcd's Go clients send
+// their list of endpoints in that header.
+
+const PROFILE: ServerProfile = {
+  opening: PUBLIC_OPENING,
+  tableBytes: FIRST_TABLE_BYTES,
+  callsMax: LIMITS.callsMax,
+  // Watches keep a connection open for days.
+  callsInAllMax: Number.POSITIVE_INFINITY,
+}
+
+const RESPONSE = { ':status': '200', 'content-type': 'application/grpc' } as const
+
+/** What the calls of one connection share. */
+interface Shared {
+  readonly socket: Socket
+  /** The size of the responses that the client has not accepted yet. */
+  unsentBytes: number
+}
+
+/**
+ * Accepts gRPC calls on a socket whose HTTP/2 preface has arrived. `serve` must end each call. Its signal fires when the connection
+ * closes.
+ */
+export function acceptCalls(socket: Socket, serve: (call: GrpcCall, disconnected: AbortSignal) => void): void {
+  const shared: Shared = { socket, unsentBytes: 0 }
+  const disconnected = new AbortController()
+  const called = (headers: Headers, accept: (events: StreamEvents) => Stream): void => {
+    const call = new GrpcCall(shared, headers, accept)
+    if (!headers['content-type']?.startsWith('application/grpc')) call.rejectContentType()
+    else if (shared.unsentBytes > LIMITS.connectionMbMax * 1e6) call.end(tooManyRequests())
+    else serve(call, disconnected.signal)
+  }
+  new Http2Connection({ called, closed: () => disconnected.abort() }, PROFILE).attach(socket)
+}
+
+/** The server's end of a gRPC call, whose messages are bytes. */
+export class GrpcCall {
+  readonly headers: Headers
+  readonly #shared: Shared
+  readonly #stream: Stream
+  /** A request that has not been received yet. The stream is paused meanwhile. */
+  #request: Buffer | null = null
+  /** Why no further request follows. `finished`: the client has sent all of them. */
+  #last: 'finished' | EtcdError | null = null
+  #wakeReceiver: (() => void) | null = null
+  /** For each response that has not been written, the function that resolves its `send`. */
+  readonly #unsent = new Set<() => void>()
+  #closing: AbortController | null = null
+  #hasResponded = false
+  #isClosed = false
+
+  constructor(shared: Shared, headers: Headers, accept: (events: StreamEvents) => Stream) {
+    this.headers = headers
+    this.#shared = shared
+    this.#stream = accept({
+      message: (bytes) => {
+        this.#request = bytes
+        this.#stream.pause()
+        this.#wakeReceiver?.()
+      },
+      finished: () => this.#finish('finished'),
+      misread: ({ code }) =>
+        this.#finish(code === status.INTERNAL ? unserved('compression', 'Send messages as they are.') : tooLarge()),
+      closed: () => {
+        this.#isClosed = true
+        this.#closing?.abort()
+        this.#finish(this.#last ?? new EtcdError(status.CANCELLED, 'the client has cancelled the call'))
+        for (const settle of this.#unsent) settle()
+      },
+    })
+  }
+
+  /** Fires when the call is over, for whatever reason. */
+  get signal(): AbortSignal {
+    this.#closing ??= new AbortController()
+    if (this.#isClosed) this.#closing.abort()
+    return this.#closing.signal
+  }
+
+  /** Resolves with the next request, or with null after the last one. Rejects with an `EtcdError`. */
+  async receive(): Promise<Buffer | null> {
+    if (this.#request === null && this.#last === null) {
+      await new Promise<void>((resolve) => {
+        this.#wakeReceiver = resolve
+      })
+    }
+    const request = this.#request
+    this.#request = null
+    if (request === null && this.#last instanceof EtcdError) throw this.#last
+    if (request !== null && request.length > LIMITS.requestBytesMax) throw tooLarge()
+    this.#stream.resume()
+    return request
+  }
+
+  /** Sends the response headers, unless they have been sent. */
+  respond(): void {
+    this.#batchWrites()
+    if (!this.#hasResponded) this.#stream.sendHeaders(RESPONSE)
+    this.#hasResponded = true
+  }
+
+  /** Resolves when the message has been written, or the call is over. */
+  send(message: Uint8Array): Promise<void> {
+    if (this.#isClosed) return Promise.resolve()
+    this.respond()
+    return new Promise((resolve) => {
+      const settle = () => {
+        if (this.#unsent.delete(settle)) this.#shared.unsentBytes -= message.length
+        resolve()
+      }
+      this.#unsent.add(settle)
+      this.#shared.unsentBytes += message.length
+      this.#stream.write(message, settle)
+    })
+  }
+
+  /** Ends the call after its responses, successfully unless there is an error. */
+  end(error?: EtcdError): void {
+    const trailers =
+      error === undefined
+        ? { 'grpc-status': '0' }
+        : { 'grpc-status': String(error.code), 'grpc-message': percentEncode(error.message) }
+    this.#batchWrites()
+    this.#stream.end(this.#hasResponded ? trailers : { ...RESPONSE, ...trailers })
+  }
+
+  rejectContentType(): void {
+    this.#stream.end({ ':status': '415' })
+  }
+
+  #finish(last: 'finished' | EtcdError): void {
+    this.#last = last
+    this.#wakeReceiver?.()
+  }
+
+  /** Headers, messages and trailers of all calls that are ready at the same time share one system call. */
+  #batchWrites(): void {
+    const { socket } = this.#shared
+    if (socket.writableCorked > 0) return
+    socket.cork()
+    process.nextTick(() => socket.uncork())
+  }
+}
+
+/** Escapes only what gRPC requires. Clients compare these texts, and grpc-js does not decode an escaped colon. */
+function percentEncode(text: string): string {
+  return Buffer.from(text)
+    .toString('latin1')
+    .replace(/[^ -$&-~]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`)
+}

@@ -1,0 +1,85 @@
+import { status } from '@grpc/grpc-js'
+import type { Codec } from './call.ts'
+import { EtcdError, tooLarge } from './errors.ts'
+import { LIMITS } from './limits.ts'
+
+/** Bytes take a third more in JSON. */
+const TEXT_BYTES_MAX = (LIMITS.requestBytesMax * 4) / 3
+
+const [QUOTE, BACKSLASH, OPEN, CLOSE] = Buffer.from('"\\{}')
+
+/** The requests in a body, which is a sequence of JSON objects. Yields each one as soon as it is complete. Throws an `EtcdError`. */
+export async function* requestsIn(body: AsyncIterable<Buffer>, type: Codec<unknown>): AsyncGenerator<unknown, void> {
+  let parts: Buffer[] = []
+  let [bytes, depth, isInString, isEscaped] = [0, 0, false, false]
+  for await (const chunk of body) {
+    let start = 0
+    for (let at = 0; at < chunk.length; at += 1) {
+      const byte = chunk[at]
+      if (++bytes > TEXT_BYTES_MAX) throw tooLarge()
+      if (isEscaped) isEscaped = false
+      else if (byte === QUOTE) isInString = !isInString
+      else if (isInString) isEscaped = byte === BACKSLASH
+      else if (byte === OPEN) depth += 1
+      else if (byte === CLOSE && --depth <= 0) {
+        yield parse(Buffer.concat([...parts, chunk.subarray(start, at + 1)]).toString(), type)
+        ;[parts, bytes, start] = [[], 0, at + 1]
+      }
+    }
+    parts.push(chunk.subarray(start))
+  }
+  const rest = Buffer.concat(parts).toString()
+  if (rest.trim() !== '') yield parse(rest, type)
+}
+
+/** Ids have up to 64 bits, which numbers of JavaScript do not. Strings in these requests have no colons: they are base64. */
+const LARGE_NUMBERS = /(:\s*)(-?\d{16,})(?=\s*[,}])/g
+
+function parse(text: string, type: Codec<unknown>): unknown {
+  try {
+    const given = withNames(JSON.parse(text.replace(LARGE_NUMBERS, '$1"$2"'))) ?? {}
+    const request = type.fromJSON(given)
+    checkField('request', given, request)
+    return request
+  } catch (error) {
+    throw new EtcdError(status.INVALID_ARGUMENT, `malformed request: ${(error as Error).message}`)
+  }
+}
+
+/** Some clients write `rangeEnd` where others write `range_end`. */
+function withNames(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withNames)
+  if (typeof value !== 'object' || value === null) return value
+  return Object.fromEntries(Object.entries(value).map(([name, part]) => [snakeCase(name), withNames(part)]))
+}
+
+/** Keeps `memberID`, which is the name of that field. */
+function snakeCase(name: string): string {
+  return name.replace(/(?<=[a-z])[A-Z](?![A-Z])/g, (letter) => `_${letter.toLowerCase()}`)
+}
+
+const BASE64 = /^[\w+/\r\n-]*={0,2}\s*$/
+
+/** The generated code converts anything: it skips characters that are not base64, and reads `"false"` as true. */
+function checkField(name: string, given: unknown, decoded: unknown): void {
+  if (given === undefined || given === null) return
+  const expect = (isValid: boolean, what: string): void => {
+    if (!isValid) throw new Error(`${name} must be ${what}`)
+  }
+  if (decoded instanceof Uint8Array) return expect(typeof given === 'string' && BASE64.test(given), 'base64')
+  if (typeof decoded === 'boolean') return expect(given !== 'false', 'true or false, without quotes')
+  // Only enumerations are numbers, and -1 stands for an unknown value.
+  if (typeof decoded === 'number') return expect(decoded >= 0, 'a known value')
+  if (typeof decoded !== 'object' || decoded === null) return
+  const isList = Array.isArray(decoded)
+  expect(typeof given === 'object' && Array.isArray(given) === isList, isList ? 'a list' : 'an object')
+  for (const [property, part] of Object.entries(decoded)) {
+    const [field, value] = isOneOf(part) ? [part.$case, part.value] : [property, part]
+    const key = snakeCase(field)
+    checkField(isList ? name : key, (given as Readonly<Record<string, unknown>>)[key], value)
+  }
+}
+
+function isOneOf(part: unknown): part is { readonly $case: string; readonly value: unknown } {
+  return typeof part === 'object' && part !== null && '$case' in part
+}

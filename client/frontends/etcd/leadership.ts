@@ -1,0 +1,52 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { clusterHasNoLeader } from './errors.ts'
+import { LIMITS } from './limits.ts'
+
+/** How often the node's report is read while something depends on it, in ms. */
+const POLL_MS = 100
+/** How long a health check waits for a change of the leader to finish, in ms. */
+const HEALTH_MS = 500
+
+/** Whether the node knows a leader. Health checks and calls with the header `hasleader: true` depend on that. */
+export class Leadership {
+  readonly #leaderlessMs: Int32Array
+  readonly #listeners = new Set<() => void>()
+  #timer: NodeJS.Timeout | undefined
+
+  /** See `ServingOptions.leaderlessMs`. */
+  constructor(leaderlessMs: Int32Array = new Int32Array(1)) {
+    this.#leaderlessMs = leaderlessMs
+  }
+
+  /** Throws an `EtcdError` if the node has had no leader for longer than an election takes. */
+  check(): void {
+    if (this.#isLost()) throw clusterHasNoLeader()
+  }
+
+  /** Calls `listener` when `check` would throw. Returns a function that removes the listener, which must be called. */
+  onLost(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    this.#timer ??= setInterval(() => {
+      if (this.#isLost()) for (const each of this.#listeners) each()
+    }, POLL_MS).unref()
+    return () => {
+      this.#listeners.delete(listener)
+      if (this.#listeners.size > 0) return
+      clearInterval(this.#timer)
+      this.#timer = undefined
+    }
+  }
+
+  /** Whether the node knows a leader, or learns of one within a moment. */
+  async hasLeader(): Promise<boolean> {
+    for (let waitedMs = 0; Atomics.load(this.#leaderlessMs, 0) > 0; waitedMs += POLL_MS) {
+      if (waitedMs >= HEALTH_MS) return false
+      await pause(POLL_MS)
+    }
+    return true
+  }
+
+  #isLost(): boolean {
+    return Atomics.load(this.#leaderlessMs, 0) >= LIMITS.leaderlessMs
+  }
+}

@@ -1,0 +1,251 @@
+import { once } from 'node:events'
+import { connect as connectHttp2, type OutgoingHttpHeaders, type Settings } from 'node:http2'
+import { connect } from 'node:net'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { LeaseKeepAliveRequest, RangeRequest, WatchRequest, WatchResponse } from '../../proto/gen/etcd.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
+import { hostOf, portOf } from '../../proto/transport/address.ts'
+import { Http2Connection } from '../../proto/transport/http2/connection.ts'
+import { OPENINGS } from '../../proto/transport/http2/frames.ts'
+import { frameMessage, MessageReader } from '../../proto/transport/messages.ts'
+import { EtcdNodes } from '../harness/systems/etcd.ts'
+import { orStop } from '../support/commands.ts'
+import { base64, type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
+import { waitFor } from '../support/wait.ts'
+
+let etcd: EtcdNodes
+let decree: NodeWithFrontends
+
+beforeAll(async () => {
+  etcd = new EtcdNodes(await freeAddresses(1))
+  for (const address of etcd.addresses) etcd.start(address)
+  decree = await orStop(etcd, startWithFrontends)
+  await etcd.leader()
+})
+
+afterAll(() => Promise.all([etcd?.stop(), decree?.stop()]))
+
+const RANGE = '/etcdserverpb.KV/Range'
+const WATCH = '/etcdserverpb.Watch/Watch'
+const KEEP_ALIVE = '/etcdserverpb.Lease/LeaseKeepAlive'
+const RANGE_REQUEST = RangeRequest.encode(RangeRequest.fromJSON({ key: base64('a') })).finish()
+const watchRequest = (key: string) =>
+  WatchRequest.encode(WatchRequest.fromJSON({ create_request: { key: base64(key) } })).finish()
+
+/** Sends the messages, and closes the client's half of the stream. `ended`: the status and its message as they were sent. */
+function grpc(
+  address: string,
+  path: string,
+  sent: readonly Uint8Array[],
+  more: OutgoingHttpHeaders = {},
+  settings: Settings = {},
+) {
+  const session = connectHttp2(`http://${address}`, { settings })
+  onTestFinished(() => session.destroy())
+  const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc', ...more })
+  stream.end(Buffer.concat(sent.map((message) => frameMessage(message))))
+  const reader = new MessageReader()
+  const messages: Buffer[] = []
+  stream.on('data', (chunk: Buffer) => {
+    reader.add(chunk)
+    for (let next = reader.next(); next instanceof Buffer; next = reader.next()) messages.push(next)
+  })
+  const ended = new Promise<string>((resolve) => {
+    const end = (headers: OutgoingHttpHeaders) => {
+      if ('grpc-status' in headers) resolve(`${headers['grpc-status']} ${headers['grpc-message'] ?? ''}`.trim())
+    }
+    stream
+      .on('response', end)
+      .on('trailers', end)
+      .on('error', ({ message }) => resolve(message))
+  })
+  return { messages, ended }
+}
+
+function post(address: string, path: string, body: object | string, headers = {}): Promise<Response> {
+  const gone = new AbortController()
+  onTestFinished(() => gone.abort())
+  const text = typeof body === 'string' ? body : JSON.stringify(body)
+  return fetch(`http://${address}/v3/${path}`, { method: 'POST', body: text, headers, signal: gone.signal })
+}
+
+async function json(address: string, path: string, body: object | string): Promise<Record<string, unknown>> {
+  const response = await post(address, path, body)
+  return { status: response.status, ...((await response.json()) as object) }
+}
+
+async function firstLines({ body }: Response, count: number): Promise<unknown[]> {
+  let text = ''
+  for await (const chunk of body ?? []) {
+    text += Buffer.from(chunk).toString()
+    if (text.split('\n').length > count) break
+  }
+  return text
+    .trimEnd()
+    .split('\n')
+    .map((line) => JSON.parse(line))
+}
+
+/** Puts a client into the queue of a lock or an election, and resolves when it has its key. */
+async function enqueue(address: string, path: string, name: string) {
+  const { ID } = await json(address, 'lease/grant', { TTL: 600 })
+  const key = base64(`${name}/${BigInt(String(ID)).toString(16)}`)
+  const response = json(address, path, { name: base64(name), lease: ID })
+  await waitFor('the key', async () => (await json(address, 'kv/range', { key })).count === '1')
+  return { key, response, revoke: () => json(address, 'lease/revoke', { ID }) }
+}
+
+describe.each(['etcd', 'Decree'])('%s', (system) => {
+  const address = () => (system === 'etcd' ? (etcd.addresses[0] ?? '') : decree.etcdAddress)
+
+  test('does not escape the colons in the text of an error', async () => {
+    expect(await grpc(address(), RANGE, [Buffer.of()]).ended).toBe('3 etcdserver: key is not provided')
+  })
+
+  test('rejects a malformed message', async () => {
+    expect(await grpc(address(), RANGE, [Buffer.of(10, 200)]).ended).toMatch(/^13 grpc: error unmarshalling request/)
+  })
+
+  test('serves a client that has no table of headers', async () => {
+    expect(await grpc(address(), RANGE, [RANGE_REQUEST], {}, { headerTableSize: 0 }).ended).toBe('0')
+  })
+
+  test('serves a client whose authority is a list of endpoints', async () => {
+    const socket = connect(portOf(address()), hostOf(address()))
+    await once(socket, 'connect')
+    socket.write(OPENINGS.client)
+    const connection = new Http2Connection({})
+    connection.attach(socket)
+    onTestFinished(() => connection.close())
+    const authority = `#initially=[http://${address()}]`
+    const request = { ':method': 'POST', ':scheme': 'http', ':path': RANGE, ':authority': authority }
+    const status = await new Promise((resolve) => {
+      const stream = connection.open(
+        { ...request, 'content-type': 'application/grpc' },
+        {
+          headers: (headers, isLast) => isLast && resolve(headers['grpc-status']),
+          message: () => {},
+          finished: () => {},
+          misread: resolve,
+          closed: resolve,
+        },
+      )
+      stream.write(RANGE_REQUEST)
+      stream.end()
+    })
+    expect(status).toBe('0')
+  })
+
+  test('continues a watch after the client has closed its half of the stream', async () => {
+    const { messages } = grpc(address(), WATCH, [watchRequest('half')])
+    await waitFor('the watch', () => messages.length === 1)
+    await json(address(), 'kv/put', { key: base64('half') })
+    expect(WatchResponse.decode(await waitFor('the event', () => messages[1])).events).toHaveLength(1)
+  })
+
+  test('ends a stream of renewals after the last response', async () => {
+    const renewal = LeaseKeepAliveRequest.encode({ ID: 1n }).finish()
+    const { messages, ended } = grpc(address(), KEEP_ALIVE, [renewal, renewal])
+    expect(await ended).toBe('0')
+    await waitFor('both responses', () => messages.length === 2)
+  })
+
+  test('serves every request in the body of a JSON stream', async () => {
+    const body = ['YQ==', 'Yg=='].map((key) => JSON.stringify({ create_request: { key }, note: '"}' })).join('\n')
+    const created = { result: { created: true } }
+    expect(await firstLines(await post(address(), 'watch', body), 2)).toMatchObject([created, created])
+  })
+
+  test.each([
+    '{',
+    '[]',
+    '{"key":"not base64!"}',
+    '{"key":5}',
+    '{"key":"YQ==","limit":"x"}',
+    '{"key":"YQ==","sort_order":"UP"}',
+    '{"key":"YQ==","keys_only":"false"}',
+  ])('rejects the JSON request %s', async (body) => {
+    expect(await json(address(), 'kv/range', body)).toMatchObject({ status: 400, code: 3 })
+  })
+
+  test('rejects a malformed field within a transaction', async () => {
+    const body = { success: [{ requestPut: { key: 'YQ==', value: 'plain text' } }] }
+    expect(await json(address(), 'kv/txn', body)).toMatchObject({ status: 400, code: 3 })
+  })
+
+  test.each(['GET', 'DEACTIVATE'])('reports no alarm for %s', async (action) => {
+    const { status, alarms } = await json(address(), 'maintenance/alarm', { action, alarm: 'NOSPACE', memberID: '1' })
+    expect({ status, alarms }).toEqual({ status: 200, alarms: undefined })
+  })
+
+  test('passes a lock on in order, past a client that has lost its lease', async () => {
+    const holder = await enqueue(address(), 'lock/lock', 'order')
+    const loser = await enqueue(address(), 'lock/lock', 'order')
+    const next = await enqueue(address(), 'lock/lock', 'order')
+    await loser.revoke()
+    const { header } = await holder.revoke()
+    await loser.response
+    const revisionOf = (of: unknown) => Number((of as { readonly revision: string }).revision)
+    const granted = await next.response
+    expect(granted.key).toBe(next.key)
+    expect(revisionOf(granted.header)).toBeGreaterThanOrEqual(revisionOf(header))
+  })
+})
+
+describe('Decree', () => {
+  test('serves a queue with thousands of clients', async () => {
+    const { db, etcdAddress } = decree
+    // The oldest key is neither on the first page nor on the last one.
+    await db.run('put "long/waiter-3" "leader";')
+    const prefixes = [1, 2, 3, 4, 5].map((n) => `long/waiter-${n}`)
+    for (const prefix of prefixes) {
+      const keys = Array.from({ length: 900 }, (_, n) => `${prefix}-${n}`)
+      await db.run('for key in $keys { put (key) ""; }', { keys })
+    }
+    const { kv } = await json(etcdAddress, 'election/leader', { name: base64('long') })
+    expect(kv).toMatchObject({ key: base64('long/waiter-3'), value: base64('leader') })
+
+    const last = await enqueue(etcdAddress, 'lock/lock', 'long')
+    let revision = 0
+    for (const prefix of prefixes.toReversed()) ({ revision } = await db.run('delete scan $prefix;', { prefix }))
+    expect(await last.response).toMatchObject({ key: last.key, header: { revision: String(revision) } })
+  })
+
+  // etcd 3.4 reports success in these cases, although the client holds nothing.
+  test.each([
+    ['lock/lock', 'mutex: session is expired'],
+    ['election/campaign', 'election: not leader'],
+  ])('fails %s if the key was deleted while the client waited', async (path, message) => {
+    const holder = await enqueue(decree.etcdAddress, path, path)
+    const waiter = await enqueue(decree.etcdAddress, path, path)
+    await json(decree.etcdAddress, 'kv/deleterange', { key: waiter.key })
+    await holder.revoke()
+    expect(await waiter.response).toMatchObject({ code: 2, message })
+  })
+
+  test('rejects the activation of an alarm', async () => {
+    const request = { action: 'ACTIVATE', alarm: 'NOSPACE' }
+    expect(await json(decree.etcdAddress, 'maintenance/alarm', request)).toMatchObject({ status: 501, code: 12 })
+  })
+
+  test('fails the calls that need a leader, but not during an election', async () => {
+    const { etcdAddress, leaderlessMs } = decree
+    onTestFinished(() => void leaderlessMs.fill(0))
+    const needsLeader = { hasleader: 'true' }
+    leaderlessMs.fill(1_000)
+    const [strict, patient] = [needsLeader, {}].map((headers) => grpc(etcdAddress, WATCH, [watchRequest('l')], headers))
+    const request = { create_request: { key: base64('l') } }
+    const stream = await post(etcdAddress, 'watch', request, { 'grpc-metadata-hasleader': 'true' })
+    expect(await grpc(etcdAddress, RANGE, [RANGE_REQUEST], needsLeader).ended).toBe('0')
+    await waitFor('the watches', () => strict?.messages.length === 1 && patient?.messages.length === 1)
+
+    leaderlessMs.fill(3_000)
+    expect(await grpc(etcdAddress, RANGE, [RANGE_REQUEST], needsLeader).ended).toBe('14 etcdserver: no leader')
+    expect(await strict?.ended).toBe('14 etcdserver: no leader')
+    expect((await firstLines(stream, 2)).at(-1)).toEqual({
+      error: { grpc_code: 14, http_code: 503, message: 'etcdserver: no leader', http_status: 'Service Unavailable' },
+    })
+    await json(etcdAddress, 'kv/put', { key: base64('l') })
+    await waitFor('the event of the other watch', () => patient?.messages.length === 2)
+  })
+})
