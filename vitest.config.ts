@@ -38,6 +38,8 @@ const LONG = [
   'test/cluster/{comparison,doctor,full,lines,locks,names}.test.ts',
   'test/etcd/patroni.test.ts',
   'test/redis/ownership.test.ts',
+  // This needs kube-apiserver, and downloads it if necessary.
+  'test/kubernetes/*.test.ts',
   // These repeat, with many processes, what other tests check in one process.
   'test/cluster/{following,http,http-admin,optimistic,tls,transfer,watch-client}.test.ts',
   'test/cluster/wrong-use-{client,disk}.test.ts',

@@ -28,7 +28,8 @@ export class EtcdNodes extends Processes {
     this.#prefixOf = prefixOf
   }
 
-  start(address: string): void {
+  /** `overrides`: further flags without their dashes, which take precedence. */
+  start(address: string, overrides: Readonly<Record<string, string>> = {}): void {
     const clients = `http://${address}`
     const options = {
       name: hostOf(address),
@@ -39,6 +40,7 @@ export class EtcdNodes extends Processes {
       'initial-advertise-peer-urls': peerUrl(address),
       'initial-cluster': this.addresses.map((each) => `${hostOf(each)}=${peerUrl(each)}`).join(),
       'quota-backend-bytes': String(QUOTA_BYTES),
+      ...overrides,
     }
     const flags = Object.entries(options).flatMap(([name, value]) => [`--${name}`, value])
     this.run(address, [...this.#prefixOf(address), 'etcd', ...flags])

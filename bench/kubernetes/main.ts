@@ -1,0 +1,107 @@
+#!/usr/bin/env node
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { Command } from 'commander'
+import { exitWithUsage, parseArguments } from '../../client/cli/usage.ts'
+import { Kubernetes } from '../../test/harness/kubernetes/cluster.ts'
+import { STORES } from '../../test/harness/kubernetes/store.ts'
+import { listOf, number, oneOf, parseDirectory, parseOutput, wholeNumber } from '../../test/harness/option-values.ts'
+import { asMarkdown, asText, machineLine } from '../../test/harness/page.ts'
+import { stopSignal, unlessStopped } from '../../test/support/stop-signal.ts'
+import { type EnduranceOptions, endure, FAULT_NAMES } from './endurance.ts'
+import type { Outcome, StartCluster } from './outcome.ts'
+import { compareSpeed, type SpeedOptions, WORKLOAD_NAMES } from './speed.ts'
+
+interface Files {
+  /** Path of the report in Markdown, without extension. */
+  readonly output?: string
+  /** A directory for the output of all processes. */
+  readonly logs?: string
+}
+
+interface Job extends Files {
+  run(start: StartCluster, stop: AbortSignal): Promise<Outcome>
+}
+
+const args = process.argv.slice(2)
+// After an early end, pending requests must not keep the process alive.
+process.exit(await main(await parseJob().catch(exitWithUsage)))
+
+/** Exit status: 0 done, 1 a check or a process failed, 2 wrong usage. */
+async function main({ run, output, logs }: Job): Promise<number> {
+  const stop = stopSignal()
+  const clusters = new Map<string, Promise<Kubernetes>>()
+  let version = ''
+  const start: StartCluster = async (options) => {
+    say(`starting Kubernetes on ${options.store}`)
+    const starting = Kubernetes.start(options)
+    clusters.set(options.store, starting)
+    const cluster = await starting
+    version = (await cluster.client().send<{ readonly gitVersion: string }>('GET', '/version')).gitVersion
+    stop.throwIfAborted()
+    return cluster
+  }
+  try {
+    const { problems, ...outcome } = await unlessStopped(stop, run(start, stop))
+    const command = `Command: \`npm run kubernetes -- ${args.join(' ')}\``
+    const facts = [command, `Machine: ${machineLine()}`, `Kubernetes: ${version}`, ...outcome.facts]
+    const page = { ...outcome, facts, notes: [...outcome.notes, ...problems.map((problem) => `**${problem}**`)] }
+    process.stdout.write(`${asText(page)}\n`)
+    if (output !== undefined) writeFileSync(`${output}.md`, asMarkdown(page))
+    return problems.length === 0 ? 0 : 1
+  } finally {
+    for (const [store, starting] of clusters) {
+      // A cluster that has failed to start has stopped itself, and `run` has the error.
+      const cluster = await starting.catch(() => null)
+      await cluster?.stop()
+      if (logs === undefined) continue
+      mkdirSync(join(logs, store), { recursive: true })
+      cluster?.saveLogs(join(logs, store))
+    }
+  }
+}
+
+function say(line: string): void {
+  process.stderr.write(`${line}\n`)
+}
+
+/** Throws `UsageError`, also for `--help`. */
+async function parseJob(): Promise<Job> {
+  let job: Job | undefined
+  const program = new Command('npm run kubernetes --').description(
+    'Runs kube-apiserver on loopback addresses. The programs come from the directory DECREE_KUBERNETES or from PATH. Otherwise micromamba installs them.',
+  )
+  program
+    .command('speed')
+    .description('measures requests to kube-apiserver on Decree and on etcd in turn')
+    .option('--workloads <list>', 'what to measure', listOf(oneOf(WORKLOAD_NAMES)), WORKLOAD_NAMES)
+    .option('--seconds <seconds>', 'of each measurement', number(0.1, 60), 5)
+    .option('--warm-up <seconds>', 'before each measurement', number(0, 60), 2)
+    .option('--rounds <count>', 'of all measurements', wholeNumber(1, 10), 3)
+    .option('--callers <count>', 'that create or update objects concurrently', wholeNumber(1, 256), 16)
+    .option('--objects <count>', 'in each list', wholeNumber(1, 50_000), 2_000)
+    .action((options: SpeedOptions & Files) => {
+      job = { ...options, run: (start, stop) => compareSpeed(options, start, stop, say) }
+    })
+  program
+    .command('endurance')
+    .description('checks writes, watches and controllers on two API servers while nodes are killed and cut off')
+    .option('--store <name>', STORES.join(' or '), oneOf(STORES), 'decree')
+    .option('--minutes <count>', 'of load, with one fault in each', wholeNumber(1, 600), 15)
+    .option('--objects <count>', 'half of them configmaps, and half events', wholeNumber(16, 200_000), 20_000)
+    .option('--rate <count>', 'the most changes per second', wholeNumber(1, 10_000), 100)
+    .option('--faults <list>', `in turn, of ${FAULT_NAMES.join(',')}`, listOf(oneOf(FAULT_NAMES)), [
+      'kill',
+      'partition',
+    ])
+    .action((options: EnduranceOptions & Files) => {
+      job = { ...options, run: (start) => endure(options, start, say) }
+    })
+  for (const command of program.commands) {
+    command
+      .option('--output <name>', 'also writes the report to <name>.md', parseOutput)
+      .option('--logs <directory>', 'saves the output of all processes there', parseDirectory)
+  }
+  await parseArguments(program, args)
+  return job ?? program.help({ error: true })
+}

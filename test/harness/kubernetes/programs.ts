@@ -1,0 +1,43 @@
+import { existsSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { projectRoot, runCommand } from '../../support/commands.ts'
+
+/** The release that is installed if no other one is found. */
+const VERSION = '1.34.3'
+const PROGRAMS = ['kube-apiserver', 'kube-controller-manager']
+const INSTALL_MS_MAX = 600_000
+
+/**
+ * Returns the directory with the Kubernetes servers: `DECREE_KUBERNETES` if it is set, else one in `PATH`, else a cache into which
+ * micromamba installs them. Throws an Error that says what to do if that fails.
+ */
+export async function findKubernetes(): Promise<string> {
+  const { DECREE_KUBERNETES: given = '', PATH = '' } = process.env
+  const cache = join(projectRoot(), 'node_modules/.cache', `kubernetes-${VERSION}`)
+  const candidates = given === '' ? [...PATH.split(delimiter), join(cache, 'bin')] : [given]
+  const found = candidates.find((directory) => PROGRAMS.every((name) => existsSync(join(directory, name))))
+  if (found !== undefined) return found
+  const needed = PROGRAMS.join(' and ')
+  if (given !== '') throw new Error(`DECREE_KUBERNETES is ${given}, which does not contain ${needed}.`)
+
+  const channel = ['--override-channels', '--channel', 'conda-forge']
+  const install = [
+    'micromamba',
+    'create',
+    '--yes',
+    '--quiet',
+    '--prefix',
+    cache,
+    ...channel,
+    `kubernetes-server=${VERSION}`,
+  ]
+  const { status, stderr } = await runCommand(install, { msMax: INSTALL_MS_MAX }).catch((error: Error) => ({
+    status: null,
+    stderr: error.message,
+  }))
+  if (status === 0) return join(cache, 'bin')
+  throw new Error(
+    `${needed} are not in PATH, and micromamba could not install them: ${stderr.trim()}\n` +
+      'Install micromamba, or set DECREE_KUBERNETES to a directory that contains both programs.',
+  )
+}

@@ -1,0 +1,103 @@
+import { randomInt } from 'node:crypto'
+import { setTimeout as pause } from 'node:timers/promises'
+import { hasCode, type KubeClient, KubeError, type KubeObject } from './client.ts'
+import { type Collection, updatesOf, versionOf } from './objects.ts'
+
+const RETRY_MS = 200
+const WRITE_MS_MAX = 180_000
+
+/**
+ * Changes its own objects of a collection, one request at a time, and knows their true state. All writes are conditional, and are
+ * repeated until their outcome is known. A method rejects if the store contradicts an acknowledged write.
+ */
+export class Writer {
+  readonly collection: Collection
+  /** As last acknowledged. */
+  readonly objects: KubeObject[] = []
+  /** The versions of all acknowledged creations and updates. */
+  readonly versions: number[] = []
+  writes = 0
+  /** Requests that failed with an unknown outcome, and were repeated. */
+  retries = 0
+  readonly #name: string
+  readonly #clients: readonly KubeClient[]
+  /** Names whose creation was repeated. They are never deleted, because a delayed request could create them again. */
+  readonly #permanent = new Set<string>()
+  #requests = 0
+
+  /** `name`: unique among the writers of the collection. The clients take turns. */
+  constructor(clients: readonly KubeClient[], collection: Collection, name: string) {
+    this.#clients = clients
+    this.collection = collection
+    this.#name = name
+  }
+
+  async add(): Promise<void> {
+    const name = `${this.#name}-${this.#requests}`
+    const retries = this.retries
+    this.objects.push(await this.#put(name, 0, (client) => this.collection.add(client, name)))
+    if (this.retries > retries) this.#permanent.add(name)
+  }
+
+  /** Updates a random object. One time in ten, it replaces the object with a new one instead. */
+  async change(): Promise<void> {
+    const index = randomInt(this.objects.length)
+    const known = this.objects[index]
+    if (known === undefined) return
+    const { name } = known.metadata
+    if (randomInt(10) > 0 || this.#permanent.has(name)) {
+      this.objects[index] = await this.#put(name, updatesOf(known) + 1, (client) =>
+        this.collection.update(client, known),
+      )
+      return
+    }
+    await this.#repeat((client, isRetry) =>
+      this.collection.delete(client, known).catch((error) => {
+        if (!isRetry || !hasCode(error, 404)) throw error
+      }),
+    )
+    this.objects.splice(index, 1)
+    await this.add()
+  }
+
+  async #put(name: string, updates: number, send: (client: KubeClient) => Promise<KubeObject>): Promise<KubeObject> {
+    const stored = await this.#repeat((client, isRetry) =>
+      send(client).catch((error) => {
+        // An earlier attempt has succeeded.
+        if (isRetry && hasCode(error, 409)) return this.collection.get(client, name)
+        throw error
+      }),
+    )
+    if (updatesOf(stored) !== updates) throw new Error(`${name} has ${updatesOf(stored)} updates instead of ${updates}`)
+    this.versions.push(versionOf(stored))
+    return { metadata: stored.metadata }
+  }
+
+  async #repeat<T>(attempt: (client: KubeClient, isRetry: boolean) => Promise<T>): Promise<T> {
+    const deadlineMs = performance.now() + WRITE_MS_MAX
+    for (let isRetry = false; ; isRetry = true) {
+      const client = this.#clients[this.#requests++ % this.#clients.length]
+      if (client === undefined) throw new Error('a writer needs a client')
+      try {
+        const result = await attempt(client, isRetry)
+        this.writes += 1
+        return result
+      } catch (error) {
+        const isFinal = error instanceof KubeError && error.code < 500 && error.code !== 429
+        if (isFinal || performance.now() > deadlineMs) throw error
+      }
+      this.retries += 1
+      await pause(RETRY_MS)
+    }
+  }
+}
+
+/** The names of the objects that are not the same in both lists. */
+export function differences(expected: Iterable<KubeObject>, actual: Iterable<KubeObject>): readonly string[] {
+  const [one, other] = [expected, actual].map(
+    (objects) => new Map([...objects].map((each) => [each.metadata.name, versionOf(each)])),
+  )
+  return [...new Set([...(one?.keys() ?? []), ...(other?.keys() ?? [])])].filter(
+    (name) => one?.get(name) !== other?.get(name),
+  )
+}
