@@ -1,6 +1,6 @@
 import { once } from 'node:events'
-import { createSecureServer, createServer, type Http2Server, type SecureServerOptions } from 'node:http2'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
+import { createServer as createTlsServer, type TlsOptions, Server as TlsServer } from 'node:tls'
 import { status } from '@grpc/grpc-js'
 import type {
   AuthenticateRequest,
@@ -13,8 +13,10 @@ import type {
   RangeResponse,
 } from '../../proto/gen/etcd.ts'
 import { type Call, headerAt } from '../frontends/etcd/call.ts'
+import { acceptCalls, detectProtocol } from '../frontends/etcd/connection.ts'
 import { authenticationFailed, EtcdError } from '../frontends/etcd/errors.ts'
 import { serveGrpc } from '../frontends/etcd/grpc.ts'
+import { Leadership } from '../frontends/etcd/leadership.ts'
 import { type Method, methodsOf } from '../frontends/etcd/methods.ts'
 import { chosen } from '../frontends/etcd/order.ts'
 
@@ -32,15 +34,18 @@ export class FakeEtcd {
   token = 'first'
   /** Called before a range is read. */
   onRange: (request: RangeRequest) => void = () => {}
-  readonly #server: Http2Server
+  readonly #server: Server
 
-  static async start(tls?: SecureServerOptions): Promise<FakeEtcd> {
-    const server = (tls === undefined ? createServer() : createSecureServer(tls)).listen(0, '127.0.0.1')
+  static async start(tls?: TlsOptions): Promise<FakeEtcd> {
+    const server = (tls === undefined ? createServer() : createTlsServer({ ...tls, ALPNProtocols: ['h2'] })).listen(
+      0,
+      '127.0.0.1',
+    )
     await once(server, 'listening')
     return new FakeEtcd(server)
   }
 
-  private constructor(server: Http2Server) {
+  private constructor(server: Server) {
     this.#server = server
     this.address = `127.0.0.1:${(server.address() as AddressInfo).port}`
     const methods = new Map(methodsOf({ address: '', url: '' }))
@@ -64,8 +69,11 @@ export class FakeEtcd {
       if (password !== this.password) throw authenticationFailed()
       return { header: headerAt(0), token: this.token }
     })
-    const gone = new AbortController().signal
-    server.on('stream', (stream, headers) => void serveGrpc(stream, headers, { methods, sessions: NONE, gone }))
+    const port = { methods, sessions: NONE, leadership: new Leadership() }
+    server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
+      socket.on('error', () => socket.destroy())
+      detectProtocol(socket, () => acceptCalls(socket, (call, gone) => void serveGrpc(call, port, gone)))
+    })
   }
 
   put(key: string | Buffer, value: string | Buffer, lease = 0n): void {

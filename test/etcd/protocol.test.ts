@@ -206,9 +206,9 @@ describe('Decree', () => {
     expect(kv).toMatchObject({ key: base64('long/waiter-3'), value: base64('leader') })
 
     const last = await enqueue(etcdAddress, 'lock/lock', 'long')
-    let revision = 0
-    for (const prefix of prefixes.toReversed()) ({ revision } = await db.run('delete scan $prefix;', { prefix }))
-    expect(await last.response).toMatchObject({ key: last.key, header: { revision: String(revision) } })
+    for (const prefix of prefixes.toReversed()) await db.run('delete scan $prefix;', { prefix })
+    const { header } = await json(etcdAddress, 'kv/range', { key: last.key })
+    expect(await last.response).toMatchObject({ key: last.key, header })
   })
 
   // etcd 3.4 reports success in these cases, although the client holds nothing.

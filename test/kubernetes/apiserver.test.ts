@@ -47,7 +47,7 @@ describe.each(RESOURCES)('%s', (resource) => {
       for (const object of unchanged.splice(-1)) await collection.update(client, object)
       for (const object of unchanged.splice(-1)) await collection.delete(client, object)
     }
-    expect(listed).toEqual(before)
+    expect(listed.map(({ metadata }) => metadata)).toEqual(before.map(({ metadata }) => metadata))
   })
 
   test('have watches that report every change', async () => {

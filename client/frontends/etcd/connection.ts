@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { status } from '@grpc/grpc-js'
 import { Http2Connection, type ServerProfile } from '../../../proto/transport/http2/connection.ts'
-import { FIRST_TABLE_BYTES, PUBLIC_OPENING } from '../../../proto/transport/http2/frames.ts'
+import { FIRST_TABLE_BYTES, PREFACE, PUBLIC_OPENING } from '../../../proto/transport/http2/frames.ts'
 import type { Headers } from '../../../proto/transport/http2/hpack.ts'
 import type { Stream, StreamEvents } from '../../../proto/transport/http2/stream.ts'
 import { EtcdError, tooLarge, tooManyRequests, unserved } from './errors.ts'
@@ -25,6 +25,21 @@ interface Shared {
   readonly socket: Socket
   /** The size of the responses that the client has not accepted yet. */
   unsentBytes: number
+}
+
+/** Waits for the first bytes of a connection, which show whether it uses HTTP/2, and leaves them unread. */
+export function detectProtocol(socket: Socket, found: (isHttp2: boolean) => void): void {
+  let first = Buffer.alloc(0)
+  const look = () => {
+    for (let more = socket.read(); more !== null; more = socket.read()) first = Buffer.concat([first, more])
+    const known = Math.min(first.length, PREFACE.length)
+    const isHttp2 = first.compare(PREFACE, 0, known, 0, known) === 0
+    if (isHttp2 && known < PREFACE.length) return
+    socket.off('readable', look)
+    socket.unshift(first)
+    found(isHttp2)
+  }
+  socket.on('readable', look)
 }
 
 /**

@@ -3,12 +3,11 @@ import { createServer as createHttpServer } from 'node:http'
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls'
 import { hostOf, portOf } from '../../../proto/transport/address.ts'
-import { PREFACE } from '../../../proto/transport/http2/frames.ts'
 import type { CallNode } from '../shared/node-channel.ts'
 import type { ServingLog, ServingOptions } from '../shared/options.ts'
 import { renewIdentity } from '../shared/renew-identity.ts'
 import { SessionPool } from '../shared/session-pool.ts'
-import { acceptCalls } from './connection.ts'
+import { acceptCalls, detectProtocol } from './connection.ts'
 import { serveGrpc } from './grpc.ts'
 import { serveJson } from './json.ts'
 import { Leadership } from './leadership.ts'
@@ -41,7 +40,7 @@ export async function serveEtcd(
     socket.on('error', () => socket.destroy())
     socket.setNoDelay(true)
     socket.setTimeout(LIMITS.silentMs, () => socket.destroy())
-    tellApart(socket, (isHttp2) => {
+    detectProtocol(socket, (isHttp2) => {
       if (!isHttp2) return void json.emit('connection', socket)
       socket.setTimeout(0)
       acceptCalls(socket, (call, disconnected) => void serveGrpc(call, port, disconnected))
@@ -77,19 +76,4 @@ export async function serveEtcd(
     clearTimeout(timer)
     sessions.close()
   }
-}
-
-/** Waits for the first bytes of a connection, which tell its protocol. */
-function tellApart(socket: Socket, found: (isHttp2: boolean) => void): void {
-  let first = Buffer.alloc(0)
-  const look = () => {
-    for (let more = socket.read(); more !== null; more = socket.read()) first = Buffer.concat([first, more])
-    const known = Math.min(first.length, PREFACE.length)
-    const isHttp2 = first.compare(PREFACE, 0, known, 0, known) === 0
-    if (isHttp2 && known < PREFACE.length) return
-    socket.off('readable', look)
-    socket.unshift(first)
-    found(isHttp2)
-  }
-  socket.on('readable', look)
 }
