@@ -1,4 +1,3 @@
-import { once } from 'node:events'
 import {
   AuthDefinition,
   ClusterDefinition,
@@ -77,16 +76,10 @@ export function converse(
   send: Send<unknown>,
   leadership: Leadership | null,
 ): Promise<void> {
-  // Watches continue after the client has closed its half of the stream.
-  const untilCancelled = async function* () {
-    yield* requests
-    if (!call.signal.aborted) await once(call.signal, 'abort')
-  }
-  const isWatch = method.requestType === WatchDefinition.methods.watch.requestType
   let forget: (() => void) | undefined
   return new Promise<void>((resolve, reject) => {
     forget = leadership?.onLost(() => reject(clusterHasNoLeader()))
-    method.converse?.(call, isWatch ? untilCancelled() : requests, send).then(resolve, reject)
+    method.converse?.(call, requests, send).then(resolve, reject)
   }).finally(() => forget?.())
 }
 
