@@ -137,7 +137,7 @@ export async function endure(options: EnduranceOptions, start: StartCluster, say
     notes: [
       `Each minute has ${CALM_MS / 1_000} calm seconds, followed by the fault. A single node stays killed or cut off for ${FAULT_MS / 1_000} s.`,
       'Memory is measured before the fault, and excludes mapped files. A killed node starts with a new process.',
-      `Outside the faults, ${total(rows, (row) => row.calmFallbacks)} consistent lists fell back to the store.`,
+      `Consistent lists that fell back to the store outside the faults: ${total(rows, (row) => row.calmFallbacks)}.`,
       ...(problems.length > 0
         ? []
         : [

@@ -69,7 +69,7 @@ function say(line: string): void {
 async function parseJob(): Promise<Job> {
   let job: Job | undefined
   const program = new Command('npm run kubernetes --').description(
-    'Runs kube-apiserver on loopback addresses. The programs come from the directory DECREE_KUBERNETES or from PATH. Otherwise micromamba installs them.',
+    'Runs kube-apiserver on loopback addresses. The programs come from the directory KUBERNETES_BIN or from PATH. Otherwise micromamba installs them.',
   )
   program
     .command('speed')

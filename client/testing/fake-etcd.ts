@@ -48,7 +48,7 @@ export class FakeEtcd {
   private constructor(server: Server) {
     this.#server = server
     this.address = `127.0.0.1:${(server.address() as AddressInfo).port}`
-    const methods = new Map(methodsOf({ address: '', url: '' }, true))
+    const methods = new Map(methodsOf({ url: '' }, true))
     const serve = <Request, Response>(path: string, answer: (request: Request) => Response) => {
       const checked = async ({ token }: Call, request: unknown) => {
         const needsToken = this.password !== undefined && !path.includes('Auth')

@@ -1,5 +1,4 @@
 import { status } from '@grpc/grpc-js'
-import type { StatusResponse as NodeStatus } from '../../../proto/gen/decree/v1/store.ts'
 import {
   AlarmRequest_AlarmAction as AlarmAction,
   type AuthDefinition,
@@ -7,7 +6,6 @@ import {
   type MaintenanceDefinition,
   type ResponseHeader,
 } from '../../../proto/gen/etcd.ts'
-import { askOne } from '../../admin/ask.ts'
 import { DecreeError } from '../../errors.ts'
 import { type Call, headerAt, headerOf, run, type Serving } from './call.ts'
 import { authenticationFailed, EtcdError, unserved } from './errors.ts'
@@ -20,8 +18,6 @@ export const VERSION = '3.4.31'
 
 /** What this node is to etcd's clients. */
 export interface Place {
-  /** `host:port` of the node. */
-  readonly address: string
   /** Where it serves them. */
   readonly url: string
 }
@@ -30,11 +26,11 @@ export interface Place {
  * The members, each at the port at which this node serves etcd's clients. They replace the addresses that clients were
  * given, so all nodes must use one port.
  */
-export const cluster = ({ address, url }: Place): Serving<typeof ClusterDefinition> => ({
+export const cluster = ({ url }: Place): Serving<typeof ClusterDefinition> => ({
   async memberList(call, { linearizable }) {
     // A node that is cut off from the majority may know outdated members.
     if (linearizable) await headerNow(call)
-    const node = await statusAt(call, address)
+    const node = await call.sessions.admission.status(call.token)
     // A server for PostgreSQL knows no others.
     const members = node.members.length === 0 ? [node] : node.members
     return {
@@ -50,9 +46,9 @@ export const cluster = ({ address, url }: Place): Serving<typeof ClusterDefiniti
   },
 })
 
-export const maintenance = ({ address }: Place): Serving<typeof MaintenanceDefinition> => ({
+export const maintenance: Serving<typeof MaintenanceDefinition> = {
   async status(call) {
-    const { revision, id, held, leader, applied, ballot } = await statusAt(call, address)
+    const { revision, id, held, leader, applied, ballot } = await call.sessions.admission.status(call.token)
     return {
       // A client recognizes the leader by comparing the two.
       header: { ...headerAt(revision), memberId: idOf(id) },
@@ -76,7 +72,7 @@ export const maintenance = ({ address }: Place): Serving<typeof MaintenanceDefin
   },
   /** There is nothing to do. */
   defragment: async (call) => ({ header: await headerNow(call) }),
-})
+}
 
 export const authentication = {
   /** The password is an access token, and so is what the client sends from then on. */
@@ -86,12 +82,6 @@ export const authentication = {
     return { header: headerAt(0), token: password }
   },
 } satisfies Serving<typeof AuthDefinition>
-
-async function statusAt({ sessions, token }: Call, address: string): Promise<NodeStatus> {
-  const found = await askOne(await sessions.accessOf(token), address)
-  if (!found.reached) throw new DecreeError(found.isRefusal ? 'not_allowed' : 'unreachable', found.why)
-  return found.status
-}
 
 async function isValid({ sessions }: Call, token: string): Promise<boolean> {
   try {

@@ -50,7 +50,7 @@ export function methodsOf(place: Place, hasHistory: boolean): ReadonlyMap<string
     [WatchDefinition, watches(hasHistory)],
     [LeaseDefinition, leases],
     [ClusterDefinition, cluster(place)],
-    [MaintenanceDefinition, maintenance(place)],
+    [MaintenanceDefinition, maintenance],
     [AuthDefinition, authentication],
     [LockDefinition, locks],
     [ElectionDefinition, election],

@@ -23,13 +23,10 @@ export async function serveEtcd(
   log: ServingLog,
   callNode: CallNode | null,
 ): Promise<() => Promise<void>> {
-  const { address, servers, connectionsMax } = options
+  const { address, connectionsMax } = options
   const tls = options.tls === null || options.tls.isOptional ? null : options.tls
   const sessions = new SessionPool(options, callNode)
-  const methods = methodsOf(
-    { address: servers[0] ?? '', url: `${tls === null ? 'http' : 'https'}://${address}` },
-    options.hasHistory !== false,
-  )
+  const methods = methodsOf({ url: `${tls === null ? 'http' : 'https'}://${address}` }, options.hasHistory !== false)
   const port = { methods, sessions, leadership: new Leadership(options.leaderlessMs) }
   const json = createHttpServer((request, response) => {
     request.socket.setTimeout(0)

@@ -42,6 +42,13 @@ export class Admission {
     })
   }
 
+  /** The status of the node. Throws a `DecreeError` if the token is not valid, or if the node does not respond. */
+  status(token: string): Promise<StatusResponse> {
+    return this.#status(token).catch((error: ServiceError) => {
+      throw explain(this.#address, error).error
+    })
+  }
+
   /** Whether the node runs, and knows of no leader. */
   isLeaderless(token: string): Promise<boolean> {
     return this.#status(token).then(

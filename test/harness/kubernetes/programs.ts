@@ -8,17 +8,17 @@ const PROGRAMS = ['kube-apiserver', 'kube-controller-manager']
 const INSTALL_MS_MAX = 600_000
 
 /**
- * Returns the directory with the Kubernetes servers: `DECREE_KUBERNETES` if it is set, else one in `PATH`, else a cache into which
+ * Returns the directory with the Kubernetes servers: `KUBERNETES_BIN` if it is set, else one in `PATH`, else a cache into which
  * micromamba installs them. Throws an Error that says what to do if that fails.
  */
 export async function findKubernetes(): Promise<string> {
-  const { DECREE_KUBERNETES: given = '', PATH = '' } = process.env
+  const { KUBERNETES_BIN: given = '', PATH = '' } = process.env
   const cache = join(projectRoot(), 'node_modules/.cache', `kubernetes-${VERSION}`)
   const candidates = given === '' ? [...PATH.split(delimiter), join(cache, 'bin')] : [given]
   const found = candidates.find((directory) => PROGRAMS.every((name) => existsSync(join(directory, name))))
   if (found !== undefined) return found
   const needed = PROGRAMS.join(' and ')
-  if (given !== '') throw new Error(`DECREE_KUBERNETES is ${given}, which does not contain ${needed}.`)
+  if (given !== '') throw new Error(`KUBERNETES_BIN is ${given}, which does not contain ${needed}.`)
 
   const channel = ['--override-channels', '--channel', 'conda-forge']
   const install = [
@@ -38,6 +38,6 @@ export async function findKubernetes(): Promise<string> {
   if (status === 0) return join(cache, 'bin')
   throw new Error(
     `${needed} are not in PATH, and micromamba could not install them: ${stderr.trim()}\n` +
-      'Install micromamba, or set DECREE_KUBERNETES to a directory that contains both programs.',
+      'Install micromamba, or set KUBERNETES_BIN to a directory that contains both programs.',
   )
 }
