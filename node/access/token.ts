@@ -35,6 +35,8 @@ export interface TokenGuard extends Guard {
   readonly canWrite: boolean
   /** Equal for equal rights. */
   readonly rights: string
+  /** Replaces this guard for programs that manage leases. Only callers from the etcd port have it. */
+  readonly forLeases?: Guard
 }
 
 /** What limits a program that runs for the holder; undefined: nothing does. */
@@ -43,5 +45,5 @@ export function guardOf({ read, write, isAdmin }: Rights): TokenGuard | undefine
   const mayRead = (key: string): boolean => read.some((prefix) => key.startsWith(prefix))
   const mayWrite = (key: string): boolean => write.some((prefix) => key.startsWith(prefix))
   const rights = JSON.stringify([read, write])
-  return { mayRead, mayScan: mayRead, mayWrite, readable: read, canWrite: write.length > 0, rights }
+  return { mayRead, mayScan: mayRead, mayWrite, readable: read, writable: write, canWrite: write.length > 0, rights }
 }

@@ -54,6 +54,7 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
   let textAt: number | null = null
   let count = 0
   let omitsReads = false
+  let managesLeases = false
   let query: Uint8Array | null = null
   while (reader.pos < end) {
     const tag = reader.uint32()
@@ -66,11 +67,12 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
     }
     if (tag === ProgramTag.text) textAt = reader.leave(end)
     else if (tag === ProgramTag.omitReads) omitsReads = reader.bool()
+    else if (tag === ProgramTag.managesLeases) managesLeases = reader.bool()
     else if (tag === ProgramTag.rows) query = reader.bytes()
     else reader.pass(tag, end)
   }
   reader.ends(end)
-  const call = programCall(textAt === null ? '' : stringAt(reader, textAt), parameters, omitsReads)
+  const call = programCall(textAt === null ? '' : stringAt(reader, textAt), parameters, omitsReads, managesLeases)
   if (query === null) return call
   if (call.text !== '') throw broken('A program with a query must have an empty text.')
   return { ...call, rows: readQuery(query) }

@@ -25,7 +25,7 @@ export async function serveEtcd(
 ): Promise<() => Promise<void>> {
   const { address, connectionsMax } = options
   const tls = options.tls === null || options.tls.isOptional ? null : options.tls
-  const sessions = new SessionPool(options, callNode)
+  const sessions = new SessionPool(options, callNode, { isEtcd: true })
   const methods = methodsOf({ url: `${tls === null ? 'http' : 'https'}://${address}` }, options.hasHistory !== false)
   const port = { methods, sessions, leadership: new Leadership(options.leaderlessMs) }
   const json = createHttpServer((request, response) => {
