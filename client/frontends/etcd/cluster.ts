@@ -1,15 +1,14 @@
 import { status } from '@grpc/grpc-js'
-import type { StatusResponse as NodeStatus } from '../../../proto/gen/decree/v1/store.ts'
-import type {
-  AuthDefinition,
-  ClusterDefinition,
-  MaintenanceDefinition,
-  ResponseHeader,
+import {
+  AlarmRequest_AlarmAction as AlarmAction,
+  type AuthDefinition,
+  type ClusterDefinition,
+  type MaintenanceDefinition,
+  type ResponseHeader,
 } from '../../../proto/gen/etcd.ts'
-import { askOne } from '../../admin/ask.ts'
 import { DecreeError } from '../../errors.ts'
 import { type Call, headerAt, headerOf, run, type Serving } from './call.ts'
-import { authenticationFailed, EtcdError } from './errors.ts'
+import { authenticationFailed, EtcdError, unserved } from './errors.ts'
 
 /**
  * The version of etcd whose API this is. Some clients choose their paths by it, and Kubernetes requests the progress of
@@ -19,8 +18,6 @@ export const VERSION = '3.4.31'
 
 /** What this node is to etcd's clients. */
 export interface Place {
-  /** `host:port` of the node. */
-  readonly address: string
   /** Where it serves them. */
   readonly url: string
 }
@@ -29,9 +26,11 @@ export interface Place {
  * The members, each at the port at which this node serves etcd's clients. They replace the addresses that clients were
  * given, so all nodes must use one port.
  */
-export const cluster = ({ address, url }: Place): Serving<typeof ClusterDefinition> => ({
-  async memberList(call) {
-    const node = await statusAt(call, address)
+export const cluster = ({ url }: Place): Serving<typeof ClusterDefinition> => ({
+  async memberList(call, { linearizable }) {
+    // A node that is cut off from the majority may know outdated members.
+    if (linearizable) await headerNow(call)
+    const node = await call.sessions.admission.status(call.token)
     // A server for PostgreSQL knows no others.
     const members = node.members.length === 0 ? [node] : node.members
     return {
@@ -47,9 +46,9 @@ export const cluster = ({ address, url }: Place): Serving<typeof ClusterDefiniti
   },
 })
 
-export const maintenance = ({ address }: Place): Serving<typeof MaintenanceDefinition> => ({
+export const maintenance: Serving<typeof MaintenanceDefinition> = {
   async status(call) {
-    const { revision, id, held, leader, applied, ballot } = await statusAt(call, address)
+    const { revision, id, held, leader, applied, ballot } = await call.sessions.admission.status(call.token)
     return {
       // A client recognizes the leader by comparing the two.
       header: { ...headerAt(revision), memberId: idOf(id) },
@@ -64,11 +63,16 @@ export const maintenance = ({ address }: Place): Serving<typeof MaintenanceDefin
       isLearner: false,
     }
   },
-  /** Alarms are on the page of the console, and among the metrics. */
-  alarm: async (call) => ({ header: await headerNow(call) }),
+  /** No alarm is ever active. The console and the metrics show Decree's warnings. */
+  async alarm(call, { action }) {
+    if (action !== AlarmAction.GET && action !== AlarmAction.DEACTIVATE) {
+      throw unserved('activation of alarms', 'To stop writes, use access tokens that may only read.')
+    }
+    return { header: await headerNow(call) }
+  },
   /** There is nothing to do. */
   defragment: async (call) => ({ header: await headerNow(call) }),
-})
+}
 
 export const authentication = {
   /** The password is an access token, and so is what the client sends from then on. */
@@ -78,12 +82,6 @@ export const authentication = {
     return { header: headerAt(0), token: password }
   },
 } satisfies Serving<typeof AuthDefinition>
-
-async function statusAt({ sessions, token }: Call, address: string): Promise<NodeStatus> {
-  const found = await askOne(await sessions.accessOf(token), address)
-  if (!found.reached) throw new DecreeError(found.isRefusal ? 'not_allowed' : 'unreachable', found.why)
-  return found.status
-}
 
 async function isValid({ sessions }: Call, token: string): Promise<boolean> {
   try {
