@@ -221,7 +221,7 @@ describe('a file of settings', () => {
     listen: '0.0.0.0',
     'data-dir': '/x',
     'max-bytes': '1.5GiB',
-    history: '60s',
+    'history-time': '60s',
     'history-bytes': '1GiB',
     rotate: 'off',
     forward: true,

@@ -35,8 +35,8 @@ export function parseSettings(args: readonly string[], environment: Environment 
   const listen = given.listen.value ?? address
   const place = placeOfData(given, address)
   if (postgresOf(place) !== null) checkGateway(given)
-  if (given.history.value === 0 && given.etcd.value !== undefined) {
-    throw usage(`${given.etcd.from} needs the history, which ${given.history.from} turns off.`)
+  if (given['history-time'].value === 0 && given.etcd.value !== undefined) {
+    throw usage(`${given.etcd.from} needs the history, which ${given['history-time'].from} turns off.`)
   }
   refuseShared(listen, [given.metrics, given.http, given.etcd])
   return {
@@ -51,7 +51,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
     ...place,
     /** Maximum size of the data in bytes. Infinity: the capacity of the disk, less a reserve. */
     maxBytes: given['max-bytes'].value,
-    history: { ticksMax: Math.ceil(given.history.value / TICK_MS), bytesMax: given['history-bytes'].value },
+    history: { ticksMax: Math.ceil(given['history-time'].value / TICK_MS), bytesMax: given['history-bytes'].value },
     core: {
       heartbeatTicks: Math.max(1, Math.round(heartbeat.value / TICK_MS)),
       suspectTicksMin,
@@ -83,7 +83,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
 const ONLY_NODES = [
   'join',
   'max-bytes',
-  'history',
+  'history-time',
   'history-bytes',
   'rotate',
   'forward',

@@ -26,7 +26,7 @@ export interface SettingOptions {
   /** Maximum size of the data, in bytes or as in `10GiB`. Default `off`: limited by the disk only. */
   readonly maxBytes?: number | string
   /** How long replaced values are kept for reads at earlier revisions: ms, or a text such as `60s` or `off`. Default `300s`. */
-  readonly history?: number | string
+  readonly historyTime?: number | string
   /** Maximum memory for the history, in bytes or as in `1GiB`. Default `64MiB`. */
   readonly historyBytes?: number | string
   /** How long a node leads before it hands over: ms, or a text such as `5s` or `off`. Default 5,000. */

@@ -64,7 +64,11 @@ export const SETTINGS = {
     'off',
     'maximum size of the data; beyond it, writes that store more than before are refused',
   ),
-  history: optional(TIME_OR_OFF, '300s', 'how long replaced values are kept in memory, for reads at earlier revisions'),
+  'history-time': optional(
+    TIME_OR_OFF,
+    '300s',
+    'how long replaced values are kept in memory, for reads at earlier revisions',
+  ),
   'history-bytes': optional(SIZE_OR_OFF, '64MiB', 'maximum memory for the history; beyond it, the history is shorter'),
   rotate: optional(TIME_OR_OFF, '5s', 'how long a node leads before it hands over'),
   forward: optional(

@@ -8,7 +8,8 @@ export { damageIn, noteDamage, setAside, wasSetAside } from './lmdb/damage.ts'
 export type { OnCompaction, OnConversion } from './lmdb/progress.ts'
 export { lmdbStorage, openLmdbStore } from './lmdb/store.ts'
 export { createMemoryDisk, type MemoryDisk, openMemoryStore } from './memory.ts'
-export type { MergedRows, MergeObserver } from './merged-rows.ts'
+export type { MergeObserver } from './merge-observer.ts'
+export type { MergedRows } from './merged-rows.ts'
 export {
   decodePatch,
   encodePatch,

@@ -48,7 +48,7 @@ class Server {
       return this.#comparable(response)
     } catch (error) {
       const { code, details } = error as ServiceError
-      return { code, details: decodeURIComponent(details) }
+      return { code, details }
     }
   }
 

@@ -126,7 +126,7 @@ it('a revision is compacted when the history has moved on', async () => {
 })
 
 it('a node without history rejects at, but counts and serves watches', async () => {
-  await using db = await connect(await start({ history: 'off' }))
+  await using db = await connect(await start({ historyTime: 'off' }))
   await db.run('for n in range(600) { put ("a/" + str(1000 + n)) n; }')
   const at = await db.revision()
   const calls = [db.get('a', { at }), db.get('a', { at: 0 }), db.scan('a', { at: 'now' }).next(), db.count('a', { at })]

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { compareKeys } from '../../lang/values.ts'
-import type { Failure as Refusal } from '../../node/exec/index.ts'
+import type { Failure as Refusal } from '../../node/codec/result.ts'
 import type { Page } from '../../node/history/index.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'

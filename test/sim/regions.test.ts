@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { Request, Response } from '../../node/exec/index.ts'
+import { DEFAULT_HISTORY_BOUNDS } from '../../node/history/index.ts'
 import type { Machine, MachineOptions } from './machine.ts'
 import { LONG_TICKS } from './truth.ts'
 import { World } from './world.ts'
@@ -16,6 +17,8 @@ const MACHINE: Omit<MachineOptions, 'isForwarding'> = {
   executor: {},
   watches: {},
   retention: {},
+  history: DEFAULT_HISTORY_BOUNDS,
+  historyShare: 1,
   store: {
     checkpointBytes: 10_000_000,
     checkpointRows: 100_000,

@@ -4,7 +4,7 @@ import { stateOf } from '../../program/requests.ts'
 import type { ProgramResult } from '../../session/call.ts'
 import type { PooledSession, SessionPool } from '../shared/session-pool.ts'
 import { compacted } from './errors.ts'
-import { noteRevision } from './seen-revision.ts'
+import { noteRevision, seenRevision } from './seen-revision.ts'
 
 /** What a call needs apart from its request. */
 export interface Call {
@@ -69,10 +69,28 @@ export async function run(
 }
 
 export function withSession<T>(
-  { sessions, token, timeoutMs }: Call,
+  { sessions, token, timeoutMs, signal }: Call,
   act: (pooled: PooledSession) => Promise<T>,
 ): Promise<T> {
-  return sessions.run(token, timeoutMs, act)
+  if (seenRevision(sessions) > 0) return sessions.run(token, timeoutMs, act)
+  return sessions.run(token, timeoutMs, async (pooled) => {
+    await leaveRevisionZero({ sessions, timeoutMs, signal }, pooled)
+    return act(pooled)
+  })
+}
+
+/** It writes nothing, but needs a session. */
+const NEEDS_SESSION = { text: 'if false { delete "k"; }', parameters: [] }
+
+/** An empty etcd has revision 1, and its clients take 0 for "now". In an empty cluster, opening a session takes that revision. */
+async function leaveRevisionZero(
+  { sessions, timeoutMs, signal }: Omit<Call, 'token'>,
+  { session }: PooledSession,
+): Promise<void> {
+  const options = { timeoutMs, signal }
+  let answer = await session.execute({ text: '', parameters: [] }, false, options)
+  if (headerOf(answer).revision === 0n) answer = await session.execute(NEEDS_SESSION, true, options)
+  noteRevision(sessions, Number(headerOf(answer).revision))
 }
 
 /** Clients take a zero for a missing value. */

@@ -51,7 +51,7 @@ export const maintenance: Serving<typeof MaintenanceDefinition> = {
     const { revision, id, held, leader, applied, ballot } = await call.sessions.admission.status(call.token)
     return {
       // A client recognizes the leader by comparing the two.
-      header: { ...headerAt(revision), memberId: idOf(id) },
+      header: { ...headerAt(Math.max(1, revision)), memberId: idOf(id) },
       version: VERSION,
       dbSize: BigInt(held?.fileBytes ?? 0),
       dbSizeInUse: BigInt(held?.usedBytes ?? 0),

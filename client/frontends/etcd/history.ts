@@ -169,7 +169,7 @@ async function readLocally(call: Call, query: Query): Promise<RowsPage> {
   const page = await read().catch((error: unknown) => {
     if (!hasCode(error, 'future_revision') || (query.revision ?? 0) > seen) throw error
   })
-  if (page !== undefined && page.current >= seen) return page
+  if (page !== undefined && page.current >= Math.max(1, seen)) return page
   // The query waits until the node has merged the leader's revision. If it fails, the stale state is the best answer.
   await readConfirmed({ ...call, timeoutMs: Math.min(timeoutMs / 2, CATCH_UP_MS) }, { ranges: [] }).catch(() => {})
   return read()
