@@ -32,6 +32,8 @@ export interface ClusterOptions {
   readonly network?: Network
   /** Milliseconds until a leader hands over to another node; 0: it leads until it fails. Default 5,000. */
   readonly rotateMs?: number
+  /** Whether the nodes keep five minutes or 64 MiB of history, for `at` and `previous`. Default false. */
+  readonly history?: boolean
   /** Milliseconds until `startCluster` fails because no leader was elected. Default 10,000. */
   readonly timeoutMs?: number
   /** Receives the log messages of the nodes. Default: they are discarded. */
@@ -39,7 +41,7 @@ export interface ClusterOptions {
 }
 
 /** Options of `openLocal`. */
-export interface LocalOptions extends Pick<ClusterOptions, 'log' | 'timeoutMs'> {
+export interface LocalOptions extends Pick<ClusterOptions, 'history' | 'log' | 'timeoutMs'> {
   /** Directory for the data; created if missing. Only one process at a time can open it. Default: in memory. */
   readonly directory?: string
   /** Keeps the data instead of a directory. */
@@ -83,8 +85,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   // The directories of removed nodes are among the `used` ones. Their storages are only found by their addresses.
   const isUsed = async (address: string) =>
     storage !== undefined && (await storedMembers([address], placeOf, false)) !== null
-  const { network = createMemoryNetwork() } = options
-  return LocalCluster.start({ addresses, network, placeOf, rotateMs, log, used, isUsed }, timeoutMs)
+  const { network = createMemoryNetwork(), history = false } = options
+  return LocalCluster.start({ addresses, network, placeOf, rotateMs, history, log, used, isUsed }, timeoutMs)
 }
 
 function placeIn({ storage, directory }: ClusterOptions, address: string): DataPlace {

@@ -14,7 +14,7 @@ let cluster: Cluster
 let db: Database
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 1 })
+  cluster = await startCluster({ nodes: 1, history: true })
   db = await cluster.connect()
 })
 
@@ -70,7 +70,7 @@ describe('reads at a revision', () => {
   })
 
   it('select the same keys as a scan of the current state, for any bounds', async () => {
-    await using own = await openLocal()
+    await using own = await openLocal({ history: true })
     const keys = ['a', 'aa', 'ab', 'aba', 'a\uffff', 'a😀', 'b', 'ba', '😀']
     const { revision: at } = await own.load(keys.map((key) => [key, key])).then(() => own.put('bb', 1))
     const text = fc.constantFrom('', '\uffff', 'c', ...keys)

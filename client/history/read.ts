@@ -36,4 +36,4 @@ export async function readRows(
 }
 
 const NO_HISTORY =
-  'the server keeps no history: its history is turned off, it stores its data in PostgreSQL, or its version is too old'
+  'the server keeps no history: start the nodes with --history-time 300s; PostgreSQL and older versions have no history'

@@ -39,6 +39,7 @@ interface LocalClusterOptions {
   readonly placeOf: (address: string) => DataPlace
   /** As in `LocalNodeOptions`. */
   readonly rotateMs: number
+  readonly history: boolean
   readonly log: Log
   /** Addresses of earlier nodes, which new ones must not get, because their data may still exist. */
   readonly used?: readonly string[]
@@ -212,13 +213,14 @@ export class LocalCluster implements Cluster {
   }
 
   #include(address: string): LocalNode {
-    const { placeOf, rotateMs, log } = this.#options
+    const { placeOf, rotateMs, history, log } = this.#options
     const node: LocalNode = new LocalNode({
       address,
       addresses: () => [...this.#nodes.keys()],
       network: this.#network,
       place: placeOf(address),
       rotateMs,
+      history,
       log,
       wallClockMs: this.#timeMs,
       checkStart: () => {
@@ -263,12 +265,23 @@ export class LocalCluster implements Cluster {
   readonly dial: Dial = (address) => localChannel(address, () => this.#nodes.get(address)?.server ?? 'it was removed')
 }
 
+interface AloneOptions extends Partial<Pick<LocalClusterOptions, 'history' | 'log'>> {
+  readonly timeoutMs?: number
+}
+
 /** Starts a cluster of one node. It never hands over leadership, because there is no other node. Throws a DecreeError. */
 export function startAlone(
   place: DataPlace,
-  { timeoutMs = START_MS, log = SILENT }: { readonly timeoutMs?: number; readonly log?: Log } = {},
+  { timeoutMs = START_MS, history = false, log = SILENT }: AloneOptions = {},
 ): Promise<LocalCluster> {
-  const options = { addresses: [ALONE], network: createMemoryNetwork(), placeOf: () => place, rotateMs: 0, log }
+  const options = {
+    addresses: [ALONE],
+    network: createMemoryNetwork(),
+    placeOf: () => place,
+    rotateMs: 0,
+    history,
+    log,
+  }
   return LocalCluster.start(options, timeoutMs)
 }
 

@@ -72,7 +72,7 @@ export class FakeEtcd {
     const port = { methods, sessions: NONE, leadership: new Leadership() }
     server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
       socket.on('error', () => socket.destroy())
-      detectProtocol(socket, () => acceptCalls(socket, (call, gone) => void serveGrpc(call, port, gone)))
+      detectProtocol(socket, () => acceptCalls(socket, (call, gone) => serveGrpc(call, port, gone)))
     })
   }
 

@@ -251,7 +251,7 @@ export class Frame implements CallContext {
     this.#at = at
     const guard = this.#guard
     if (guard !== undefined) checkWrite(guard, key, at)
-    if (value === null && guard?.isSharedOwner?.(key) === true) this.#checkOwnedWritable(key, guard, at)
+    if (guard?.isSharedOwner?.(key) === true) this.#checkOwnedWritable(key, guard, at)
     if (value !== null && this.deferred?.has(key) === true) throw recreatedTooSoon(key, at)
     if (typeof lifetime === 'object' && lifetime !== null && value !== null) {
       if (guard?.isSharedOwner?.(lifetime.owner) === true) this.#checkOwnedWritable(lifetime.owner, guard, lifetime.at)

@@ -73,7 +73,7 @@ export interface Guard {
   mayWrite(key: string): boolean
   /**
    * Whether the rights to the keys that this key owns decide how it may be used as an owner. Giving it another key needs the
-   * right to write all of its keys instead of the right to write the owner. Deleting it needs both, and listing its keys needs the
+   * right to write all of its keys instead of the right to write the owner. Writing or deleting it needs both, and listing its keys needs the
    * right to read all of them. Default: false.
    */
   isSharedOwner?(key: string): boolean

@@ -3,7 +3,7 @@ import type { TokenGuard } from './token.ts'
 
 /**
  * Returns the guard of a token for calls from the etcd port. As in etcd, a lease belongs to no token: every token may look at
- * it, and the rights to its keys decide who may attach another key, list the keys or revoke the lease.
+ * it, and the rights to its keys decide who may attach another key, list the keys, renew the lease or revoke it.
  *
  * Only the programs of the Lease service may write a lease (`forLeases`). Otherwise a client could replace a lease by putting its key.
  * A token without any right to write cannot write leases either, because such a token must not be able to fill the disks.

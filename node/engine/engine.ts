@@ -259,7 +259,7 @@ export class Engine {
       this.comparison.tick(core.state)
       this.#watching.tick(core)
     })
-    this.#executor.isWatched = this.#watching.needsWholeDecrees
+    this.#executor.isWatched = this.#watching.isWatched
   }
 
   /** All nodes' clocks were set forward by `ms`, on purpose. To be called on each of them. */

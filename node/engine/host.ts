@@ -100,6 +100,7 @@ export interface EngineOptions {
   readonly watches?: Partial<WatchOptions> | undefined
   /** Bounds on what is kept for such clients while they are away. */
   readonly retention?: Partial<RetentionOptions> | undefined
+  /** Bounds on the history of recent changes. Default: the node keeps none. */
   readonly history?: Partial<HistoryBounds> | undefined
   /** Ticks between two pieces of data that are compared with another member. Default 100. */
   readonly comparisonTicks?: number | undefined

@@ -19,16 +19,14 @@ export class Watching {
   readonly #retention: Retention
   #isWatched = false
   #tombstones = 0
-  /** For how many more ticks this node counts as having readers of its history. */
-  #readerTicks = 0
 
   /** `state`: that of the core; null without one. */
   constructor(options: Options, state: () => State | null, loop: Omit<HistoryHost, 'refusal'>) {
     this.#view = options.view
     this.#state = state
     this.#retention = new Retention(options.restored.marks, options.retention)
-    const window = new HistoryWindow(options.history)
-    if (window.isEnabled) {
+    if (options.history !== undefined) {
+      const window = new HistoryWindow(options.history)
       options.merged.observe(window)
       const refusal = () => refusalByRestore({ restore: latestRestore({ view: options.view, flight: null }) })
       this.history = new History(window, options.view, { ...loop, refusal }, options.watches?.rowsAtOnce)
@@ -40,19 +38,14 @@ export class Watching {
     )
   }
 
-  /** Whether clients watch on any node. */
+  /** Whether any node has readers. */
   get isWatched(): boolean {
     return this.#isWatched
   }
 
-  /** Whether clients on this node wait for decrees, so that the node should learn of them without delay. */
+  /** Whether this node needs each transaction of a decree, and should learn of decrees without delay. */
   get hasReaders(): boolean {
-    return this.watches.size > 0 || this.#readerTicks > 0
-  }
-
-  /** Whether this node, as the leader, must keep the states between the transactions of a decree. */
-  get needsWholeDecrees(): boolean {
-    return this.#isWatched || this.history !== undefined
+    return this.watches.size > 0 || this.history !== undefined
   }
 
   /** A member has answered a ping. */
@@ -96,7 +89,6 @@ export class Watching {
   tick(core: Core): void {
     this.history?.window.tick()
     this.#wakeHistory()
-    this.#readerTicks = this.history?.takeWaited() === true ? READER_TICKS : this.#readerTicks - 1
     this.watches.tick(this.#contact.tick(core, this.#merged().isKnown))
     this.#isWatched = this.hasReaders || this.#audience.isThere(core.state.tick)
   }
@@ -110,9 +102,6 @@ export class Watching {
     return { complete, shown: Math.max(applied, state.floorMet), body, isKnown: complete === 0 || body !== null }
   }
 }
-
-/** A minute. */
-const READER_TICKS = 6_000
 
 function* mergedBy(writes: readonly Write[]): Iterable<{ readonly slot: number; readonly body: Uint8Array }> {
   for (const write of writes) if (write.type === 'merge') yield { slot: write.slot, body: write.decree.body }

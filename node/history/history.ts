@@ -54,7 +54,6 @@ export class History {
   #active = 0
   #queriesBytes = 0
   #hasEnded = false
-  #hasWaited = false
 
   constructor(window: HistoryWindow, view: ReadView, host: HistoryHost, rowsAtOnce = ROWS_AT_ONCE) {
     this.window = window
@@ -62,13 +61,6 @@ export class History {
     this.#host = host
     this.#rowsAtOnce = rowsAtOnce
     this.#work = new SlicedWork(undefined, undefined, (run) => host.soon(run), host.workClock)
-  }
-
-  /** Whether a read has had to wait for a decree since the last call. */
-  takeWaited(): boolean {
-    const hasWaited = this.#hasWaited
-    this.#hasWaited = false
-    return hasWaited
   }
 
   /** Opens the window as soon as the store has merged everything. See `HistoryWindow.open`. */
@@ -87,7 +79,6 @@ export class History {
       given.respond(result)
     }
     const read = { ...given, respond }
-    this.#hasWaited ||= this.#view.revision < read.revisionMin
     this.#waiting.add(read)
     this.#begin(read)
   }

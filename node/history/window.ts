@@ -4,7 +4,7 @@ import type { MergeObserver, Patch, PatchEntry } from '../store/index.ts'
 
 /** How much history a node keeps. The oldest changes are dropped when either bound is exceeded. */
 export interface HistoryBounds {
-  /** 0 turns the window off. Default: five minutes. */
+  /** Default: five minutes. */
   readonly ticksMax: number
   /** The estimated memory for the changes, with their old and new values. Default: 64 MiB. */
   readonly bytesMax: number
@@ -69,10 +69,6 @@ export class HistoryWindow implements MergeObserver {
 
   constructor(bounds: Partial<HistoryBounds> = {}) {
     this.#bounds = { ...DEFAULT_HISTORY_BOUNDS, ...bounds }
-  }
-
-  get isEnabled(): boolean {
-    return this.#bounds.ticksMax > 0
   }
 
   get isOpen(): boolean {

@@ -32,6 +32,8 @@ export interface LocalNodeOptions {
   readonly place: DataPlace
   /** Milliseconds until a leader hands over; 0 disables rotation. */
   readonly rotateMs: number
+  /** Whether the node keeps a history of recent changes. */
+  readonly history: boolean
   readonly log: Log
   /** The wall-clock time of the cluster, ms since 1970. */
   readonly wallClockMs: () => number
@@ -170,7 +172,7 @@ export class LocalNode {
   }
 
   async #begin(store: Store, joins: boolean): Promise<Run> {
-    const { address, addresses, network, rotateMs, log, wallClockMs } = this.#options
+    const { address, addresses, network, rotateMs, history, log, wallClockMs } = this.#options
     let connected: NetworkPeers | null = null
     let run: Run | null = null
     try {
@@ -184,6 +186,7 @@ export class LocalNode {
         log,
         wallClockMs,
         core: { rotateTicks: Math.ceil(rotateMs / TICK_MS) },
+        history: history ? {} : undefined,
         onFatal: (why, error, isRemoved) => {
           if (isRemoved) this.#removed(() => run)
           else this.#failed(() => run, why, error)

@@ -35,9 +35,6 @@ export function parseSettings(args: readonly string[], environment: Environment 
   const listen = given.listen.value ?? address
   const place = placeOfData(given, address)
   if (postgresOf(place) !== null) checkGateway(given)
-  if (given['history-time'].value === 0 && given.etcd.value !== undefined) {
-    throw usage(`${given.etcd.from} needs the history, which ${given['history-time'].from} turns off.`)
-  }
   refuseShared(listen, [given.metrics, given.http, given.etcd])
   return {
     /** `host:port` */
@@ -51,7 +48,8 @@ export function parseSettings(args: readonly string[], environment: Environment 
     ...place,
     /** Maximum size of the data in bytes. Infinity: the capacity of the disk, less a reserve. */
     maxBytes: given['max-bytes'].value,
-    history: { ticksMax: Math.ceil(given['history-time'].value / TICK_MS), bytesMax: given['history-bytes'].value },
+    /** Undefined: the node keeps no history. */
+    history: historyOf(given),
     core: {
       heartbeatTicks: Math.max(1, Math.round(heartbeat.value / TICK_MS)),
       suspectTicksMin,
@@ -97,6 +95,16 @@ function checkGateway(given: SourcedSettings): void {
     const { rank, from } = given[name]
     if (rank === given.store.rank) throw usage(`${from} is for nodes; a server on PostgreSQL is none.`)
   }
+}
+
+/** Kubernetes compacts etcd's history after this time. */
+const ETCD_HISTORY_MS = 300_000
+
+function historyOf({ 'history-time': time, 'history-bytes': bytes, etcd }: SourcedSettings) {
+  const ms = time.value ?? (etcd.value === undefined ? 0 : ETCD_HISTORY_MS)
+  if (ms > 0) return { ticksMax: Math.ceil(ms / TICK_MS), bytesMax: bytes.value }
+  if (etcd.value !== undefined) throw usage(`${etcd.from} needs the history, which ${time.from} turns off.`)
+  return undefined
 }
 
 function tlsOf(given: SourcedSettings): TlsSettings | null {

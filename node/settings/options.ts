@@ -25,7 +25,7 @@ export interface SettingOptions {
   readonly memory?: boolean
   /** Maximum size of the data, in bytes or as in `10GiB`. Default `off`: limited by the disk only. */
   readonly maxBytes?: number | string
-  /** How long replaced values are kept for reads at earlier revisions: ms, or a text such as `60s` or `off`. Default `300s`. */
+  /** How long replaced values are kept for reads at earlier revisions: ms, or a text such as `60s` or `off`. Default: `300s` with `etcd`, else `off`. */
   readonly historyTime?: number | string
   /** Maximum memory for the history, in bytes or as in `1GiB`. Default `64MiB`. */
   readonly historyBytes?: number | string

@@ -64,9 +64,9 @@ export const SETTINGS = {
     'off',
     'maximum size of the data; beyond it, writes that store more than before are refused',
   ),
-  'history-time': optional(
+  'history-time': derived(
     TIME_OR_OFF,
-    '300s',
+    '300s with --etcd, else off',
     'how long replaced values are kept in memory, for reads at earlier revisions',
   ),
   'history-bytes': optional(SIZE_OR_OFF, '64MiB', 'maximum memory for the history; beyond it, the history is shorter'),

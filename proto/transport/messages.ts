@@ -35,6 +35,10 @@ export class MessageReader {
     this.#messageBytesMax = messageBytesMax
   }
 
+  get unreadBytes(): number {
+    return this.#unread.length
+  }
+
   /** Appends the bytes of `source` from `start` to `end`. */
   add(source: Buffer, start = 0, end = source.length): void {
     this.#unread.add(source, start, end)

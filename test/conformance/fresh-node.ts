@@ -33,7 +33,7 @@ export async function startFreshNode(): Promise<FreshNode> {
   const store = await openMemoryStore()
   const { peers } = await connectPeers(createMemoryNetwork(), ADDRESS)
   const options = { address: ADDRESS, addresses: [ADDRESS], store, peers, log: SILENT, core: HASTE, onFatal }
-  const node = await Node.start(options)
+  const node = await Node.start({ ...options, history: {} })
   const server = new Server(SERVER_OPTIONS)
   const served = serveClients(server, node)
   const address = await listen(server)

@@ -29,7 +29,7 @@ export class Stage {
   readonly #run = new Set<string>()
 
   static async open(nodes = 3): Promise<Stage> {
-    const cluster = await ProcessCluster.start(nodes)
+    const cluster = await ProcessCluster.start(nodes, ['--history-time', '300s'])
     const session = await orStop(cluster, () => connectSession({ servers: cluster.addresses, timeoutMs: 30_000 }))
     return new Stage(cluster, session)
   }

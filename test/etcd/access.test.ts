@@ -85,12 +85,15 @@ test('the rights to the keys of a lease decide who may use it, on every node', a
     expect(await ask(limited, 'lease/grant', { ID, TTL: 600 })).toMatchObject({ ID })
     await ask(limited, 'kv/put', { key, lease: ID })
     expect(await ask(limited, 'kv/range', { key })).toMatchObject({ kvs: [{ lease: ID }] })
-    expect(await ask(other, 'lease/keepalive', { ID })).toMatchObject({ result: { TTL: '600' } })
+    expect(await ask(limited, 'lease/keepalive', { ID })).toMatchObject({ result: { TTL: '600' } })
+    expect(await ask(other, 'lease/keepalive', { ID })).toMatchObject({ error: denied })
     expect(await ask(other, 'lease/leases', {})).toMatchObject({ leases: [{ ID }] })
     expect(await ask(other, 'lease/timetolive', { ID, keys: true })).toMatchObject(denied)
     expect(await ask(other, 'lease/revoke', { ID })).toMatchObject(denied)
     expect(await ask(other, 'kv/put', { key: base64('c'), lease: ID })).toMatchObject(denied)
-    expect(await ask(other, 'kv/put', { key: base64(`etcd/lease/${ID.padStart(16, '0')}`) })).toMatchObject(denied)
+    expect(await ask(other, 'kv/put', { key: base64(`etcd/lease/${ID.padStart(16, '0')}`) })).toMatchObject({
+      message: expect.stringContaining('reserved for leases'),
+    })
     expect(await ask(limited, 'lease/timetolive', { ID, keys: true })).toMatchObject({ keys: [key] })
     expect(await ask(limited, 'lease/revoke', { ID })).toEqual({ header: expect.anything() })
   }

@@ -168,6 +168,11 @@ describe.each(['etcd', 'Decree'])('%s', (system) => {
     expect(await json(address(), 'kv/range', body)).toMatchObject({ status: 400, code: 3 })
   })
 
+  test('rejects a long malformed key', async () => {
+    const body = { key: `${'\n'.repeat(1_000_000)}!` }
+    expect(await json(address(), 'kv/range', body)).toMatchObject({ status: 400, code: 3 })
+  })
+
   test('rejects a malformed field within a transaction', async () => {
     const body = { success: [{ requestPut: { key: 'YQ==', value: 'plain text' } }] }
     expect(await json(address(), 'kv/txn', body)).toMatchObject({ status: 400, code: 3 })

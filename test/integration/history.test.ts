@@ -26,7 +26,14 @@ async function firstChanges(watch: AsyncIterable<WatchBatch>) {
 /** Starts a node in this process for one test, and returns its address. */
 async function start(options: Partial<ServerOptions> = {}): Promise<string> {
   const [myIp = ''] = await freeAddresses(1)
-  const server = await startServer({ myIp, nodeIps: [myIp], memory: true, log: SILENT, ...options })
+  const server = await startServer({
+    myIp,
+    nodeIps: [myIp],
+    memory: true,
+    historyTime: '300s',
+    log: SILENT,
+    ...options,
+  })
   onTestFinished(() => server.stop())
   return myIp
 }

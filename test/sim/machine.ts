@@ -601,7 +601,7 @@ export class Machine {
         executor,
         watches,
         retention,
-        history: this.#histories.chance(this.#options.historyShare) ? this.#options.history : { ticksMax: 0 },
+        history: this.#histories.chance(this.#options.historyShare) ? this.#options.history : undefined,
         programs: new NodePrograms(),
         seed: this.#random.below(2 ** 31),
         hash: (text) => createHash('sha256').update(text).digest('hex'),

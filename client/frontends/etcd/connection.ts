@@ -23,8 +23,8 @@ const RESPONSE = { ':status': '200', 'content-type': 'application/grpc' } as con
 /** What the calls of one connection share. */
 interface Shared {
   readonly socket: Socket
-  /** The size of the responses that the client has not accepted yet. */
-  unsentBytes: number
+  /** The size of the requests in progress, and of the responses that the client has not accepted yet. */
+  heldBytes: number
 }
 
 /** Waits for the first bytes of a connection, which show whether it uses HTTP/2, and leaves them unread. */
@@ -43,17 +43,24 @@ export function detectProtocol(socket: Socket, found: (isHttp2: boolean) => void
 }
 
 /**
- * Accepts gRPC calls on a socket whose HTTP/2 preface has arrived. `serve` must end each call. Its signal fires when the connection
+ * Accepts gRPC calls on a socket whose HTTP/2 preface has arrived. `serve` must end each call, and must not reject. Its signal fires when the connection
  * closes.
  */
-export function acceptCalls(socket: Socket, serve: (call: GrpcCall, disconnected: AbortSignal) => void): void {
-  const shared: Shared = { socket, unsentBytes: 0 }
+export function acceptCalls(socket: Socket, serve: (call: GrpcCall, disconnected: AbortSignal) => Promise<void>): void {
+  const shared: Shared = { socket, heldBytes: 0 }
+  /** Includes calls that the client has reset, whose work may continue. */
+  let serving = 0
   const disconnected = new AbortController()
   const called = (headers: Headers, accept: (events: StreamEvents) => Stream): void => {
     const call = new GrpcCall(shared, headers, accept)
     if (!headers['content-type']?.startsWith('application/grpc')) call.rejectContentType()
-    else if (shared.unsentBytes > LIMITS.connectionMbMax * 1e6) call.end(tooManyRequests())
-    else serve(call, disconnected.signal)
+    else if (serving >= LIMITS.callsMax) call.end(tooManyRequests())
+    else {
+      serving += 1
+      void serve(call, disconnected.signal).then(() => {
+        serving -= 1
+      })
+    }
   }
   new Http2Connection({ called, closed: () => disconnected.abort() }, PROFILE).attach(socket)
 }
@@ -71,6 +78,8 @@ export class GrpcCall {
   /** For each response that has not been written, the function that resolves its `send`. */
   readonly #unsent = new Set<() => void>()
   #closing: AbortController | null = null
+  /** The size of the request that is being served. */
+  #requestBytes = 0
   #hasResponded = false
   #isClosed = false
 
@@ -104,6 +113,7 @@ export class GrpcCall {
 
   /** Resolves with the next request, or with null after the last one. Rejects with an `EtcdError`. */
   async receive(): Promise<Buffer | null> {
+    this.#hold(0)
     if (this.#request === null && this.#last === null) {
       await new Promise<void>((resolve) => {
         this.#wakeReceiver = resolve
@@ -113,8 +123,15 @@ export class GrpcCall {
     this.#request = null
     if (request === null && this.#last instanceof EtcdError) throw this.#last
     if (request !== null && request.length > LIMITS.requestBytesMax) throw tooLarge()
+    if (request !== null && this.#shared.heldBytes > LIMITS.connectionMbMax * 1e6) throw tooManyRequests()
+    this.#hold(request?.length ?? 0)
     this.#stream.resume()
     return request
+  }
+
+  #hold(requestBytes: number): void {
+    this.#shared.heldBytes += requestBytes - this.#requestBytes
+    this.#requestBytes = requestBytes
   }
 
   /** Sends the response headers, unless they have been sent. */
@@ -130,17 +147,18 @@ export class GrpcCall {
     this.respond()
     return new Promise((resolve) => {
       const settle = () => {
-        if (this.#unsent.delete(settle)) this.#shared.unsentBytes -= message.length
+        if (this.#unsent.delete(settle)) this.#shared.heldBytes -= message.length
         resolve()
       }
       this.#unsent.add(settle)
-      this.#shared.unsentBytes += message.length
+      this.#shared.heldBytes += message.length
       this.#stream.write(message, settle)
     })
   }
 
   /** Ends the call after its responses, successfully unless there is an error. */
   end(error?: EtcdError): void {
+    this.#hold(0)
     const trailers =
       error === undefined
         ? { 'grpc-status': '0' }

@@ -58,7 +58,7 @@ function snakeCase(name: string): string {
   return name.replace(/(?<=[a-z])[A-Z](?![A-Z])/g, (letter) => `_${letter.toLowerCase()}`)
 }
 
-const BASE64 = /^[\w+/\r\n-]*={0,2}\s*$/
+const BASE64 = /^[\w+/\r\n-]*={0,2}$/
 
 /** The generated code converts anything: it skips characters that are not base64, and reads `"false"` as true. */
 function checkField(name: string, given: unknown, decoded: unknown): void {
@@ -66,7 +66,7 @@ function checkField(name: string, given: unknown, decoded: unknown): void {
   const expect = (isValid: boolean, what: string): void => {
     if (!isValid) throw new Error(`${name} must be ${what}`)
   }
-  if (decoded instanceof Uint8Array) return expect(typeof given === 'string' && BASE64.test(given), 'base64')
+  if (decoded instanceof Uint8Array) return expect(typeof given === 'string' && BASE64.test(given.trimEnd()), 'base64')
   if (typeof decoded === 'boolean') return expect(given !== 'false', 'true or false, without quotes')
   // Only enumerations are numbers, and -1 stands for an unknown value.
   if (typeof decoded === 'number') return expect(decoded >= 0, 'a known value')

@@ -2,7 +2,7 @@
 export const LIMITS = {
   /** A request with the largest parameters of a program. etcd takes 1.5 MiB. */
   requestBytesMax: 3 * 1024 * 1024,
-  /** A connection's new calls are rejected while its client has more than this to read, in MB. A range may have many large values. */
+  /** A connection's new requests are rejected while its requests and unread responses take more than this, in MB. A range may have many large values. */
   connectionMbMax: 256,
   /** The gRPC calls in progress on one connection. Each client that waits for a lock has one. */
   callsMax: 10_000,
@@ -13,6 +13,8 @@ export const LIMITS = {
   timeoutMsMax: 600_000,
   /** How long a new connection may be silent. */
   silentMs: 10_000,
+  /** After this silence, TCP checks whether the client is still there. */
+  keepAliveMs: 60_000,
   /** How long a request in progress may take when the node stops. */
   endingMs: 1_000,
 } as const

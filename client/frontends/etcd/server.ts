@@ -38,12 +38,12 @@ export async function serveEtcd(
     open.add(socket)
     socket.once('close', () => open.delete(socket))
     socket.on('error', () => socket.destroy())
-    socket.setNoDelay(true)
+    socket.setNoDelay(true).setKeepAlive(true, LIMITS.keepAliveMs)
     socket.setTimeout(LIMITS.silentMs, () => socket.destroy())
     detectProtocol(socket, (isHttp2) => {
       if (!isHttp2) return void json.emit('connection', socket)
       socket.setTimeout(0)
-      acceptCalls(socket, (call, disconnected) => void serveGrpc(call, port, disconnected))
+      acceptCalls(socket, (call, disconnected) => serveGrpc(call, port, disconnected))
     })
   }
 

@@ -1,3 +1,4 @@
+import { status } from '@grpc/grpc-js'
 import {
   RangeRequest,
   Compare_CompareTarget as Target,
@@ -5,7 +6,7 @@ import {
   type TxnResponse,
 } from '../../../proto/gen/etcd.ts'
 import { holdsFor } from './comparisons.ts'
-import { futureRevision, permissionDenied, resultLost } from './errors.ts'
+import { EtcdError, futureRevision, permissionDenied, resultLost } from './errors.ts'
 import { type History, revisionOf } from './history.ts'
 import { bytesOf } from './keys.ts'
 import { isIn, spansOf } from './ranges.ts'
@@ -51,9 +52,14 @@ export async function withEntries(history: History, outcome: Outcome): Promise<O
     }
   } catch (error) {
     // Other errors would tell the client that nothing was written.
-    throw before < outcome.revision ? resultLost() : error
+    throw before < outcome.revision ? resultLost() : asRetryable(error)
   }
   return { ...outcome, found }
+}
+
+/** A client that has named no revision cannot act on "compacted". */
+function asRetryable(error: unknown): unknown {
+  return error instanceof EtcdError && error.code === status.OUT_OF_RANGE ? resultLost() : error
 }
 
 /** Whether the transaction consists of serializable ranges, which one node must answer without a majority. */
@@ -66,13 +72,12 @@ export function isSerializable({ success, failure }: TxnRequest): boolean {
 export async function readSerializably(history: History, request: TxnRequest): Promise<TxnResponse> {
   const plan = planOf(request)
   const revision = await history.currentRevision()
+  const readNow = (range: RangeRequest) =>
+    history.read(range, revision).catch((error: unknown) => Promise.reject(asRetryable(error)))
   let succeeded = true
   for (const comparison of request.compare) {
     const { key, rangeEnd, target } = comparison
-    const { entries, hasHiddenLeases } = await history.read(
-      { ...WHOLE, key, rangeEnd, keysOnly: target !== Target.VALUE },
-      revision,
-    )
+    const { entries, hasHiddenLeases } = await readNow({ ...WHOLE, key, rangeEnd, keysOnly: target !== Target.VALUE })
     if (target === Target.LEASE && hasHiddenLeases) throw permissionDenied()
     succeeded = holdsFor(comparison, entries)
     if (!succeeded) break
@@ -83,7 +88,7 @@ export async function readSerializably(history: History, request: TxnRequest): P
     if (!taken[step.branch] || step.operation.$case !== 'requestRange') continue
     const range = step.operation.value
     if (range.revision > revision) throw futureRevision()
-    found.set(step, await history.read(range, revisionOf(range) || revision))
+    found.set(step, await (revisionOf(range) > 0 ? history.read(range, revisionOf(range)) : readNow(range)))
   }
   return responseTo(request, plan, { revision, taken, found })
 }

@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { rounds } from '../../../test/support/rounds.ts'
 import { nextTurn } from '../../util/timers.ts'
-import { Http2Connection } from './connection.ts'
+import { Http2Connection, type ServerProfile } from './connection.ts'
 import {
   CONTINUATION,
   DATA,
@@ -36,7 +36,7 @@ const FULL = frame(DATA, 0, 1, Buffer.concat([Buffer.of(0, 0, 0, 0x3f, 0xfb), Bu
 const WINDOW_FRAMES = STREAM_WINDOW_BYTES / PAYLOAD_BYTES_MAX
 
 /** A server's end whose client is the test. `isRead`: whether the client reads what it is sent. */
-function serve(isRead = true) {
+function serve(isRead = true, profile?: ServerProfile) {
   const sent: Buffer[] = []
   const socket = new Duplex({
     read: () => {},
@@ -48,18 +48,21 @@ function serve(isRead = true) {
   const streams: Stream[] = []
   const events: unknown[] = []
   const server = { sent, streams, events, socket, why: '' }
-  const connection = new Http2Connection({
-    called: (_, accept) => {
-      const stream = accept({
-        message: (bytes) => events.push(bytes.length > 100 ? bytes.length : String(bytes)),
-        finished: () => events.push('finished'),
-        misread: ({ code }) => events.push({ code }),
-        closed: () => events.push('closed'),
-      })
-      streams.push(stream)
+  const connection = new Http2Connection(
+    {
+      called: (_, accept) => {
+        const stream = accept({
+          message: (bytes) => events.push(bytes.length > 100 ? bytes.length : String(bytes)),
+          finished: () => events.push('finished'),
+          misread: ({ code }) => events.push({ code }),
+          closed: () => events.push('closed'),
+        })
+        streams.push(stream)
+      },
+      closed: (why) => Object.assign(server, { why }),
     },
-    closed: (why) => Object.assign(server, { why }),
-  })
+    profile,
+  )
   socket.push(OPENINGS.client)
   connection.attach(Object.assign(socket, { setNoDelay: () => {} }) as unknown as Socket)
   const receive = async (...pieces: readonly Buffer[]) => {
@@ -212,5 +215,30 @@ describe("a server's end of a connection", () => {
       }),
       { numRuns: rounds(1_000, 200) },
     )
+  })
+})
+
+describe('a server with many calls on one connection', () => {
+  const MANY = { opening: OPENINGS.server, tableBytes: 0, callsMax: 1_000, callsInAllMax: Number.POSITIVE_INFINITY }
+
+  it('closes the connection when incomplete messages take too much memory', async () => {
+    const server = serve(true, MANY)
+    const mibs = 7
+    for (let id = 1; id < 100 && server.why === ''; id += 2) {
+      const part = frame(DATA, 0, id, Buffer.alloc(PAYLOAD_BYTES_MAX))
+      const start = frame(DATA, 0, id, Buffer.of(0, 0, 0x80, 0, 0))
+      await server.receive(opening(id), start, ...Array<Buffer>(mibs * 64).fill(part))
+    }
+    expect(server.why).toBe('too much data in incomplete messages')
+    expect(server.streams.length).toBe(Math.ceil(256 / mibs))
+  })
+
+  it('closes the connection when its client does not read the headers of responses', async () => {
+    const server = serve(false, MANY)
+    for (let id = 1; id < 2_000 && server.why === ''; id += 2) {
+      await server.receive(opening(id))
+      server.streams.at(-1)?.end({ 'grpc-message': 'x'.repeat(16_000) })
+    }
+    expect(server.why).toBe('calls whose responses are not read')
   })
 })

@@ -71,6 +71,11 @@ const EMPTY_TABLE = Buffer.of(0x20)
 const WINDOW_BYTES = 2 ** 30
 /** Data waits in its stream while the socket holds more than this, whatever the windows allow. */
 const UNWRITTEN_BYTES_MAX = 2 ** 20
+/** Headers are not under flow control. A client that leaves more than this unread cannot begin another call. */
+const UNWRITTEN_HEADERS_BYTES_MAX = 8 * 2 ** 20
+/** The data that all streams of a connection may hold together, and after how much new data that is checked. */
+const UNREAD_BYTES_MAX = 256 * 2 ** 20
+const UNREAD_CHECK_BYTES = 4 * 2 ** 20
 /** The largest block of headers that is read. */
 const HEADERS_BYTES_MAX = 64 * 1024
 /** The most replies to pings, settings and calls that may wait because the other end does not read. */
@@ -111,6 +116,8 @@ export class Http2Connection implements Carrier {
   /** Headers whose end has not arrived. */
   #begun: { readonly id: number; readonly isLast: boolean; readonly block: Unread } | null = null
   #replies = 0
+  /** Bytes of data received since the last check of `UNREAD_BYTES_MAX`. */
+  #uncheckedBytes = 0
   #isRetired = false
   #isClosed = false
 
@@ -267,11 +274,20 @@ export class Http2Connection implements Carrier {
       this.write(numbersFrame(WINDOW_UPDATE, 0, this.#owed))
       this.#owed = 0
     }
+    this.#uncheckedBytes += size
+    if (this.#uncheckedBytes >= UNREAD_CHECK_BYTES) this.#checkUnread()
     const stream = this.#streams.get(id)
     if (stream?.isKnown !== true) return 0
     const count = stream.receiveData(bytes, start, end, size)
     if (flags & END_STREAM) stream.receiveEnd()
     return count
+  }
+
+  #checkUnread(): void {
+    this.#uncheckedBytes = 0
+    let bytes = 0
+    for (const stream of this.#streams.values()) bytes += stream.unreadBytes
+    if (bytes > UNREAD_BYTES_MAX) throw new Violation('too much data in incomplete messages')
   }
 
   #control(type: number, flags: number, id: number, payload: Buffer): void {
@@ -338,6 +354,8 @@ export class Http2Connection implements Carrier {
 
   #called(id: number, headers: Headers): void {
     if (this.#events.called === undefined || id % 2 === 0) throw new Violation('headers of a stream that nobody opened')
+    if ((this.#socket?.writableLength ?? 0) > UNWRITTEN_HEADERS_BYTES_MAX)
+      throw new Violation('calls whose responses are not read')
     this.#lastId = id
     const { callsMax, callsInAllMax } = this.#profile
     if (this.#isRetired || this.#streams.size >= callsMax) this.#reply(numbersFrame(RST_STREAM, id, REFUSED_STREAM))

@@ -141,6 +141,11 @@ export class Stream {
 
   // --- For the connection ---
 
+  /** The data that has arrived, and has not been passed on as messages. */
+  get unreadBytes(): number {
+    return this.#messages.unreadBytes
+  }
+
   receiveHeaders(headers: Headers, isLast: boolean): void {
     if (this.#other === 'open') this.#events.headers?.(headers, isLast)
   }
