@@ -88,12 +88,12 @@ describe('the rights of calls from the etcd port', () => {
   })
 
   it('depend on the keys of a lease, even for a token that may write the lease itself', async () => {
-    expect(await run(etcd('b'), GRANT, true)).toMatchObject(COMMITTED)
-    for (const text of [REVOKE, `put "b/1" 1 ttl ${LEASE};`, `return owned(${LEASE});`]) {
+    for (const text of [GRANT, REVOKE, `put "b/1" 1 ttl ${LEASE};`, `return owned(${LEASE});`]) {
       expect(await run(etcd('b'), text, true), text).toMatchObject(DENIED)
     }
     expect(await run(etcd('b'), REVOKE)).toMatchObject(DENIED)
     await run(etcd('a'), 'put "a/1" 2;')
+    expect(await run(etcd('b'), GRANT, true)).toMatchObject(COMMITTED)
     expect(await run(etcd('b'), REVOKE, true)).toMatchObject(COMMITTED)
   })
 

@@ -8,7 +8,7 @@ import { isNull } from '../../wire/parts.ts'
 import { type Call, headerOf, run, type Serving, withSession } from './call.ts'
 import { foundEntry, intOf, textIn } from './entries.ts'
 import { type EtcdError, leaseNotFound, noLeader, noLeaderKey, notLeader, sessionExpired } from './errors.ts'
-import { bytesOf, keyOf, leaseKey, storedValue } from './keys.ts'
+import { bytesOf, keyOf, leaseKey, storedValue, textOf } from './keys.ts'
 import { leases } from './leases.ts'
 
 // Locks and elections are queues: each client has a key below the name, and the key that was created first is at the head. Go

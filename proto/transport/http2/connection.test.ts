@@ -229,8 +229,9 @@ describe('a server with many calls on one connection', () => {
       const start = frame(DATA, 0, id, Buffer.of(0, 0, 0x80, 0, 0))
       await server.receive(opening(id), start, ...Array<Buffer>(mibs * 64).fill(part))
     }
-    expect(server.why).toBe('too much data in incomplete messages')
-    expect(server.streams.length).toBe(Math.ceil(256 / mibs))
+    expect(server.why).toBe('HTTP/2 protocol error: too much data in incomplete messages')
+    // The limit of 256 MiB is checked after every 4 MiB.
+    expect(server.streams.length).toBe(Math.ceil((256 + 4) / mibs))
   })
 
   it('closes the connection when its client does not read the headers of responses', async () => {
@@ -239,6 +240,6 @@ describe('a server with many calls on one connection', () => {
       await server.receive(opening(id))
       server.streams.at(-1)?.end({ 'grpc-message': 'x'.repeat(16_000) })
     }
-    expect(server.why).toBe('calls whose responses are not read')
+    expect(server.why).toBe('HTTP/2 protocol error: calls whose responses are not read')
   })
 })
