@@ -1,11 +1,16 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { type KeyRange, Program } from '../../proto/gen/decree/v1/store.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
+import { ANYBODY, callerWith, type Holder } from '../access/index.ts'
+import type { Request } from '../exec/requests.ts'
+import { TestNode } from '../watch/testing/fixture.ts'
 import { readProgram } from './requests.ts'
+import { serveRows } from './rows.ts'
+
+const QUERY = { revision: 0, limit: 1, reverse: false, keysOnly: false, count: false, local: false }
 
 function read(ranges: readonly Partial<KeyRange>[], text = '') {
-  const query = { revision: 0, limit: 1, reverse: false, keysOnly: false, count: false, local: false }
-  const rows = { ...query, ranges: ranges.map((range) => ({ prefix: '', from: '', to: '', ...range })) }
+  const rows = { ...QUERY, ranges: ranges.map((range) => ({ prefix: '', from: '', to: '', ...range })) }
   const bytes = Program.encode({ text, parameters: [], rows }).finish()
   return readProgram(new WireReader(bytes), bytes.length)
 }
@@ -26,4 +31,17 @@ test.each([
 
 test('a query cannot be combined with a program', () => {
   expect(() => read([{}], 'return 1;')).toThrow('empty text')
+})
+
+test('a query is rejected if its token is revoked while it waits', async () => {
+  const node = await TestNode.open()
+  let holder: Holder | null = ANYBODY
+  const request = { caller: callerWith('token'), deadlineMs: 1_000 } as Request
+  const query = { ...QUERY, local: true, ranges: [{ prefix: '', from: '', to: '' }] }
+  const respond = vi.fn()
+  serveRows(node.history, { holderOf: () => holder, leader: null }, request, query, { confirm: vi.fn(), respond })
+  holder = null
+  node.write({ secret: 'written after the revocation' })
+  node.settle()
+  expect(respond.mock.calls).toMatchObject([[{ code: 'not_allowed' }]])
 })

@@ -20,23 +20,24 @@ export function serveRows(
   query: RowsQuery,
   { confirm, respond }: { readonly confirm: (respond: Respond) => void; readonly respond: Respond },
 ): void {
-  const read = (revisionMin: number): void => {
+  const ifAllowed = (proceed: (guard: Guard | undefined) => void): void => {
     const holder = caller === undefined || gatekeeper === null ? ANYBODY : gatekeeper.holderOf(caller)
     if (holder === null) return respond(failed('not_allowed', 'the access token is not valid'))
     const refusal = refusalOf(query, holder.guard)
-    if (refusal !== null) return respond(refusal)
-    history.read({
-      query,
-      revisionMin,
-      deadlineMs,
-      respond: (result) => {
-        if ('code' in result) return respond(result)
-        const { revision } = history.window
-        const response = { type: 'committed', revision, reads: new Map(), value: null, complete: true } as const
-        respond(response, encodePage(revision, result, holder.guard))
-      },
+    if (refusal === null) proceed(holder.guard)
+    else respond(refusal)
+  }
+  const finish = (result: Page | Failure): void => {
+    if ('code' in result) return respond(result)
+    // The node may have merged a change of the tokens, and later writes, while the read waited.
+    ifAllowed((guard) => {
+      const { revision } = history.window
+      const response = { type: 'committed', revision, reads: new Map(), value: null, complete: true } as const
+      respond(response, encodePage(revision, result, guard))
     })
   }
+  const read = (revisionMin: number): void =>
+    ifAllowed(() => history.read({ query, revisionMin, deadlineMs, respond: finish }))
   // A state that this node has merged never changes.
   if (query.local || (query.revision > 0 && query.revision <= history.window.revision)) return read(0)
   confirm((response, encoded) => {

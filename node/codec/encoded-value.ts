@@ -147,6 +147,14 @@ export function trustedValue(bytes: Uint8Array): Value {
   return isContainer(reader, bytes.length) ? new EncodedValue(asBuffer(bytes)) : readScalar(reader, bytes.length)
 }
 
+/** Copies a value if it would keep a much larger buffer in memory, such as a whole decree. */
+export function standalone(value: Value): Value {
+  const bytes = value instanceof EncodedValue ? value.bytes : value
+  if (!(bytes instanceof Uint8Array) || bytes.buffer.byteLength <= 1.25 * bytes.length) return value
+  const copy = new Uint8Array(bytes)
+  return bytes === value ? copy : new EncodedValue(asBuffer(copy))
+}
+
 function readScalar(reader: WireReader, end: number): Value {
   return new ValueReader(reader, Number.POSITIVE_INFINITY).value(end)
 }

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import type { Encoded } from '../../lang/value.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { TestNode } from '../watch/testing/fixture.ts'
@@ -172,4 +173,17 @@ describe('the window', () => {
     node.write({ a: '4' })
     expect([1, 2, 3].map((revision) => read(node, { revision }))).toEqual(['compacted', 'compacted', '3: a=3'])
   })
+})
+
+test('the values of a change do not keep their decrees in memory', async () => {
+  const node = await TestNode.open()
+  for (const n of [1n, 2n]) {
+    node.write({ list: { value: [n] }, other: 'x'.repeat(50_000) })
+    while (!node.history.settle());
+  }
+  const [change] = node.history.window.changesAfter(1)
+  for (const entry of [change!.before!, change!.after]) {
+    const { bytes } = entry.value as Encoded
+    expect(bytes.buffer.byteLength).toBe(bytes.length)
+  }
 })

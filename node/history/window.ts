@@ -1,4 +1,5 @@
 import { valueBytes } from '../../lang/size.ts'
+import { standalone } from '../codec/encoded-value.ts'
 import { partition } from '../shared/sorted-keys.ts'
 import type { MergeObserver, Patch, PatchEntry } from '../store/index.ts'
 
@@ -103,7 +104,7 @@ export class HistoryWindow implements MergeObserver {
 
   replacing(key: string, entry: PatchEntry | undefined): void {
     if (!this.isOpen || this.#base.has(key)) return
-    this.#base.set(key, living(entry))
+    this.#base.set(key, living(entry && withStandaloneValue(entry)))
     this.#addWaiting(entryBytes(entry))
   }
 
@@ -153,8 +154,9 @@ export class HistoryWindow implements MergeObserver {
   #replay({ revision, entries, replaced = [], isWhole = false }: Patch): void {
     const written = [...replaced, ...entries].sort(([, one], [, other]) => one.revision - other.revision)
     let bytes = 0
-    const changes = written.map(([key, after]): Change => {
+    const changes = written.map(([key, entry]): Change => {
       const before = this.#base.get(key)
+      const after = withStandaloneValue(entry)
       this.#base.set(key, living(after))
       bytes += CHANGE_BYTES + key.length + entryBytes(before) + entryBytes(after)
       return { key, before, after }
@@ -192,6 +194,12 @@ export class HistoryWindow implements MergeObserver {
 
 function living(entry: PatchEntry | undefined): PatchEntry | undefined {
   return entry?.value === null ? undefined : entry
+}
+
+/** The window counts only the size of a value, so the value must not keep other data in memory. */
+function withStandaloneValue(entry: PatchEntry): PatchEntry {
+  const value = standalone(entry.value)
+  return value === entry.value ? entry : { ...entry, value }
 }
 
 function entryBytes(entry: PatchEntry | undefined): number {
