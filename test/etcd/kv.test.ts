@@ -191,6 +191,17 @@ test.each([
     await expect(client.compact({ revision, physical: false })).rejects.toThrow(text)
 })
 
+test('one request deletes more keys than a program of the library can write', async () => {
+  for (let at = 0; at < 5_000; at += 125)
+    await expectServed(
+      txn(
+        [],
+        times(125, (n) => put(`many/${at + n}`)),
+      ),
+    )
+  expect(await expectSame(remove('many/', 'many0'))).toMatchObject({ deleted: 5_000n })
+})
+
 describe('with more keys than a program reads', () => {
   const KEYS = 1_200
   const keyAt = (index: number) => Buffer.of(0x6e, index >> 8, index & 0xff)

@@ -1,8 +1,10 @@
 import { once } from 'node:events'
 import { connect as connectHttp2, type OutgoingHttpHeaders, type Settings } from 'node:http2'
 import { connect } from 'node:net'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { LIMITS } from '../../client/frontends/etcd/limits.ts'
 import { LeaseKeepAliveRequest, RangeRequest, WatchRequest, WatchResponse } from '../../proto/gen/etcd.ts'
+import { LeaderRequest, LeaderResponse } from '../../proto/gen/etcd-election.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { Http2Connection } from '../../proto/transport/http2/connection.ts'
@@ -19,7 +21,7 @@ let decree: NodeWithFrontends
 beforeAll(async () => {
   etcd = new EtcdNodes(await freeAddresses(1))
   for (const address of etcd.addresses) etcd.start(address)
-  decree = await orStop(etcd, startWithFrontends)
+  decree = await orStop(etcd, () => startWithFrontends({ historyTime: '300s' }))
   await etcd.leader()
 })
 
@@ -164,6 +166,9 @@ describe.each(['etcd', 'Decree'])('%s', (system) => {
     '{"key":"YQ==","limit":"x"}',
     '{"key":"YQ==","sort_order":"UP"}',
     '{"key":"YQ==","keys_only":"false"}',
+    '{"key":"YQ==","keys_only":"no"}',
+    '{"key":"YQ==","limit":"18446744073709551617"}',
+    '{"key":"YQ==","limit":true}',
   ])('rejects the JSON request %s', async (body) => {
     expect(await json(address(), 'kv/range', body)).toMatchObject({ status: 400, code: 3 })
   })
@@ -183,6 +188,38 @@ describe.each(['etcd', 'Decree'])('%s', (system) => {
     expect({ status, alarms }).toEqual({ status: 200, alarms: undefined })
   })
 
+  test('reports every proclamation to an observer, and then the next leader', async () => {
+    const first = await enqueue(address(), 'election/campaign', 'observed')
+    const { leader } = await first.response
+    const second = await enqueue(address(), 'election/campaign', 'observed')
+    const request = LeaderRequest.encode({ name: Buffer.from('observed') }).finish()
+    const { messages } = grpc(address(), '/v3electionpb.Election/Observe', [request])
+    await waitFor('the first leader', () => messages.length === 1)
+    await Promise.all(Array.from({ length: 20 }, () => json(address(), 'election/proclaim', { leader })))
+    await first.revoke()
+    await second.response
+    const entries = () => messages.map((message) => LeaderResponse.decode(message).kv)
+    await waitFor('the second leader', () => entries().at(-1)?.key.toString('base64') === second.key)
+    expect(entries().map((kv) => Number(kv?.version))).toEqual([...Array.from({ length: 21 }, (_, n) => n + 1), 1])
+  })
+
+  test('attaches the key of a leader to the lease that its proclamation names', async () => {
+    const { key, response } = await enqueue(address(), 'election/campaign', 'moved')
+    const request = { leader: { ...((await response).leader as object), lease: '77' } }
+    expect(await json(address(), 'election/proclaim', request)).toMatchObject({
+      code: 2,
+      message: 'etcdserver: requested lease not found',
+    })
+    await json(address(), 'lease/grant', { ID: '77', TTL: 600 })
+    await json(address(), 'election/proclaim', request)
+    expect(await json(address(), 'kv/range', { key })).toMatchObject({ kvs: [{ lease: '77' }] })
+  })
+
+  test('cancels a watch from a negative revision', async () => {
+    const response = await post(address(), 'watch', { create_request: { key: base64('a'), start_revision: -5 } })
+    expect(await firstLines(response, 2)).toMatchObject([{ result: { created: true } }, { result: { canceled: true } }])
+  })
+
   test('passes a lock on in order, past a client that has lost its lease', async () => {
     const holder = await enqueue(address(), 'lock/lock', 'order')
     const loser = await enqueue(address(), 'lock/lock', 'order')
@@ -198,6 +235,34 @@ describe.each(['etcd', 'Decree'])('%s', (system) => {
 })
 
 describe('Decree', () => {
+  test('reports revision 1 while it is empty, and revision 2 for the first write', async () => {
+    const { etcdAddress, stop } = await startWithFrontends()
+    onTestFinished(stop)
+    expect(await json(etcdAddress, 'kv/range', { key: base64('a') })).toMatchObject({ header: { revision: '1' } })
+    expect(await json(etcdAddress, 'kv/put', { key: base64('a') })).toMatchObject({ header: { revision: '2' } })
+  })
+
+  test.each([
+    ['a key', ''],
+    ['a range', 'unread0'],
+  ])('rejects concurrent reads of %s when unread responses exceed the limit of the connection', async (_, end) => {
+    using _limit = vi.spyOn(LIMITS as { connectionMbMax: number }, 'connectionMbMax', 'get').mockReturnValue(1)
+    await decree.db.put('unread', new Uint8Array(200_000))
+    const request = RangeRequest.encode(
+      RangeRequest.fromJSON({ key: base64('unread'), range_end: base64(end) }),
+    ).finish()
+    const session = connectHttp2(`http://${decree.etcdAddress}`, {
+      settings: { initialWindowSize: 0 },
+    })
+    onTestFinished(() => session.destroy())
+    const statuses = Array.from({ length: 50 }, async () => {
+      const stream = session.request({ ':method': 'POST', ':path': RANGE, 'content-type': 'application/grpc' })
+      const [headers] = await once(stream.end(frameMessage(request)), 'response')
+      return headers['grpc-status'] ?? 'served'
+    })
+    expect(new Set(await Promise.all(statuses))).toEqual(new Set(['served', '8']))
+  })
+
   test('serves a queue with thousands of clients', async () => {
     const { db, etcdAddress } = decree
     // The oldest key is neither on the first page nor on the last one.

@@ -8,9 +8,9 @@ import { freeAddresses } from '../../proto/testing/addresses.ts'
 const SILENT = { info: () => {}, warn: () => {}, error: () => {} }
 
 /** Starts a node in this process, with its HTTP API and its etcd port, and connects to it. */
-export async function startWithFrontends() {
+export async function startWithFrontends(settings: { readonly historyTime?: string } = {}) {
   const [address = '', etcdAddress = ''] = await freeAddresses(2)
-  const server = await startServer({ myIp: address, nodeIps: [address], memory: true, logLevel: 'silent' })
+  const server = await startServer({ myIp: address, nodeIps: [address], memory: true, logLevel: 'silent', ...settings })
   const db = await connect(address)
   const options = { address: etcdAddress, servers: [address], tls: null, origins: [], connectionsMax: 99, version: '1' }
   const leaderlessMs = new Int32Array(1)

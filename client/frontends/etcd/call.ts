@@ -14,6 +14,8 @@ export interface Call {
   /** Fires when the client goes away. */
   readonly signal: AbortSignal
   readonly sessions: SessionPool
+  /** Counts memory against the limit of a connection that has concurrent calls. Throws an `EtcdError` beyond the limit. */
+  readonly reserve?: (bytes: number) => void
   /** Whether reads fail unless their revision identifies the state that they saw. On PostgreSQL, it may not. */
   readonly needsExactState?: boolean
 }
@@ -60,9 +62,10 @@ export async function run(
 ): Promise<ProgramResult> {
   const { timeoutMs, signal } = call
   const program = { ...encodeProgram(text, parameters, !reads), managesLeases: managesLeases || undefined }
-  const answer = await withSession(call, ({ session }) =>
-    session.execute(program, mayWrite(text), { timeoutMs, signal }),
-  )
+  const isWrite = mayWrite(text)
+  const answer = await withSession(call, ({ session }) => session.execute(program, isWrite, { timeoutMs, signal }))
+  // Responses may have piled up since the request was admitted. A write has had its effect, so only a read can still be rejected.
+  if (!isWrite) call.reserve?.(0)
   if (call.needsExactState && !stateOf(answer).isExact) throw compacted()
   if (answer.$case === 'committed') noteRevision(call.sessions, answer.value.revision)
   return answer

@@ -78,8 +78,9 @@ export class GrpcCall {
   /** For each response that has not been written, the function that resolves its `send`. */
   readonly #unsent = new Set<() => void>()
   #closing: AbortController | null = null
-  /** The size of the request that is being served. */
-  #requestBytes = 0
+  /** The size of the request that is being served, and of the entries that were read for it. */
+  #reservedBytes = 0
+  #hasEnded = false
   #hasResponded = false
   #isClosed = false
 
@@ -113,7 +114,7 @@ export class GrpcCall {
 
   /** Resolves with the next request, or with null after the last one. Rejects with an `EtcdError`. */
   async receive(): Promise<Buffer | null> {
-    this.#hold(0)
+    this.#release()
     if (this.#request === null && this.#last === null) {
       await new Promise<void>((resolve) => {
         this.#wakeReceiver = resolve
@@ -123,15 +124,22 @@ export class GrpcCall {
     this.#request = null
     if (request === null && this.#last instanceof EtcdError) throw this.#last
     if (request !== null && request.length > LIMITS.requestBytesMax) throw tooLarge()
-    if (request !== null && this.#shared.heldBytes > LIMITS.connectionMbMax * 1e6) throw tooManyRequests()
-    this.#hold(request?.length ?? 0)
+    if (request !== null) this.reserve(request.length)
     this.#stream.resume()
     return request
   }
 
-  #hold(requestBytes: number): void {
-    this.#shared.heldBytes += requestBytes - this.#requestBytes
-    this.#requestBytes = requestBytes
+  /** Counts memory for the current request. Throws an `EtcdError` if the connection has exceeded its limit. */
+  readonly reserve = (bytes: number): void => {
+    if (this.#hasEnded) return
+    if (this.#shared.heldBytes > LIMITS.connectionMbMax * 1e6) throw tooManyRequests()
+    this.#shared.heldBytes += bytes
+    this.#reservedBytes += bytes
+  }
+
+  #release(): void {
+    this.#shared.heldBytes -= this.#reservedBytes
+    this.#reservedBytes = 0
   }
 
   /** Sends the response headers, unless they have been sent. */
@@ -158,7 +166,8 @@ export class GrpcCall {
 
   /** Ends the call after its responses, successfully unless there is an error. */
   end(error?: EtcdError): void {
-    this.#hold(0)
+    this.#hasEnded = true
+    this.#release()
     const trailers =
       error === undefined
         ? { 'grpc-status': '0' }

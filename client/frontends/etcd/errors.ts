@@ -13,6 +13,9 @@ export class EtcdError extends Error {
   }
 }
 
+/** A request exceeds a limit, and has had no effect. */
+export class TooLargeError extends EtcdError {}
+
 const invalid = (message: string) => () => new EtcdError(status.INVALID_ARGUMENT, message)
 
 export const emptyKey = invalid('key is not provided')
@@ -23,7 +26,7 @@ export const duplicateKey = invalid('duplicate key given in txn request')
 export const tooManyOperations = invalid('too many operations in txn request')
 export const invalidSortOption = invalid('invalid sort option')
 export const reservedKey = (prefix: string) => invalid(`keys that start with ${prefix} are reserved for leases`)()
-export const tooLarge = invalid('request is too large')
+export const tooLarge = () => new TooLargeError(status.INVALID_ARGUMENT, 'request is too large')
 export const authenticationFailed = invalid('authentication failed, invalid user ID or password')
 export const permissionDenied = () => new EtcdError(status.PERMISSION_DENIED, 'permission denied')
 export const compacted = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision has been compacted')

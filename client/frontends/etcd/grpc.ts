@@ -18,7 +18,7 @@ export async function serveGrpc(grpc: GrpcCall, port: Port, disconnected: AbortS
     if (needsLeader) leadership.check()
     // A signal for each short call would take a noticeable part of its time.
     const signal = method.answer === undefined || method.waits ? grpc.signal : disconnected
-    const call = { token, timeoutMs: timeoutOf(headers['grpc-timeout']), signal, sessions }
+    const call = { token, timeoutMs: timeoutOf(headers['grpc-timeout']), signal, sessions, reserve: grpc.reserve }
     const send = (response: unknown) => grpc.send(method.responseType.encode(response).finish())
     if (method.answer === undefined) {
       grpc.respond()

@@ -127,8 +127,10 @@ export class History {
   }
 
   #charge(entry: KeyValue): KeyValue {
-    this.#bytes += ENTRY_BYTES + entry.key.length + entry.value.length
+    const bytes = ENTRY_BYTES + entry.key.length + entry.value.length
+    this.#bytes += bytes
     if (this.#bytes > LIMITS.connectionMbMax * 1e6) throw tooLarge()
+    this.#call.reserve?.(bytes)
     return entry
   }
 

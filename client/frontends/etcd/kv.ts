@@ -12,7 +12,7 @@ import { entriesAtOnce } from '../../watch/moment.ts'
 import { type Call, headerAt, headerOf, run, type Serving, withSession } from './call.ts'
 import { compareAndSwap } from './compare-and-swap.ts'
 import { foundEntry, keyValue } from './entries.ts'
-import { compacted, EtcdError, futureRevision, tooLarge } from './errors.ts'
+import { compacted, EtcdError, futureRevision, TooLargeError } from './errors.ts'
 import { History, lacksHistory, revisionOf } from './history.ts'
 import { keyOf, storedValue } from './keys.ts'
 import { chosen } from './order.ts'
@@ -123,7 +123,7 @@ async function rangeWithoutHistory(call: Call, request: RangeRequest): Promise<R
     if (response?.$case !== 'responseRange') throw unexpected('a range')
     return { ...response.value, header }
   } catch (error) {
-    if (!(error instanceof EtcdError) || error.message !== tooLarge().message) throw error
+    if (!(error instanceof TooLargeError)) throw error
     return rangeAtOnce(call, request)
   }
 }

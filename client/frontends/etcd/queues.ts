@@ -4,9 +4,10 @@ import type { ElectionDefinition, LeaderKey } from '../../../proto/gen/etcd-elec
 import type { LockDefinition } from '../../../proto/gen/etcd-lock.ts'
 import type { Parameters } from '../../program/program.ts'
 import { listOf, readsOf } from '../../program/requests.ts'
+import type { Watching } from '../../watch/watching.ts'
 import { isNull } from '../../wire/parts.ts'
-import { type Call, headerOf, run, type Serving, withSession } from './call.ts'
-import { foundEntry, intOf, textIn } from './entries.ts'
+import { type Call, headerAt, headerOf, run, type Send, type Serving, withSession } from './call.ts'
+import { foundEntry, intOf, keyValue, textIn } from './entries.ts'
 import { type EtcdError, leaseNotFound, noLeader, noLeaderKey, notLeader, sessionExpired } from './errors.ts'
 import { bytesOf, keyOf, leaseKey, storedValue, textOf } from './keys.ts'
 import { leases } from './leases.ts'
@@ -51,7 +52,13 @@ return [last, best];`
 
 const CREATED = 'e = entry($key) ?? {}; return e.created ?? 0;'
 const LEAVE = 'e = entry($key) ?? {}; if e.created == $created { delete $key; }'
-const PROCLAIM = 'e = entry($key) ?? {}; if e.created != $created { abort null; } put $key $value ttl keep;'
+const PROCLAIM = `
+e = entry($key) ?? {};
+if e.created != $created { abort null; }
+lease = $lease;
+if lease == null { put $key $value ttl keep; }
+else if exists lease { put $key $value ttl lease; }
+else { abort lease; }`
 
 export const locks = {
   async lock(call, { name, lease }) {
@@ -71,8 +78,9 @@ export const election = {
   },
 
   async proclaim(call, { leader, value }) {
-    const answer = await run(call, PROCLAIM, { ...placeOf(leader), value: storedValue(value) })
-    if (answer.$case === 'aborted') throw notLeader()
+    const lease = leader?.lease ? leaseKey(leader.lease) : null
+    const answer = await run(call, PROCLAIM, { ...placeOf(leader), lease, value: storedValue(value) })
+    if (answer.$case === 'aborted') throw isNull(answer.value.value) ? notLeader() : leaseNotFound(status.UNKNOWN)
     return { header: headerOf(answer) }
   },
 
@@ -86,17 +94,24 @@ export const election = {
     return { header, kv: first }
   },
 
-  /** Tells of each leader, and of each value that one proclaims. */
+  /** Reports each leader, and each value that a leader proclaims. */
   async observe(call, requests, send) {
     for await (const { name } of requests) {
       const queue = queueOf(name)
-      for (let told = 0n; ; ) {
+      let reported = 0n
+      const report = async (kv: KeyValue, header = headerAt(Number(kv.modRevision))): Promise<void> => {
+        if (kv.modRevision === reported) return
+        reported = kv.modRevision
+        await send({ header, kv })
+      }
+      for (;;) {
         const since = headerOf(await run(call, '')).revision
         const { header, first } = await firstIn(call, queue)
-        if (first !== undefined && first.modRevision !== told) await send({ header, kv: first })
-        told = first?.modRevision ?? 0n
-        // Candidates that join or leave do not concern the observer while there is a leader.
-        await changed(call, first === undefined ? queue : textOf(first.key), since)
+        if (first === undefined) await changed(call, queue, since)
+        else {
+          await report(first, header)
+          await followLeader(call, first, since, report)
+        }
       }
     }
   },
@@ -160,10 +175,33 @@ async function search(call: Call, program: string, parameters: Parameters, abort
 
 /** Resolves when a key with the prefix has changed after the revision. */
 function changed(call: Call, prefix: string, revision: bigint): Promise<void> {
+  return withWatch(call, prefix, revision, (watching) => watching.next())
+}
+
+/** Reports each later value of the leader's key. Resolves when the key may have been deleted. */
+function followLeader(call: Call, leader: KeyValue, since: bigint, report: Send<KeyValue>): Promise<void> {
+  const key = textOf(leader.key)
+  return withWatch(call, key, since, async (watching) => {
+    for (let batch = await watching.next(); batch?.reset === false; batch = await watching.next()) {
+      const change = batch.changes.find((each) => each.key === key && each.revision > leader.modRevision)
+      if (change === undefined) continue
+      const kv = change.value && keyValue(key, change)
+      if (kv?.createRevision !== leader.createRevision) return
+      await report(kv)
+    }
+  })
+}
+
+function withWatch(
+  call: Call,
+  prefix: string,
+  revision: bigint,
+  use: (watching: Watching) => Promise<unknown>,
+): Promise<void> {
   const { signal } = call
   return withSession({ ...call, timeoutMs: Number.POSITIVE_INFINITY }, async ({ watches }) => {
     const watching = watches.begin(prefix, { after: Promise.resolve(Number(revision)), showsFirst: false, signal })
-    await watching.next().finally(() => watching.end())
+    await use(watching).finally(() => watching.end())
     signal.throwIfAborted()
   })
 }

@@ -97,6 +97,7 @@ export class EtcdWatch implements Fed {
 
   received(part: WatchBatch): void {
     this.#confirm()
+    if (this.#request.startRevision < -1n) return this.#compact(part.revision)
     const changes = part.changes.filter(({ key }) => isIn(this.#range, key))
     if (this.#lacksEvents(part, changes)) return this.#compact(part.revision)
     const batch = this.#parts.add({ ...part, changes })
