@@ -175,7 +175,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     credit(begun)
     begun.refusals = 0
     begun.idleSince = part.more ? Number.POSITIVE_INFINITY : responses
-    begun.fed.cluster = latestCluster
+    // Until the batch is complete, the watch's revision still belongs to the previous cluster.
+    if (!part.more) begun.fed.cluster = latestCluster
     begun.fed.received(part)
   }
 

@@ -527,6 +527,19 @@ describe('the server of the watches', () => {
     expect([a.seen, b.seen]).toEqual([['6 a=1'], ['9 b=1 merged']])
   })
 
+  test('learns which cluster a revision belongs to, even if the reset from another cluster was interrupted', async () => {
+    const { nodes } = await watching('k', { after: 1 })
+    nodes.call.progress(0, 'lost')
+    nodes.call.send('k', 6, [changed('k', '1', 6)])
+    nodes.call.end()
+    await reconnect()
+    nodes.call.progress(0, 'restored')
+    nodes.call.send('k', 0, [changed('k', '0', 2)], { more: true, reset: true })
+    nodes.call.end()
+    await reconnect()
+    expect(nodes.call.requests).toMatchObject([{ begin: [{ after: 6, cluster: 'lost' }] }])
+  })
+
   test('tells idle watches how far they are, but not those that wait for a first batch or for the rest of one', async () => {
     const nodes = await nodesAt('a:1')
     for (const prefix of ['idle', 'busy', 'new', 'done']) collect(nodes.db.watch(prefix, { after: 1 }))

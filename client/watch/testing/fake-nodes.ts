@@ -52,8 +52,8 @@ export class FakeCall {
   }
 
   /** Sends a response without batches. */
-  progress(revision: number): void {
-    this.respond({ batches: [], revision })
+  progress(revision: number, cluster?: string): void {
+    this.respond({ batches: [], revision, cluster })
   }
 
   respond(response: WatchResponse): void {
