@@ -125,7 +125,10 @@ export class Codec<T> {
       if (isDeepStrictEqual(known, replaced)) return encoded
       const merged = withUnknownFields(replaced, known, encoded)
       // A schema that migrates old fields does know them. Keeping those fields could undo the change.
-      return isDeepStrictEqual(await this.#readBack(full, merged), read) ? merged : encoded
+      const readMerged = await this.#readBack(full, merged)
+      if (isDeepStrictEqual(readMerged, read)) return merged
+      // Decoded values that contain functions are never equal, but their encodings can be.
+      return isDeepStrictEqual(await encodeBy(this.#schema, full, readMerged), encoded) ? merged : encoded
     } catch (error) {
       // The schema rejects the old value or its fields, so the new value replaces it entirely.
       if (error instanceof DecreeError) return encoded

@@ -205,6 +205,16 @@ describe('a collection', () => {
     ]
     const stored = { note: 'n', paid: true, to: { city: 'Oslo', floor: 3 }, items: [one, two] }
 
+    test('with a codec that attaches functions', async () => {
+      const schema = z.codec(Item, z.any(), {
+        decode: ({ id }) => ({ id, next: () => id + 1 }),
+        encode: ({ id }) => ({ id }),
+      })
+      await db.put('attached/a', one)
+      await db.collection('attached/', schema).change('a', (item) => ({ id: item.next() }))
+      expect(await db.get('attached/a')).toEqual({ id: 2, gift: true })
+    })
+
     test('in maps, but not known fields that were removed', async () => {
       const orders = db.collection('order/', Order)
       const move = (order: z.output<typeof Order> | null) => {
