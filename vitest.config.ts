@@ -81,7 +81,7 @@ export default defineConfig(({ mode }) => ({
     isolate: false,
     sequence: { sequencer: LongestFirst },
     // Many tests wait rather than compute: for processes, and for time to pass. Those in the slow set start processes of their own.
-    maxWorkers: availableParallelism() + (mode === 'slow' ? 0 : 1),
+    maxWorkers: availableParallelism() + (mode === 'quick' ? 1 : 0),
     testTimeout: 60_000,
     hookTimeout: 60_000,
     allowOnly: false,

@@ -31,9 +31,11 @@ describe('the manifests', () => {
     const files = manifests.map((manifest, n) => {
       const types = `kubernetes-types/${manifest.apiVersion === 'v1' ? 'core/v1' : manifest.apiVersion}.js`
       const file = join(directory, `${n}.ts`)
+      // In a manifest, null removes a field of the object that is applied over.
+      const fields = JSON.stringify(manifest, (_, value) => value ?? undefined)
       writeFileSync(
         file,
-        `import type { ${manifest.kind} } from '${types}'\nexport const made: ${manifest.kind} = ${JSON.stringify(manifest)}\n`,
+        `import type { ${manifest.kind} } from '${types}'\nexport const made: ${manifest.kind} = ${fields}\n`,
       )
       return file
     })

@@ -34,7 +34,7 @@ function simulate(directory: string, options: readonly string[]): Promise<Ended>
 describe('a simulated cluster', () => {
   it.each(['3', '5'])('of %s nodes lives the same life in every process that runs its seed', async (nodes) => {
     const seeds = rounds(5, 1)
-    const options = ['--nodes', nodes, '--seeds', String(seeds), '--hashes']
+    const options = ['--nodes', nodes, '--seeds', String(seeds), '--workers', '1', '--hashes']
     const [one, other] = await Promise.all([simulate(BUILD, options), simulate(BUILD, options)])
     expect(one.status).toBe(0)
     expect(one.output.trim().split('\n')).toHaveLength(seeds)
@@ -47,7 +47,7 @@ describe('a simulated cluster', () => {
       changes: [{ file: 'node/core/state.ts', from: 'const fraction = (', to: 'const fraction = Math.random() || (' }],
     })
     try {
-      const options = ['--seeds', String(rounds(4, 1)), '--hashes']
+      const options = ['--seeds', String(rounds(4, 1)), '--workers', '1', '--hashes']
       const [one, other] = await Promise.all([simulate(directory, options), simulate(directory, options)])
       expect(other.output).not.toBe(one.output)
     } finally {
