@@ -6,7 +6,7 @@ import { AT, INTEGER, jsonResponse, object, PREFIX, responses, some, TIMEOUT, te
 
 const SCHEMA = {
   operationId: 'countKeys',
-  summary: 'Count keys, without transferring them',
+  summary: 'Count keys',
   querystring: some({ ...PREFIX, after: text('Only keys after this one, which need not exist.'), ...AT, ...TIMEOUT }),
   response: responses({ 200: jsonResponse('The number of keys.', object({ count: INTEGER })) }, ['410']),
 } as const

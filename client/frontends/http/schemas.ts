@@ -48,7 +48,10 @@ export const LIST = {
       description: 'With `delimiter`: the beginnings of further keys, up to the delimiter. Sorted, each once.',
     },
     next: { type: ['string', 'null'], description: 'Pass it as `after` for the next page; null: there is none.' },
-    revision: { ...REVISION, description: 'Of the state that the page shows. Pass it as `at` for the next page.' },
+    revision: {
+      ...REVISION,
+      description: 'Of the state that the page shows. If the nodes keep a history, pass it as `at` for the next page.',
+    },
   }),
 } as const
 
