@@ -128,7 +128,13 @@ const READS: Readonly<Record<string, () => Promise<unknown>>> = {
   'scan in a transaction': () => db.transact((tx) => collect(tx.scan('d/'))),
   'scan of a collection': () => collect(db.collection('d/', ANYTHING).scan(), 'd/'),
   watch: async () => {
-    for await (const { changes } of db.watch('d/', { after: 0 })) return collect(changes)
+    // The first batch may be older than the latest writes, which then follow.
+    const found: Record<string, unknown> = {}
+    const now = await db.revision()
+    for await (const { changes, revision } of db.watch('d/', { after: 0 })) {
+      Object.assign(found, await collect(changes))
+      if (revision >= now) return found
+    }
     return null
   },
   'Keyv get': () => eachKey((key) => new KeyvDecree(db, { prefix: '' }).get(key)),

@@ -1,13 +1,26 @@
 import type { Value } from '../../lang/value.ts'
 import { NaiveFault } from './naive-fault.ts'
 import { floatText, fromJson, toJson } from './naive-json.ts'
-import { areEqual, codePoints, compare, float, int, isKey, isNumber, kindOf, type List, mapOf } from './naive-values.ts'
+import {
+  areEqual,
+  codePoints,
+  compare,
+  compareStrings,
+  float,
+  int,
+  isKey,
+  isNumber,
+  isPrefix,
+  kindOf,
+  type List,
+  mapOf,
+} from './naive-values.ts'
 
 export interface World {
   readonly nowMs: number
   readonly uuid: () => string
   readonly entry: (key: string) => Value
-  readonly owned: (key: string) => Value
+  readonly owned: (key: string) => readonly string[]
 }
 
 export interface NaiveBuiltin {
@@ -407,10 +420,15 @@ export const naiveBuiltins: ReadonlyMap<string, NaiveBuiltin> = new Map<string, 
     'owned',
     {
       least: 1,
-      most: 1,
-      call: ([key = null], at, { owned }) => {
+      most: 3,
+      call: ([key = null, after = null, limit = null], at, { owned }) => {
+        const count = limit === null ? Number.POSITIVE_INFINITY : position(limit, at)
+        const bound = after ?? ''
+        if (count < 0 || !isPrefix(bound)) throw new NaiveFault('invalid_argument', at)
         if (!isKey(key)) throw new NaiveFault('invalid_key', at)
         return owned(key)
+          .filter((each) => compareStrings(each, bound) > 0)
+          .slice(0, count)
       },
     },
   ],

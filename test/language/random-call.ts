@@ -75,6 +75,7 @@ export const SIGNATURES: readonly Signature[] = [
   ['map', 'json', 'string'],
   ['null', 'json', 'string'],
   ['list', 'owned', 'string'],
+  ['list', 'owned', 'string', 'string', 'int'],
   ['map', 'entry', 'string'],
   ['null', 'json', 'string'],
 ]
