@@ -186,10 +186,11 @@ test('a client that reads slowly receives every event', async () => {
 test('after a restart, a watch that has missed events is cancelled, and one that has missed none continues', async () => {
   const [node, address] = [decree.nodes.addresses[2]!, decree.addresses[2]!]
   let start: number
+  let latest: number
   {
     using session = new Session(address)
     start = await session.write('put', putOf('restart/a', '1'))
-    await session.write('put', putOf('restart/a', '2'))
+    latest = await session.write('put', putOf('restart/a', '2'))
     await session.write('range', prefix('restart'))
   }
   await decree.nodes.kill(node)
@@ -199,6 +200,14 @@ test('after a restart, a watch that has missed events is cancelled, and one that
   await session.create({ ...prefix('restart'), start_revision: start })
   const { canceled, compactRevision, events } = await session.next()
   expect({ canceled, isLater: compactRevision > start, events }).toEqual({ canceled: true, isLater: true, events: [] })
+
+  // Patroni notices only the end of the stream. It then reads again, and watches from the revision of that read.
+  const body = JSON.stringify({ create_request: { ...prefix('restart'), start_revision: start } })
+  const stream = await fetch(`http://${address}/v3/watch`, { method: 'POST', body })
+  expect(await stream.text()).toContain('compact_revision')
+  await session.create({ key: base64('restart/a'), start_revision: latest })
+  expect(await session.events(1)).toEqual(['0 restart/a=2 version 2 was nothing'])
+
   await session.create({ key: base64('restart/b'), start_revision: start })
   await session.write('put', putOf('restart/b', '1'))
   expect(await session.events(1)).toEqual(['0 restart/b=1 version 1 new was nothing'])

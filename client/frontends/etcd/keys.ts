@@ -67,7 +67,7 @@ export function storedValue(bytes: Buffer): string | Buffer {
 
 /** A stored value as bytes. What is neither text nor bytes was written by others, and is read as JSON. */
 export function valueBytes(value: WireValue | undefined): Buffer {
-  return Buffer.from(asBytes(value) ?? asString(value) ?? formatValue(value, 'compact'))
+  return asBytes(value) ?? Buffer.from(asString(value) ?? formatValue(value, 'compact'))
 }
 
 // A lease is a key that expires and owns the keys that were put with it. Its value is its time to live in seconds.

@@ -200,7 +200,9 @@ function withWatch(
 ): Promise<void> {
   const { signal } = call
   return withSession({ ...call, timeoutMs: Number.POSITIVE_INFINITY }, async ({ watches }) => {
-    const watching = watches.begin(prefix, { after: Promise.resolve(Number(revision)), showsFirst: false, signal })
+    // With `previous`, the node reads its history and does not merge changes.
+    const start = { after: Promise.resolve(Number(revision)), showsFirst: false, previous: true, signal }
+    const watching = watches.begin(prefix, start)
     await use(watching).finally(() => watching.end())
     signal.throwIfAborted()
   })

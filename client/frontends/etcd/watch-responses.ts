@@ -73,6 +73,11 @@ export class Outbox {
     })
   }
 
+  /** Waits until the client has taken what the outbox contains now. */
+  whenSent(): Promise<void> {
+    return this.#sent
+  }
+
   /** If the outbox is full, waits until the client has taken what it contains now. */
   async whenRoom(): Promise<void> {
     if (this.isFull) await this.#sent

@@ -146,10 +146,17 @@ export class EtcdWatch implements Fed {
     this.#confirmed = null
   }
 
-  /** A merged batch without changes in the range proves that there were no events. */
-  #lacksEvents({ reset, merged }: WatchBatch, changes: readonly KeyChange[]): boolean {
-    if (!this.#context.hasHistory) return reset && this.after > 0
-    return reset || changes.some(({ previous }) => merged || (this.previous && previous === undefined))
+  /**
+   * A merged change of the very next revision cannot hide an earlier event. So a watch from the revision of a read works even if
+   * the history starts there, as in etcd.
+   */
+  #lacksEvents({ reset, merged, revision }: WatchBatch, changes: readonly KeyChange[]): boolean {
+    if (reset && this.after > 0) return true
+    if (!this.#context.hasHistory) return false
+    if (reset && revision > 1) return true
+    return changes.some(
+      (change) => (merged && change.revision > this.after + 1) || (this.previous && change.previous === undefined),
+    )
   }
 
   /** The client can read the state at `revision`, and watch from there. */

@@ -27,6 +27,8 @@ class WatchStream {
   #timer: NodeJS.Timeout | undefined
   #retry: NodeJS.Timeout | undefined
   #isProgressDue = false
+  #hasHadWatches = false
+  #onEmpty = (): void => {}
 
   constructor(call: Call, watches: Watches, send: Send<WatchResponse>, hasHistory: boolean) {
     this.#call = call
@@ -35,7 +37,10 @@ class WatchStream {
     this.#hasHistory = hasHistory
   }
 
-  /** Handles the requests in order. Resolves when the client has gone, not when it has sent its last request. */
+  /**
+   * Handles the requests in order. Resolves when the client has gone, or when it has sent its last request and all its watches
+   * have been cancelled. Patroni ignores a cancellation, and would keep a stale cache for as long as the stream stays open.
+   */
   async serve(requests: AsyncIterable<WatchRequest>): Promise<void> {
     const { signal } = this.#call
     const gone = new Promise<void>((resolve) => {
@@ -53,13 +58,20 @@ class WatchStream {
         // A client that does not read must not make the responses pile up.
         await this.#outbox.whenRoom()
       }
-      await gone
+      await Promise.race([gone, this.#whenAllCancelled().then(() => this.#outbox.whenSent())])
     } finally {
       forget()
       clearInterval(this.#timer)
       clearTimeout(this.#retry)
       for (const watch of [...this.#all.values()]) watch.close()
     }
+  }
+
+  #whenAllCancelled(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onEmpty = resolve
+      if (this.#hasHadWatches && this.#all.size === 0) resolve()
+    })
   }
 
   /** Resolves when the response is queued, because clients match these responses to their requests by order. */
@@ -72,7 +84,11 @@ class WatchStream {
     while (request.watchId === 0n && this.#all.has(this.#nextId)) this.#nextId += 1n
     const id = request.watchId || this.#nextId++
     const context = { feed: this.#watches.feed, outbox: this.#outbox, token, hasHistory: this.#hasHistory }
-    const watch = new EtcdWatch(id, request, now, context, () => this.#all.delete(id))
+    const watch = new EtcdWatch(id, request, now, context, () => {
+      this.#all.delete(id)
+      if (this.#all.size === 0) this.#onEmpty()
+    })
+    this.#hasHadWatches = true
     this.#all.set(id, watch)
     if (request.progressNotify) this.#timer ??= setInterval(() => this.#notifyQuietWatches(), PROGRESS_MS).unref()
     await watch.begin()
