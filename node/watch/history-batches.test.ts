@@ -58,3 +58,12 @@ test('a request for progress is answered without waiting for a sign of life, aft
   expect(client.responses.map(({ batches, revision }) => [batches.length, revision]).at(-1)).toEqual([0, 2])
   expect(client.told()).toEqual(['1: a=1'])
 })
+
+test('a watch from now learns its starting revision first, even while the store is merging', async () => {
+  const node = await TestNode.open({ rowsAtOnce: 2 })
+  node.write(Object.fromEntries(Array.from({ length: 50 }, (_, n) => [`other${n}`, '1'])))
+  const client = new TestClient(node).watch('a', null, 1, { exact: true })
+  node.turn()
+  node.write({ a: '1' })
+  expect(client.told()).toEqual(['1:', '2: a=1'])
+})

@@ -109,11 +109,14 @@ export class Watch {
     if (this.#catchUp !== null) return this.#readCatchUp(this.#catchUp, bytesMax)
     if (this.#merging !== null) return this.#readMerged(this.#merging, bytesMax)
     const { recent, options } = this.#source
+    const isFromNow = this.#revision === null
     this.#revision ??= recent.revision
     const { exact = false, previous = false } = this.#detail
     const needsAll = this.#isNew && this.#wantsAll
     const { history } = this.#source
     if (history !== undefined && (exact || (previous && !needsAll)) && this.#block === 0) {
+      // The first batch only names the starting point. The window may already contain later changes.
+      if (isFromNow) return new EncodedBatches([{ revision: this.#revision, changes: [] }])
       if (!history.settle()) return this.#later()
       const cursor = { revision: this.#revision, skipped: this.#skipped }
       const { start, revision } = history.window
