@@ -193,8 +193,8 @@ export function onVoted(step: Step, from: NodeId, { ballot, slot }: Body<'voted'
 }
 
 /**
- * A follower lacks the patch of the slot before the one in flight. If that decree is still held, sends it and then the
- * `accept` again.
+ * A follower lacks the latest chosen decree. If that decree is still held, sends it, and then repeats the `accept` of the slot in
+ * flight.
  */
 export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): void {
   const { state } = step
@@ -202,9 +202,10 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
   if (phase.type !== 'leading' || compareBallots(phase.ballot, message.ballot) !== 0) return
   onContact(step, phase, from)
   const decree = state.recent.get(message.slot)
-  if (phase.inFlight === null || phase.inFlight.slot !== message.slot + 1 || decree === undefined) return
+  const latest = phase.inFlight === null ? phase.chosen : phase.inFlight.slot - 1
+  if (message.slot !== latest || decree === undefined) return
   step.send(from, { type: 'chosen', slot: message.slot, decree })
-  step.send(from, acceptOf(phase.ballot, phase.inFlight))
+  if (phase.inFlight !== null) step.send(from, acceptOf(phase.ballot, phase.inFlight))
 }
 
 /**

@@ -43,7 +43,10 @@ export type MessageBody =
     }
   /** A vote for a decree, sent when the accepted decree is durable. */
   | { readonly type: 'voted'; readonly ballot: Ballot; readonly slot: number }
-  /** The sender cannot accept slot + 1, because it lacks the patch of `slot`. It has written nothing (rule A3). */
+  /**
+   * The sender lacks the decree of `slot`. Either it cannot accept slot + 1 and has written nothing (rule A3), or it has received
+   * the slot with a snapshot.
+   */
   | { readonly type: 'missing'; readonly ballot: Ballot; readonly slot: number; readonly complete: number }
   /** The receiver's ballot or slot is outdated (rules A1, B). */
   | {

@@ -5,6 +5,7 @@ import type { Body } from './messages.ts'
 import { becomeFollower, hearLeader, tryAgain } from './roles.ts'
 import type { Leading } from './state.ts'
 import type { Step } from './step.ts'
+import { requestLatestDecree } from './sync.ts'
 import { compareBallots, type NodeId } from './types.ts'
 
 /** Number of recent rounds for which the chosen slot is remembered, to compute how far a follower is behind. */
@@ -58,6 +59,7 @@ export function onHeartbeat(step: Step, from: NodeId, message: Body<'heartbeat'>
   if (chosen > 0) {
     state.vainCandidacies = 0
     onChosenNotice(step, ballot, chosen)
+    requestLatestDecree(step, from, message)
   }
   step.send(from, {
     type: 'heartbeatAck',

@@ -77,6 +77,8 @@ export interface State {
   sync: Sync | null
   /** Tick since which this node has been behind; 0 if it is not. */
   behindSince: number
+  /** Tick since which this node has waited for the decree of the latest slot, which came with a snapshot; 0 if it does not. */
+  lacksDecreeSince: number
 }
 
 /** Messages that wait until the writes up to `token` are durable. */
@@ -241,6 +243,7 @@ export function createState(id: NodeId, restored: DurableState, options: CoreOpt
     phase: { type: 'follower' },
     sync: null,
     behindSince: 0,
+    lacksDecreeSince: 0,
   }
   state.electionAt = draw(state, options.suspectTicksMin, options.suspectTicksMax)
   // A random start, so that late responses to requests from before a restart do not match new ones.

@@ -172,3 +172,17 @@ export function onChosen(step: Step, from: NodeId, message: Body<'chosen'>): voi
   if (state.sync?.source === from) state.sync.progressAt = state.tick
   merge(step, message.slot, message.decree)
 }
+
+/**
+ * A snapshot contains no decree, but watches and the history need that of the latest slot. Usually the next decree arrives soon.
+ * In an idle cluster it does not, so the node asks the leader.
+ */
+export function requestLatestDecree(step: Step, leader: NodeId, { ballot, chosen }: Body<'heartbeat'>): void {
+  const { state, options } = step
+  if (chosen !== state.marks.complete || state.recent.has(chosen)) state.lacksDecreeSince = 0
+  else if (state.lacksDecreeSince === 0) state.lacksDecreeSince = state.tick
+  else if (state.tick - state.lacksDecreeSince >= SILENCE_FACTOR * options.suspectTicksMax) {
+    state.lacksDecreeSince = state.tick
+    step.send(leader, { type: 'missing', ballot, slot: chosen, complete: state.durableComplete })
+  }
+}

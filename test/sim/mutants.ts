@@ -165,6 +165,15 @@ export const MUTANTS: readonly Mutant[] = [
     ),
     from: 10_000_873,
   },
+  {
+    ...mutant(
+      'no decree is requested after a snapshot',
+      'node/core/rounds.ts',
+      'requestLatestDecree(step, from, message)',
+      '',
+    ),
+    from: 781_227_185,
+  },
   mutant('nobody in the places of the others answers', 'node/core/core.ts', " || body.type === 'config'", ''),
   mutant(
     'quorum of one less than a majority',

@@ -29,7 +29,7 @@ export const REGRESSIONS: readonly Regression[] = [
   {
     bug: 'a node was removed while it was down, and so were all members that it knew',
     witness: 'removed node knew no remaining member',
-    seed: 499,
+    seed: 781_227_119,
     nodes: 3,
   },
   {
@@ -48,6 +48,12 @@ export const REGRESSIONS: readonly Regression[] = [
     bug: 'a node led immediately after its start, and its first decree had no time',
     witness: 'decree proposed before the first tick',
     seed: 578,
+    nodes: 3,
+  },
+  {
+    bug: 'a node caught up from a snapshot in an idle cluster, and never served its history',
+    witness: 'decree requested after a snapshot',
+    seed: 781_227_185,
     nodes: 3,
   },
 ]

@@ -93,6 +93,7 @@ export const RARE_WITNESSES = [
   'removed node asked the new node at a former address',
   'needed member knew no other member',
   'decree proposed before the first tick',
+  'decree requested after a snapshot',
 ] as const
 
 export type RareWitnessName = (typeof RARE_WITNESSES)[number]
@@ -120,6 +121,7 @@ export class Witness {
         }
         return
       case 'missing':
+        if (body.slot === state?.marks.complete) return this.saw('decree requested after a snapshot')
         return this.saw('missing answered')
       case 'handoff':
         return this.saw('hand-over')
