@@ -53,6 +53,20 @@ describe('a core', () => {
     expect(core.state.recent.get(10)).toBe(decree)
   })
 
+  it('sends the latest decree on request, but no second copy while the first may be in transit', () => {
+    const core = electedCore()
+    const ballot = { counter: 2, node: A }
+    const proposed = core.step({ type: 'propose', body: new Uint8Array(5_000), count: 1 })
+    core.step({ type: 'persisted', token: proposed.persist?.token ?? 0 })
+    core.step(from(B, A, { type: 'voted', ballot, slot: 1 }))
+    const copiesAfter = (ticks: number) => {
+      tick(core, ticks)
+      const { send } = core.step(from(C, A, { type: 'missing', ballot, slot: 1, complete: 1 }))
+      return send.filter(({ body }) => body.type === 'chosen').length
+    }
+    expect([1, 3, 1].map(copiesAfter)).toEqual([1, 0, 1])
+  })
+
   it('takes over also from a leader whose ballot it has not heard of', () => {
     const core = new Core(A, EMPTY)
     const { persist } = core.step(from(B, A, { type: 'handoff', ballot: { counter: 5, node: B } }))

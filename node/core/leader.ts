@@ -204,6 +204,11 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
   const decree = state.recent.get(message.slot)
   const latest = phase.inFlight === null ? phase.chosen : phase.inFlight.slot - 1
   if (message.slot !== latest || decree === undefined) return
+  if (phase.inFlight === null) {
+    const follower = phase.followers.get(from)
+    if (follower === undefined || state.tick < follower.resendAt) return
+    follower.resendAt = state.tick + ticksOnTheWay(decree)
+  }
   step.send(from, { type: 'chosen', slot: message.slot, decree })
   if (phase.inFlight !== null) step.send(from, acceptOf(phase.ballot, phase.inFlight))
 }

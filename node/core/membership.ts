@@ -154,6 +154,7 @@ function newFollower(tick: number): Follower {
     returnedAt: Number.NEGATIVE_INFINITY,
     round: 0,
     complete: -1,
+    resendAt: 0,
     lag: 0,
     voteTicks: 0,
     timedAt: tick,

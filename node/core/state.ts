@@ -176,6 +176,8 @@ export interface Follower {
   votedTo: number
   /** The version of its configuration as reported in this ballot; 0 if not reported yet, or if its software is old. */
   configVersion: number
+  /** Until this tick, the decree that it requested in an idle cluster may still be in transit. */
+  resendAt: number
 }
 
 export interface InFlight {

@@ -87,7 +87,7 @@ export class WatchHub {
     }
     // Changes "from now on" do not include those of merged decrees that are still being read.
     const unread = this.recent.slot < merged.complete && merged.body !== null ? revisionOf(merged.body) : 0
-    const watch = new Watch(prefix, after ?? (unread > 0 ? unread : null), this, wake, detail)
+    const watch = new Watch(prefix, after, this, wake, detail, unread)
     this.#watches.add(watch)
     const groups = this.#byPrefix.get(prefix.length) ?? new Map<string, Set<Watch>>()
     this.#byPrefix.set(prefix.length, groups.set(prefix, (groups.get(prefix) ?? new Set<Watch>()).add(watch)))

@@ -36,6 +36,7 @@ export class Watch {
   #slot: number | null = null
   /** The client knows the changes up to this revision; null: it wants those from now on. */
   #revision: number | null
+  readonly #unreadRevision: number
   /** Whether the client wants all entries first. */
   readonly #wantsAll: boolean
   readonly #detail: WatchDetail
@@ -56,13 +57,21 @@ export class Watch {
 
   /**
    * `after`: the client knows the changes up to this revision; 0: it wants all entries first; null: it wants changes from
-   * now on.
+   * now on. `unreadRevision`: the current revision if the hub has not read its decree yet, and otherwise 0.
    */
-  constructor(prefix: string, after: number | null, source: WatchSource, wake: () => void, detail: WatchDetail) {
+  constructor(
+    prefix: string,
+    after: number | null,
+    source: WatchSource,
+    wake: () => void,
+    detail: WatchDetail,
+    unreadRevision: number,
+  ) {
     this.prefix = prefix
     this.#source = source
     this.wake = wake
     this.#revision = after
+    this.#unreadRevision = unreadRevision
     this.#wantsAll = after === 0
     this.#detail = detail
     this.#openedTick = source.ticks
@@ -109,14 +118,15 @@ export class Watch {
     if (this.#catchUp !== null) return this.#readCatchUp(this.#catchUp, bytesMax)
     if (this.#merging !== null) return this.#readMerged(this.#merging, bytesMax)
     const { recent, options } = this.#source
-    const isFromNow = this.#revision === null
-    this.#revision ??= recent.revision
+    if (this.#revision === null) {
+      // The first batch only names the starting point, even if later changes are already known.
+      this.#revision = this.#unreadRevision || recent.revision
+      return new EncodedBatches([{ revision: this.#revision, changes: [] }])
+    }
     const { exact = false, previous = false } = this.#detail
     const needsAll = this.#isNew && this.#wantsAll
     const { history } = this.#source
     if (history !== undefined && (exact || (previous && !needsAll)) && this.#block === 0) {
-      // The first batch only names the starting point. The window may already contain later changes.
-      if (isFromNow) return new EncodedBatches([{ revision: this.#revision, changes: [] }])
       if (!history.settle()) return this.#later()
       const cursor = { revision: this.#revision, skipped: this.#skipped }
       const { start, revision } = history.window

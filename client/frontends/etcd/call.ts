@@ -15,7 +15,7 @@ export interface Call {
   readonly signal: AbortSignal
   readonly sessions: SessionPool
   /** Counts memory against the limit of a connection that has concurrent calls. Throws an `EtcdError` beyond the limit. */
-  readonly reserve?: (bytes: number) => void
+  readonly reserve?: ((bytes: number) => void) | undefined
   /** Whether reads fail unless their revision identifies the state that they saw. On PostgreSQL, it may not. */
   readonly needsExactState?: boolean
 }

@@ -16,9 +16,12 @@ export async function serveGrpc(grpc: GrpcCall, port: Port, disconnected: AbortS
     const method = methods.get(path)
     if (method === undefined) throw unknownMethod(path)
     if (needsLeader) leadership.check()
+    const isLong = method.answer === undefined || method.waits
     // A signal for each short call would take a noticeable part of its time.
-    const signal = method.answer === undefined || method.waits ? grpc.signal : disconnected
-    const call = { token, timeoutMs: timeoutOf(headers['grpc-timeout']), signal, sessions, reserve: grpc.reserve }
+    const signal = isLong ? grpc.signal : disconnected
+    // A client that waits for a lock must not lose its place because of other calls.
+    const reserve = isLong ? undefined : grpc.reserve
+    const call = { token, timeoutMs: timeoutOf(headers['grpc-timeout']), signal, sessions, reserve }
     const send = (response: unknown) => grpc.send(method.responseType.encode(response).finish())
     if (method.answer === undefined) {
       grpc.respond()
