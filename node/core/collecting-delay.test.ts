@@ -20,6 +20,7 @@ const FOLLOWER: Follower = {
   votedFrom: 0,
   votedTo: 0,
   configVersion: 1,
+  resendAt: 0,
 }
 
 /** The state of leader A, which is complete up to slot 500 and sees its followers as given. */
