@@ -15,12 +15,14 @@ it('client handoff transfers the leadership to the member that is named, or to a
     const [second = '', third = ''] = cluster.addresses.filter((address) => address !== first)
 
     expect(await handOff(second)).toMatchObject({ status: 0, stdout: expect.stringContaining(`${second} leads now, `) })
-    expect(await leaders(cluster.addresses)).toEqual([second])
+    // The old leader responds when it has promised the new ballot. Its successor may still be waiting for a disk.
+    expect(await leaderOf(cluster.addresses)).toBe(second)
     expect(await handOff(second)).toMatchObject({ status: 0, stdout: `${second} leads already\n` })
     const { status, stdout } = await handOff('--json')
     const { leader, ...rest } = JSON.parse(stdout) as { leader: string }
     expect([status, rest]).toEqual([0, { status: 'done', from: second, why: null }])
     expect([first, third]).toContain(leader)
+    expect(await leaderOf(cluster.addresses)).toBe(leader)
 
     const stranger = '127.0.0.1:9'
     const refused = await handOff(stranger)
