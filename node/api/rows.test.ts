@@ -2,11 +2,12 @@ import { expect, test, vi } from 'vitest'
 import { type KeyRange, Program } from '../../proto/gen/decree/v1/store.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { ANYBODY, callerWith, type Holder } from '../access/index.ts'
-import type { Request } from '../exec/requests.ts'
+import { failed, type Request, type Respond } from '../exec/requests.ts'
 import { TestNode } from '../watch/testing/fixture.ts'
 import { readProgram } from './requests.ts'
 import { serveRows } from './rows.ts'
 
+const REQUEST = { caller: callerWith('token'), deadlineMs: 1_000 } as Request
 const QUERY = { revision: 0, limit: 1, reverse: false, keysOnly: false, count: false, local: false }
 
 function read(ranges: readonly Partial<KeyRange>[], text = '') {
@@ -36,12 +37,24 @@ test('a query cannot be combined with a program', () => {
 test('a query is rejected if its token is revoked while it waits', async () => {
   const node = await TestNode.open()
   let holder: Holder | null = ANYBODY
-  const request = { caller: callerWith('token'), deadlineMs: 1_000 } as Request
   const query = { ...QUERY, local: true, ranges: [{ prefix: '', from: '', to: '' }] }
   const respond = vi.fn()
-  serveRows(node.history, { holderOf: () => holder, leader: null }, request, query, { confirm: vi.fn(), respond })
+  serveRows(node.history, { holderOf: () => holder, leader: null }, REQUEST, query, { confirm: vi.fn(), respond })
   holder = null
   node.write({ secret: 'written after the revocation' })
   node.settle()
   expect(respond.mock.calls).toMatchObject([[{ code: 'not_allowed' }]])
+})
+
+test('the leader checks the token of a query, even if this node has the revision', async () => {
+  const node = await TestNode.open()
+  node.write({ a: '1' })
+  node.history.settle()
+  const gatekeeper = { holderOf: () => ({ ...ANYBODY, name: 'revoked' }), leader: null }
+  const query = { ...QUERY, revision: 1, ranges: [] }
+  const confirm = (answer: Respond) => answer(failed('not_allowed', 'revoked'))
+  const respond = vi.fn()
+  serveRows(node.history, gatekeeper, REQUEST, query, { confirm, respond })
+  node.settle()
+  expect(respond.mock.calls.map(([response]) => response.code)).toEqual(['not_allowed'])
 })

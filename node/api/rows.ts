@@ -20,8 +20,9 @@ export function serveRows(
   query: RowsQuery,
   { confirm, respond }: { readonly confirm: (respond: Respond) => void; readonly respond: Respond },
 ): void {
+  const holderNow = () => (caller === undefined || gatekeeper === null ? ANYBODY : gatekeeper.holderOf(caller))
   const ifAllowed = (proceed: (guard: Guard | undefined) => void): void => {
-    const holder = caller === undefined || gatekeeper === null ? ANYBODY : gatekeeper.holderOf(caller)
+    const holder = holderNow()
     if (holder === null) return respond(failed('not_allowed', 'the access token is not valid'))
     const refusal = refusalOf(query, holder.guard)
     if (refusal === null) proceed(holder.guard)
@@ -38,8 +39,9 @@ export function serveRows(
   }
   const read = (revisionMin: number): void =>
     ifAllowed(() => history.read({ query, revisionMin, deadlineMs, respond: finish }))
-  // A state that this node has merged never changes.
-  if (query.local || (query.revision > 0 && query.revision <= history.window.revision)) return read(0)
+  // A state that this node has merged never changes, but only the leader knows whether a token has just been revoked.
+  const isMerged = query.revision > 0 && query.revision <= history.window.revision
+  if (query.local || (isMerged && holderNow() === ANYBODY)) return read(0)
   confirm((response, encoded) => {
     if (response.type !== 'committed') respond(response, encoded)
     else if (query.revision > response.revision) respond(futureRevision(query.revision, response.revision))
