@@ -108,7 +108,7 @@ test('/health needs no token. Without a majority it fails, and so does a watch t
   const files = ['--cacert', client.ca, '--cert', client.cert, '--key', client.key]
   const curl = async (path: string, ...more: readonly string[]) =>
     (await runCommand(['curl', '-s', '-m', '30', ...files, ...more, `https://${cluster.addresses[0]}${path}`])).stdout
-  expect(await curl('/health')).toBe('{"health":"true"}')
+  await waitFor('a healthy node', async () => (await curl('/health')) === '{"health":"true"}')
 
   const output = join(directory, 'watch')
   const headers = ['-H', `Authorization: ${admin}`, '-H', 'Grpc-Metadata-Hasleader: true']

@@ -4,8 +4,10 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type KeyValue, WatchRequest, WatchResponse } from '../../proto/gen/etcd.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { EtcdNodes } from '../harness/systems/etcd.ts'
+import { STEADY } from '../support/cluster.ts'
 import { orStop } from '../support/commands.ts'
 import { type EtcdCluster, startEtcdCluster } from '../support/etcd-cluster.ts'
+import { statusOf as nodeStatus } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 let etcd: EtcdNodes
@@ -14,7 +16,7 @@ let decree: EtcdCluster
 beforeAll(async () => {
   etcd = new EtcdNodes(await freeAddresses(1))
   for (const address of etcd.addresses) etcd.start(address)
-  ;[decree] = await Promise.all([startEtcdCluster(), orStop(etcd, () => etcd.leader())])
+  ;[decree] = await Promise.all([startEtcdCluster(async () => STEADY), orStop(etcd, () => etcd.leader())])
 })
 
 afterAll(() => Promise.all([etcd?.stop(), decree?.nodes.stop()]))
@@ -193,6 +195,8 @@ test('after a restart, a watch that has missed events is cancelled, and one that
     latest = await session.write('put', putOf('restart/a', '2'))
     await session.write('range', prefix('restart'))
   }
+  const { applied } = await nodeStatus(node, false)
+  await waitFor('the writes to be durable', async () => (await nodeStatus(node, false)).complete >= applied)
   await decree.nodes.kill(node)
   decree.nodes.start(node)
   await waitFor('the node', async () => (await fetch(`http://${address}/health`)).ok)
