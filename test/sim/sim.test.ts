@@ -32,12 +32,14 @@ function simulate(directory: string, options: readonly string[]): Promise<Ended>
 }
 
 describe('a simulated cluster', () => {
-  it.each(['3', '5'])('of %s nodes lives the same life in every process that runs its seed', async (nodes) => {
-    const seeds = rounds(5, 1)
-    const options = ['--nodes', nodes, '--seeds', String(seeds), '--workers', '1', '--hashes']
+  const seeds = Array.from({ length: rounds(5, 1) }, (_, index) => String(index + 1))
+  const runs = ['3', '5'].flatMap((nodes) => seeds.map((seed) => [nodes, seed] as const))
+
+  it.each(runs)('of %s nodes has the same events in every process that runs seed %s', async (nodes, seed) => {
+    const options = ['--nodes', nodes, '--from', seed, '--seeds', '1', '--hashes']
     const [one, other] = await Promise.all([simulate(BUILD, options), simulate(BUILD, options)])
     expect(one.status).toBe(0)
-    expect(one.output.trim().split('\n')).toHaveLength(seeds)
+    expect(one.output.trim().split('\n')).toHaveLength(1)
     expect(other.output).toBe(one.output)
   })
 
