@@ -11,9 +11,9 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
   const { at } = scan
   const range = compileRange(scan, compile)
   return (frame) => {
-    const [keys, most] = range(frame)
+    const [keys, most, limit] = range(frame)
     const bound = frame.scanEntriesMax
-    if (most !== null && most > bound) throw tooMany(`${most} entries`, most, bound, scan.limit?.at ?? at)
+    if (limit !== null && limit > bound) throw tooMany(`${limit} entries`, limit, bound, scan.limit?.at ?? at)
     frame.step(at)
     const entries = frame.scan(keys, most ?? bound + 1, at)
     if (entries.length > bound) throw tooMany(`${entries.length} entries or more`, entries.length, bound, at)
@@ -21,11 +21,11 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
   }
 }
 
-/** Compiles the range of a scan, and its limit; null: it has none. */
+/** Compiles the range of a scan. `most`: how many entries it may select. `limit`: the limit as written. Null means no limit. */
 export function compileRange(
   scan: Scan,
   compile: Compile,
-): (frame: Frame) => readonly [range: ScanRange, most: number | null] {
+): (frame: Frame) => readonly [range: ScanRange, most: number | null, limit: number | null] {
   const { at, prefix, limit, isReverse } = scan
   const start = compile(prefix)
   const from = compileBound(scan.from, 'the text after "from"', compile)
@@ -37,7 +37,7 @@ export function compileRange(
     const [first, end, last] = [from(frame, common), to(frame, common), after(frame, '')]
     const count = most === null ? null : countOf(most(frame), limit?.at ?? at)
     // No text is before the empty one.
-    return [rangeOf(common, first ?? '', end ?? '', last ?? '', isReverse), end === '' ? 0 : count]
+    return [rangeOf(common, first ?? '', end ?? '', last ?? '', isReverse), end === '' ? 0 : count, count]
   }
 }
 

@@ -14,6 +14,7 @@ export interface Example {
 
 /** A failing seed leaves its program here. */
 export const examples: readonly Example[] = [
+  { name: 'an empty upper bound does not hide an excessive limit', text: 'return scan "s" to "" limit 1000000;' },
   { name: 'digits beyond the ints are the text of a float', text: 'return float("9223372036854775808");' },
   { name: 'text by nothing is cut into code points', text: 'return [split("a😀", ""), split("", "")];' },
   { name: 'nothing cannot be replaced', text: 'return replace("a", "", "b");' },
