@@ -10,19 +10,58 @@ interface Node {
   readonly at: number
 }
 
+/** A text contains either bare statements or a module. */
+export type Tree = ProgramNode | ModuleNode
+
 export interface ProgramNode extends Node {
   readonly type: 'program'
   readonly body: Block
 }
 
+/** `module name;` and its programs. */
+export interface ModuleNode extends Node {
+  readonly type: 'module'
+  readonly name: string
+  readonly programs: readonly Declaration[]
+}
+
+/** `export program name(parameters): result { body }`. `result` is null if no type is given. */
+export interface Declaration extends Node {
+  readonly name: string
+  readonly isExported: boolean
+  readonly parameters: readonly Field[]
+  readonly result: Type | null
+  readonly body: Block
+  /** The token of the closing brace. */
+  readonly end: number
+}
+
+/** A parameter of a program, or a field of a record. */
+export interface Field extends Node {
+  readonly name: string
+  readonly type: Type
+}
+
+/** A list is written `[T]`, a map with any keys `{[string]: T}`, a record `{field: T}`, and an optional value `T?`. */
+export type Type =
+  | { readonly kind: 'string' | 'int' | 'float' | 'bool' | 'bytes' | 'any' }
+  | { readonly kind: 'list' | 'map' | 'optional'; readonly of: Type }
+  | { readonly kind: 'record'; readonly fields: readonly Field[] }
+
 export type Block = readonly Statement[]
 
-export type Statement = GetStatement | Put | Delete | Assignment | If | For | Break | End
+export type Statement = GetStatement | CallStatement | Put | Delete | Assignment | If | For | Break | End
 
 /** `get k;` adds the value of the key to the result. */
 export interface GetStatement extends Node {
   readonly type: 'getStatement'
   readonly get: Get
+}
+
+/** Calls another program of the module and discards its result. */
+export interface CallStatement extends Node {
+  readonly type: 'callStatement'
+  readonly call: Call
 }
 
 /** `ttl` is the time in ms after which the key expires, the key that owns it, or the variable `keep`. Null: not given. */
@@ -72,21 +111,23 @@ export interface For extends Node {
   readonly body: Block
 }
 
-/** Ends the innermost loop. */
+/** Leaves the innermost loop, or continues with its next iteration. */
 export interface Break extends Node {
-  readonly type: 'break'
+  readonly type: 'break' | 'continue'
 }
 
-/** Ends the program and commits its writes, or discards them with `abort`. */
+/** Ends the program and commits its writes, or discards them with `abort`. `value` is null for `return;`. */
 export interface End extends Node {
   readonly type: 'return' | 'abort'
-  readonly value: Expression
+  readonly value: Expression | null
 }
 
 export type Expression =
   | Constant
   | Literal
+  | Template
   | ListNode
+  | Comprehension
   | MapNode
   | Variable
   | Parameter
@@ -94,6 +135,7 @@ export type Expression =
   | Scan
   | Call
   | Unary
+  | Conditional
   | Logic
   | Comparison
   | Sum
@@ -110,6 +152,22 @@ export interface Constant extends Node {
 export interface Literal extends Node {
   readonly type: 'literal'
   readonly slot: number
+}
+
+/** `$"text {value} text"`. There is at least one value, and one more text than values. The texts can be empty. */
+export interface Template extends Node {
+  readonly type: 'template'
+  readonly texts: readonly Literal[]
+  readonly values: readonly Expression[]
+}
+
+/** `[item for names in each if condition]`. The names are visible only in `item` and `condition`. */
+export interface Comprehension extends Node {
+  readonly type: 'comprehension'
+  readonly item: Expression
+  readonly names: For['names']
+  readonly each: Expression
+  readonly condition: Expression | null
 }
 
 export interface ListNode extends Node {
@@ -159,7 +217,7 @@ export interface Scan extends Node {
   readonly limit: Expression | null
 }
 
-/** Calls a built-in function. */
+/** Calls a program of the same module, or else a built-in function. */
 export interface Call extends Node {
   readonly type: 'call'
   readonly name: string
@@ -182,9 +240,22 @@ export interface Logic extends Node {
   readonly operands: readonly Expression[]
 }
 
+/** `a ? b : c ? d : otherwise`. `at` is the first question mark. */
+export interface Conditional extends Node {
+  readonly type: 'conditional'
+  readonly choices: readonly Choice[]
+  readonly otherwise: Expression
+}
+
+/** `at` is the question mark. */
+export interface Choice extends Node {
+  readonly condition: Expression
+  readonly value: Expression
+}
+
 export interface Comparison extends Node {
   readonly type: 'comparison'
-  readonly operator: '==' | '!=' | '<' | '<=' | '>' | '>='
+  readonly operator: '==' | '!=' | '<' | '<=' | '>' | '>=' | 'in'
   readonly left: Expression
   readonly right: Expression
 }
@@ -217,14 +288,19 @@ export interface Path extends Node {
 
 export type Step = IndexStep | MemberStep
 
+interface PathStep extends Node {
+  /** Set if the step begins with `?.`, which is then its token. If the value before it is null, so is the whole path. */
+  readonly isOptional?: true
+}
+
 /** `[index]`; `at` is the bracket. */
-export interface IndexStep extends Node {
+export interface IndexStep extends PathStep {
   readonly type: 'index'
   readonly index: Expression
 }
 
 /** `.name`; `at` is the dot. */
-export interface MemberStep extends Node {
+export interface MemberStep extends PathStep {
   readonly type: 'member'
   readonly name: string
 }

@@ -3,7 +3,7 @@ import { blaming } from './diagnostics/blame.ts'
 import { TokenError } from './errors.ts'
 import { Lru } from './lru.ts'
 import { type ParseJob, type ParseOutcome, parseShape, parseStatements, treeOf } from './parse/parse.ts'
-import { type Scanned, scan } from './parse/scan.ts'
+import { type Scanned, scanProgram } from './parse/scan.ts'
 import { BoundProgram, type Program } from './program.ts'
 
 /** The contents of the cache, and its hits and misses since it was created. */
@@ -54,7 +54,7 @@ export class ProgramCache {
 
   /** Compiles a program. Parses it on this thread if necessary, however long that takes. Throws a LanguageError. */
   compile(text: string): Program {
-    return this.#known(text) ?? blaming(text, true, () => this.#fromScan(text, scan(text)))
+    return this.#known(text) ?? blaming(text, true, () => this.#fromScan(text, scanProgram(text)))
   }
 
   /**
@@ -65,7 +65,7 @@ export class ProgramCache {
     const known = this.#known(text)
     if (known !== undefined) return known
     return blaming(text, true, () => {
-      const scanned = scan(text)
+      const scanned = scanProgram(text)
       const { shape, tokens, nesting } = scanned
       const isNew = this.#shapes.get(shape) === undefined && this.#faults.get(shape) === undefined
       const isShallow = nesting <= NESTING_HERE_MAX
@@ -79,7 +79,7 @@ export class ProgramCache {
   /** Compiles a program whose shape was parsed on another thread, and caches the outcome. Throws a LanguageError. */
   finish(text: string, job: ParseJob, outcome: ParseOutcome): Program {
     return blaming(text, true, () => {
-      const scanned = scan(text)
+      const scanned = scanProgram(text)
       if (scanned.shape !== job.shape) throw new Error('a text was finished with the tree of another shape')
       return this.#fromScan(text, scanned, outcome)
     })
@@ -122,10 +122,11 @@ export class ProgramCache {
     }
   }
 
-  /** Caches a text only if its shape gets it twice in a row, because most texts with literals never occur again. */
+  /** Caches modules immediately, and other texts when they occur twice in a row, because most texts with literals never recur. */
   #bind(text: string, known: KnownShape, { literals }: Scanned): Program {
     const program = new BoundProgram(text, known.key, known.shape, literals)
-    if (known.lastText === text) this.#texts.add(text, program, TEXT_BYTES + text.length * TEXT_BYTES_PER_UNIT)
+    if (known.lastText === text || program.name !== undefined)
+      this.#texts.add(text, program, TEXT_BYTES + text.length * TEXT_BYTES_PER_UNIT)
     else if (text.length <= 2 * known.key.length + LAST_TEXT_UNITS) known.lastText = text
     return program
   }

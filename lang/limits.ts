@@ -14,6 +14,15 @@ export const limits = {
    * wait in the meantime.
    */
   programTokensMax: 8_000,
+  /** The source of a module. Nodes parse only one exported program at a time, with its helpers, under the limits above. */
+  moduleBytesMax: 256 * KiB,
+  moduleTokensMax: 32_000,
+  /** The exported programs of a module. Each one gets a copy of the helpers that it calls. */
+  exportsMax: 500,
+  /** The name of a module or of one of its programs. Names appear in keys, messages and traces. */
+  nameLengthMax: 64,
+  /** The number of programs in a chain of calls, including the first. Each call uses the stack. */
+  callDepthMax: 16,
   /**
    * The depth of brackets, blocks and prefix operators in a program. The parser and everything that walks the tree is
    * recursive, and the stack overflows at about 200 levels.
@@ -57,6 +66,8 @@ export const costs = {
   step: 1,
   /** A call of a function, without the work that grows with its arguments. */
   call: 4,
+  /** Calling a program of a module also costs 1 for this many parameters and variables of that program. */
+  variablesPerUnit: 8,
   /**
    * Also applies to `exists`, `version`, `revision` and `expires`, and to a `get` in the text that did not run, because
    * its value is part of the result too.

@@ -1,11 +1,11 @@
 import { bind } from './compile/bind.ts'
 import { type Shape, shapeOfTree } from './compile/shape.ts'
-import { blaming } from './diagnostics/blame.ts'
+import { blaming, languageError } from './diagnostics/blame.ts'
 import { type Note, notesOf } from './diagnostics/notes.ts'
-import { exceeded, TokenError } from './errors.ts'
+import { exceeded, type LanguageError, TokenError } from './errors.ts'
 import { limits } from './limits.ts'
 import { parseShape, treeOf } from './parse/parse.ts'
-import { scan } from './parse/scan.ts'
+import { scanProgram } from './parse/scan.ts'
 import { Frame } from './runtime/frame.ts'
 import { checkKnownKeys, fixedKeys } from './runtime/guard.ts'
 import { checkNames, checkParameters } from './runtime/parameters.ts'
@@ -16,6 +16,8 @@ import type { Value } from './value.ts'
 /** A compiled program. It is stateless, so it can run any number of times. */
 export interface Program {
   readonly text: string
+  /** The qualified name of a module's program, such as `bank.transfer`. Bare statements have none. */
+  readonly name?: string | undefined
   /** The same text for all programs that differ only in literals, comments and spacing. It is not for people. */
   readonly shapeKey: string
   /** False if no execution can write, whatever the state and the parameters. */
@@ -31,8 +33,11 @@ export interface Program {
    * LanguageError as `run`.
    */
   checkNames(parameters: ReadonlyMap<string, Value>): void
+  /** Like `checkNames`, but also checks the values, and their types in a module. The errors do not depend on the state. */
+  checkArguments(parameters: ReadonlyMap<string, Value>): void
   /**
-   * The keys that the text reads or writes by a literal or a parameter, even in branches that never run. A program may use
+   * The keys that the text reads or writes by a literal or a parameter, or that a module builds from its arguments,
+   * even in branches that never run. A program may use
    * others, which it computes, and may not use all of these. For callers that fetch the state before they run the program.
    */
   knownKeys(parameters: ReadonlyMap<string, Value>): readonly string[]
@@ -46,7 +51,7 @@ export interface Program {
 /** Compiles a program. Throws a LanguageError for every text that is not valid. */
 export function compile(text: string): Program {
   return blaming(text, true, () => {
-    const { shape, literals } = scan(text)
+    const { shape, literals } = scanProgram(text)
     const tree = treeOf(parseShape({ type: 'parse', shape }))
     return new BoundProgram(text, shape, shapeOfTree(tree), literals)
   })
@@ -55,6 +60,7 @@ export function compile(text: string): Program {
 /** A shape together with the literals of one text. */
 export class BoundProgram implements Program {
   readonly text: string
+  readonly name: string | undefined
   readonly shapeKey: string
   readonly canWrite: boolean
   readonly usesExpiry: boolean
@@ -62,11 +68,14 @@ export class BoundProgram implements Program {
   readonly #compiled: Shape
   readonly #literals: readonly Value[]
   #notes: readonly Note[] | undefined
+  /** The notes of earlier executions, because finding a position means scanning the text again. */
+  #runNotes: Map<string, readonly Note[]> | undefined
 
   /** `compiled`: the shape that `shapeKey` names. Throws a TokenError for a literal that is not valid in its place. */
   constructor(text: string, shapeKey: string, compiled: Shape, literals: readonly Value[]) {
     const { facts } = compiled
     bind(facts, literals)
+    this.name = compiled.entry?.name
     this.shapeKey = shapeKey
     this.canWrite = facts.canWrite
     this.usesExpiry = facts.usesExpiry
@@ -82,16 +91,31 @@ export class BoundProgram implements Program {
   }
 
   checkNames(parameters: ReadonlyMap<string, Value>): void {
-    blaming(this.text, false, () => checkNames(parameters, this.#compiled.facts))
+    this.#reporting(() => this.#checkNames(parameters))
+  }
+
+  checkArguments(parameters: ReadonlyMap<string, Value>): void {
+    const { facts, entry } = this.#compiled
+    this.#reporting(() => {
+      this.#checkNames(parameters)
+      const checked = checkParameters(parameters, facts)
+      let cost = 0
+      entry?.checkTypes(checked, (units) => {
+        cost += units
+        if (cost > limits.costMax) throw exceeded('costMax', 'the cost of checking the arguments', cost, undefined)
+      })
+    })
   }
 
   knownKeys(parameters: ReadonlyMap<string, Value>): readonly string[] {
-    return fixedKeys(this.#compiled.facts, this.#literals, parameters)
+    const { facts, entry } = this.#compiled
+    return entry?.knownKeys(parameters, this.#literals) ?? fixedKeys(facts, this.#literals, parameters)
   }
 
   run(view: ProgramView, parameters: ReadonlyMap<string, Value>, options: RunOptions = {}): RunResult {
-    return blaming(this.text, false, () => {
+    return this.#reporting(() => {
       const { facts } = this.#compiled
+      this.#checkNames(parameters)
       const checked = checkParameters(parameters, facts)
       if (options.guard !== undefined) checkKnownKeys(options.guard, facts, this.#literals, checked)
       const frame = new Frame(facts, this.#literals, checked, view, options, false)
@@ -105,10 +129,46 @@ export class BoundProgram implements Program {
     })
   }
 
+  #checkNames(parameters: ReadonlyMap<string, Value>): void {
+    const { facts, entry } = this.#compiled
+    if (entry === undefined) checkNames(parameters, facts)
+    else entry.checkNames(parameters)
+  }
+
+  /** Runs `act`, and adds the position and the program's name to its errors. */
+  #reporting<T>(act: () => T): T {
+    try {
+      return act()
+    } catch (error) {
+      throw error instanceof TokenError ? this.#located(error) : error
+    }
+  }
+
+  #located(error: TokenError): LanguageError {
+    error.message = this.#compiled.entry?.attribute(error.message, error.at) ?? error.message
+    return languageError(error, this.text, false)
+  }
+
+  /** Returns nothing if a note about the text has the same position. */
+  #runNote(at: number, sentence: string): readonly Note[] {
+    this.#runNotes ??= new Map()
+    const id = `${at} ${sentence}`
+    const known = this.#runNotes.get(id)
+    if (known !== undefined) return known
+    const { message, position } = this.#located(new TokenError('invalid_argument', sentence, at))
+    const isSame = ({ position: { line, column } }: Note) => line === position?.line && column === position.column
+    const notes = position === undefined || this.notes.some(isSame) ? [] : [{ message, position }]
+    this.#runNotes.set(id, notes)
+    return notes
+  }
+
   #execute(frame: Frame, options: RunOptions): RunResult {
     try {
       this.#compiled.perform(frame)
-      return this.#result(frame, options.omitsReads === true ? NO_READS : this.#reads(frame))
+      const result = this.#result(frame, options.omitsReads === true || frame.isStrict ? NO_READS : this.#reads(frame))
+      if (frame.notes.found === undefined) return result
+      const notes = [...frame.notes.found].flatMap(([at, sentence]) => this.#runNote(at, sentence))
+      return notes.length === 0 ? result : { ...result, notes }
     } finally {
       options.onCost?.(frame.cost)
     }

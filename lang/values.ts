@@ -64,17 +64,16 @@ function rank(unit: number): number {
 export type Spend = (units: number) => void
 
 /**
- * Whether two values are equal. Null equals the empty string, also inside lists and maps: null means absence, and an
+ * Whether two values are equal. Unless `isStrict` is set, null equals the empty string, even inside lists and maps, because an
  * absent key reads as the empty string. An int equals a float if both are exactly the same number. Throws a TokenError at
  * `at` if the values are nested too deeply.
  */
-export function equalValues(a: Value, b: Value, spend: Spend = FREE, at?: number): boolean {
-  return areEqual(a, b, 0, spend, at)
+export function equalValues(a: Value, b: Value, spend: Spend = FREE, at?: number, isStrict = false): boolean {
+  return areEqual(a, b, 0, spend, at, isStrict)
 }
 
-function areEqual(a: Value, b: Value, depth: number, spend: Spend, at: number | undefined): boolean {
-  if (a === null) return b === null || b === ''
-  if (b === null) return a === ''
+function areEqual(a: Value, b: Value, depth: number, spend: Spend, at: number | undefined, isStrict: boolean): boolean {
+  if (a === null || b === null) return a === b || (!isStrict && (a ?? b) === '')
   switch (typeof a) {
     case 'string':
       if (typeof b !== 'string' || a.length !== b.length) return false
@@ -88,7 +87,7 @@ function areEqual(a: Value, b: Value, depth: number, spend: Spend, at: number | 
       // biome-ignore lint/suspicious/noDoubleEquals: === is false for a bigint and a number, whatever they are.
       return (typeof b === 'bigint' || typeof b === 'number') && a == b
     default:
-      return a === b || (typeof b === 'object' && areContentsEqual(a, b, depth, spend, at))
+      return a === b || (typeof b === 'object' && areContentsEqual(a, b, depth, spend, at, isStrict))
   }
 }
 
@@ -98,6 +97,7 @@ function areContentsEqual(
   depth: number,
   spend: Spend,
   at: number | undefined,
+  isStrict: boolean,
 ): boolean {
   if (left instanceof Encoded && right instanceof Encoded && left.isSameAs(right)) return true
   const a = opened(left)
@@ -114,7 +114,7 @@ function areContentsEqual(
     if (!isList(b) || a.length !== b.length) return false
     for (let index = 0; index < a.length; index++) {
       spend(costs.step)
-      if (!areEqual(a[index] ?? null, b[index] ?? null, depth + 1, spend, at)) return false
+      if (!areEqual(a[index] ?? null, b[index] ?? null, depth + 1, spend, at, isStrict)) return false
     }
     return true
   }
@@ -124,7 +124,7 @@ function areContentsEqual(
     spend(3 * costs.step)
     spendBytes(key.length, spend)
     const other = b.get(key)
-    if (other === undefined || !areEqual(value, other, depth + 1, spend, at)) return false
+    if (other === undefined || !areEqual(value, other, depth + 1, spend, at, isStrict)) return false
   }
   return true
 }

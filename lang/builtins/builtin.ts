@@ -7,6 +7,10 @@ export interface CallContext {
   readonly spend: Spend
   /** Milliseconds since 1970. Constant during an execution. */
   readonly nowMs: number
+  /** Whether the strict rules of modules apply. */
+  readonly isStrict?: boolean
+  /** Receives warnings about probable mistakes. */
+  readonly notes?: { add(at: number, sentence: string): void }
   /** Returns a new id with each call. */
   uuid(): string
   /** What is known of a key, as a map; null if it does not exist. */

@@ -47,7 +47,12 @@ export class Call {
   }
 
   equal(a: Value, b: Value): boolean {
-    return equalValues(a, b, this.context.spend, this.#at)
+    return equalValues(a, b, this.context.spend, this.#at, this.context.isStrict)
+  }
+
+  /** Warns about a probable mistake. The sentence must not contain data. */
+  note(sentence: string): void {
+    this.context.notes?.add(this.#at, sentence)
   }
 
   string(value: Value, parameter: string): string {
@@ -64,18 +69,18 @@ export class Call {
 
   /** See `CallContext`. */
   entry(key: Value): Value {
-    return this.context.entry(this.#key(key), this.#at)
+    return this.context.entry(this.key(key), this.#at)
   }
 
   /** See `CallContext`. */
   owned(key: Value, page?: OwnedPage): Value {
-    return this.context.keysOwnedBy(this.#key(key), this.#at, page)
+    return this.context.keysOwnedBy(this.key(key), this.#at, page)
   }
 
-  #key(value: Value): string {
+  key(value: Value): string {
     const problem = keyProblem(value)
     if (problem === undefined && typeof value === 'string') return value
-    throw this.#fault('invalid_key', `the key ${problem}`)
+    throw this.invalidKey(`the key ${problem}`)
   }
 
   int(value: Value, parameter: string): bigint {
@@ -117,6 +122,10 @@ export class Call {
     return this.#fault('invalid_argument', sentence)
   }
 
+  invalidKey(sentence: string): TokenError {
+    return this.#fault('invalid_key', sentence)
+  }
+
   overflow(sentence: string): TokenError {
     return this.#fault('overflow', sentence)
   }
@@ -146,7 +155,7 @@ export class Call {
 
 /**
  * Defines a built-in function. `signature` has the form `name(parameters)`. Optional parameters end with `?`. Three dots
- * stand for any number of further ones; such a function also takes a single list. `change` is `run` for a first argument
+ * stand for any number of further ones, and then only the first parameter is required. `change` is `run` for a first argument
  * that it may change.
  */
 export function define(signature: string, summary: string, run: Run, change?: Run): Builtin {
@@ -156,7 +165,7 @@ export function define(signature: string, summary: string, run: Run, change?: Ru
     name,
     signature,
     summary,
-    arity: parameters.includes('...') ? [1, Number.POSITIVE_INFINITY] : [least, parameters.length],
+    arity: parameters.includes('...') ? [Math.min(1, least - 1), Number.POSITIVE_INFINITY] : [least, parameters.length],
     call: (args, context, at) => run(args, new Call(signature, context, at)),
     ...(change && { change: (args, context, at) => change(args, new Call(signature, context, at)) }),
   }

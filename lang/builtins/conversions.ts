@@ -4,7 +4,12 @@ import { typeName } from '../values.ts'
 import { type Call, define } from './call.ts'
 import { formatFloat } from './number-text.ts'
 
-const str = define('str(x)', 'the text of a string, number, bool or UTF-8 bytes', ([x = null], call) => {
+const str = define('str(x)', 'the text of a string, number, bool or UTF-8 bytes', ([x = null], call) => toText(x, call))
+
+const type = define('type(x)', 'the name of the type of x, such as "int"', ([x = null]) => typeName(x))
+
+/** The conversion of `str` and of templates. */
+export function toText(x: Value, call: Call): string {
   switch (typeof x) {
     case 'string':
       return x
@@ -16,7 +21,7 @@ const str = define('str(x)', 'the text of a string, number, bool or UTF-8 bytes'
     default:
       return decoded(x, call)
   }
-})
+}
 
 const bytes = define('bytes(s)', 's as UTF-8', ([s = null], call) => {
   const text = call.string(s, 's')
@@ -25,7 +30,7 @@ const bytes = define('bytes(s)', 's as UTF-8', ([s = null], call) => {
   return new TextEncoder().encode(text)
 })
 
-export const conversions = [str, bytes]
+export const conversions = [str, bytes, type]
 
 function decoded(x: Value, call: Call): string {
   if (!(x instanceof Uint8Array)) {

@@ -10,6 +10,7 @@ const all = [...builtins.values()]
 
 test('the built-ins are those of the language', () => {
   const names =
+    'key keyPrefix sha256 type unique ' +
     'entry owned len str int float bytes floor ceil round abs min max sum upper lower trim split join contains starts ends slice ' +
     'replace range keys values append set unset remove merge sort reverse avg json text now date time uuid'
   expect([...builtins.keys()].sort()).toEqual(names.split(' ').sort())
@@ -23,7 +24,9 @@ test.each(all)('$name takes as many arguments as its signature shows', ({ name, 
     .filter(Boolean)
   const isVariadic = parameters.at(-1) === '...'
   // Functions for any number of arguments also accept a single list.
-  const least = isVariadic ? 1 : parameters.filter((parameter) => !parameter.endsWith('?')).length
+  const least = isVariadic
+    ? Math.min(1, parameters.length - 1)
+    : parameters.filter((parameter) => !parameter.endsWith('?')).length
   expect(arity).toEqual([least, isVariadic ? Number.POSITIVE_INFINITY : parameters.length])
   expect(summary.length).toBeGreaterThan(0)
 })

@@ -2,7 +2,9 @@ import type { Builtin } from './builtin.ts'
 import { collections } from './collections.ts'
 import { conversions } from './conversions.ts'
 import { entries } from './entries.ts'
+import { hashing } from './hashing.ts'
 import { jsonText } from './json.ts'
+import { keyFunctions } from './keys.ts'
 import { numbers } from './numbers.ts'
 import { sequences } from './sequences.ts'
 import { sorting } from './sorting.ts'
@@ -11,7 +13,7 @@ import { timeAndIds } from './time-and-ids.ts'
 
 /** All built-in functions by name. */
 export const builtins: ReadonlyMap<string, Builtin> = new Map(
-  [entries, sequences, conversions, numbers, strings, collections, sorting, jsonText, timeAndIds]
+  [entries, keyFunctions, sequences, conversions, numbers, strings, collections, sorting, hashing, jsonText, timeAndIds]
     .flat()
     .map((builtin) => [builtin.name, builtin]),
 )

@@ -22,8 +22,18 @@ const floor = define('floor(x)', 'the greatest int that is not above x', ([x = n
 
 const ceil = define('ceil(x)', 'the least int that is not below x', ([x = null], call) => rounded(x, Math.ceil, call))
 
-const round = define('round(x)', 'the int nearest to x, halves away from zero', ([x = null], call) =>
-  rounded(x, nearest, call),
+const round = define(
+  'round(x, digits?)',
+  'the nearest int, or the nearest number with this many decimal places; halves round away from zero',
+  ([x = null, digits], call) => {
+    if (digits === undefined) return rounded(x, nearest, call)
+    const number = call.number(x, 'x')
+    const places = call.int(digits, 'digits')
+    if (places < 0n || places > 15n) throw call.invalid(`digits must be between 0 and 15, not ${places}`)
+    if (typeof number === 'bigint') return number
+    call.weigh(weights.decimal)
+    return roundDecimal(number, Number(places))
+  },
 )
 
 const abs = define('abs(x)', 'x without its sign', ([x = null], call) => {
@@ -100,6 +110,17 @@ function rounded(x: Value, toInteger: (float: number) => number, call: Call): bi
 function nearest(float: number): number {
   const whole = Math.trunc(float)
   return Math.abs(float - whole) >= 0.5 ? whole + Math.sign(float) : whole
+}
+
+/** Rounds the digits that the float is printed with. `toFixed` rounds 1.005 down, because its binary value is slightly smaller. */
+function roundDecimal(float: number, places: number): number {
+  const [mantissa = '', exponent] = Math.abs(float).toExponential().split('e')
+  const digits = mantissa.replace('.', '')
+  const kept = Number(exponent) + 1 + places
+  if (kept >= digits.length) return float
+  if (kept < 0) return 0
+  const scaled = BigInt(digits.slice(0, kept)) + (digits.charAt(kept) >= '5' ? 1n : 0n)
+  return Math.sign(float) * Number(`${scaled}e-${places}`) + 0
 }
 
 function toWhole(float: number, call: Call): bigint {

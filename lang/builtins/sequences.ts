@@ -20,13 +20,7 @@ const len = define('len(x)', 'how many characters, bytes, elements or entries x 
 const contains = define(
   'contains(x, y)',
   'whether the string x contains y, the list x has an element equal to y, or the map x has the key y',
-  ([given = null, y = null], call) => {
-    const x = opened(given)
-    if (typeof x === 'string') return containsText(x, call.string(y, 'y'), call)
-    if (isList(x)) return containsElement(x, y, call)
-    if (isMap(x)) return x.has(call.mapKey(y, 'y'))
-    throw call.wrongType('x', 'a string, list or map', x, '[]')
-  },
+  ([x = null, y = null], call) => isContained(x, y, call),
 )
 
 const slice = define(
@@ -66,6 +60,15 @@ const range = define(
 )
 
 export const sequences = [len, contains, slice, range]
+
+/** The test of `contains(x, y)` and of `y in x`. */
+export function isContained(given: Value, y: Value, call: Call): boolean {
+  const x = opened(given)
+  if (typeof x === 'string') return containsText(x, call.string(y, 'y'), call)
+  if (isList(x)) return containsElement(x, y, call)
+  if (isMap(x)) return x.has(call.mapKey(y, 'y'))
+  throw call.wrongType('x', 'a string, list or map', x, '[]')
+}
 
 function containsText(text: string, pattern: string, call: Call): boolean {
   if (pattern === '') return true

@@ -50,6 +50,7 @@ function sortedBy(list: readonly Value[], k: Value, call: Call): readonly Value[
     if (value === null) without.push(element)
     else rows.push({ element, value })
   }
+  if (rows.length === 0 && list.length > 0) call.note('no element has the field to sort by, so the order is unchanged')
   const values = rows.map(({ value }) => value)
   const order = orderOf(values, `the values under ${typeof k === 'string' ? JSON.stringify(shown(k)) : k}`, call)
   rows.sort((a, b) => order(a.value, b.value))

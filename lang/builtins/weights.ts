@@ -26,6 +26,10 @@ export const weights = {
   call: 64,
   /** A date that is read or written. */
   date: 512,
+  /** Exact arithmetic on the decimal digits of a float. */
+  decimal: 768,
+  /** A SHA-256 hash, without the length of its input. */
+  hash: 768,
   /** A value read from JSON. */
   jsonRead: 40,
   jsonWritten: 64,

@@ -7,19 +7,19 @@ import type { Frame } from '../runtime/frame.ts'
 import { opened, type Value } from '../value.ts'
 import { isList } from '../values.ts'
 import { compileChange, isOwned, own } from './change.ts'
-import type { Facts } from './check.ts'
 import { elementOf, memberOf } from './containers.ts'
-import type { Evaluate } from './evaluate.ts'
+import type { Evaluate, Scope } from './evaluate.ts'
 import { compileExpression, slotOf } from './expressions.ts'
 import { isCallOfChange } from './in-place.ts'
-import { OPERATIONS } from './operators.ts'
+import { checkSum, OPERATIONS } from './operators.ts'
 
 /** Compiles an assignment, without its step. */
-export function compileAssignment(assignment: Assignment, facts: Facts): (frame: Frame) => void {
+export function compileAssignment(assignment: Assignment, scope: Scope): (frame: Frame) => void {
   const { name, steps, operator, value, at } = assignment
-  const slot = slotOf(name, facts)
-  const compile = (part: Expression): Evaluate => compileExpression(part, facts)
-  const evaluate = isCallOfChange(assignment) ? compileChange(assignment, slot, compile) : compile(value)
+  const slot = slotOf(name, scope)
+  const compile = (part: Expression): Evaluate => compileExpression(part, scope)
+  const isInPlace = isCallOfChange(assignment) && !scope.routines?.has(assignment.value.name)
+  const evaluate = isInPlace ? compileChange(assignment, slot, compile) : compile(value)
   if (operator === '=' && steps.length === 0) {
     return (frame) => {
       frame.variables[slot] = evaluate(frame)
@@ -30,8 +30,8 @@ export function compileAssignment(assignment: Assignment, facts: Facts): (frame:
     if (apply === null) return right
     frame.step(at)
     const result = apply(old, right, at, frame.spend)
-    // Appending to an absent value is the usual way to begin a string.
-    if (old !== null) frame.nullJoins?.added(old, right, result)
+    // Appending to an absent value is the usual way to begin a string in bare statements.
+    if (old !== null || frame.isStrict) checkSum(old, right, result, frame, at)
     return result
   }
   if (steps.length === 0) {

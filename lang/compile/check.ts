@@ -1,4 +1,15 @@
-import type { Block, Call, Expression, Get, MapNode, ProgramNode, Scan, Statement, Step } from '../ast.ts'
+import type {
+  Block,
+  Call,
+  Comprehension,
+  Declaration,
+  Expression,
+  Get,
+  MapNode,
+  Scan,
+  Statement,
+  Step,
+} from '../ast.ts'
 import { builtins } from '../builtins/index.ts'
 import { type Doubt, Doubts } from '../diagnostics/doubts.ts'
 import { adviceOnConstant, adviceOnFunction } from '../diagnostics/foreign-names.ts'
@@ -28,6 +39,14 @@ export interface KeyUse {
 export interface Facts {
   /** The slot of each variable, from 0. */
   readonly variables: ReadonlyMap<string, number>
+  /** The number of names that comprehensions declare. Their slots follow those of the variables. */
+  readonly localCount: number
+  /** The index of such a name, by the token of each use. The token of a comprehension has the index of its first name. */
+  readonly locals: ReadonlyMap<number, number>
+  /** Whether the program belongs to a module, so that the strict rules apply. */
+  readonly isStrict: boolean
+  /** The programs of the module that this one calls, each with the token of the first call. */
+  readonly calls: ReadonlyMap<Declaration, number>
   /** The variables whose lists and maps can be changed in place. */
   readonly changed: ReadonlySet<string>
   /** The parameters that the text uses, each with the token of its first use. */
@@ -52,7 +71,7 @@ export interface Facts {
   readonly mapKeys: readonly (readonly MapKey[])[]
   /** Whether there is a statement that writes, even in a branch that never runs. */
   readonly canWrite: boolean
-  /** Whether there is a `delete scan`. */
+  /** Whether there is a `delete scan` outside a module, which needs `NullJoins`. */
   readonly deletesRanges: boolean
   /** Whether there is a `ttl` or an `expires`, even in a branch that never runs. */
   readonly usesExpiry: boolean
@@ -60,14 +79,24 @@ export interface Facts {
   readonly doubts: readonly Doubt[]
 }
 
+/** A program of a module, and all programs of that module by name. */
+export interface ModuleScope {
+  readonly declaration: Declaration
+  readonly programs: ReadonlyMap<string, Declaration>
+}
+
 /** Checks all that does not depend on literals: names, numbers of arguments, constants as keys. Throws a TokenError. */
-export function check(program: ProgramNode): Facts {
-  return new Checker().facts(program)
+export function check(program: { readonly body: Block }, module?: ModuleScope): Facts {
+  return new Checker(module).facts(program.body)
 }
 
 class Checker {
   readonly #facts = {
     variables: new Map<string, number>(),
+    localCount: 0,
+    locals: new Map<number, number>(),
+    isStrict: false,
+    calls: new Map<Declaration, number>(),
     changed: new Set<string>(),
     parameters: new Map<string, number>(),
     keyParameters: new Map<string, number>(),
@@ -87,11 +116,21 @@ class Checker {
   readonly #uses = new Map<string, number>()
   /** The tokens of variables that are used as a key or as the prefix of a scan. */
   readonly #keyUses = new Set<number>()
-  readonly #doubts = new Doubts()
+  readonly #doubts: Doubts
+  readonly #module: ModuleScope | undefined
+  /** The names of the enclosing comprehensions, innermost last. */
+  readonly #locals: { readonly name: string; readonly index: number }[] = []
   /** The number of loops around a statement. */
   #loops = 0
 
-  facts({ body }: ProgramNode): Facts {
+  constructor(module: ModuleScope | undefined) {
+    this.#module = module
+    this.#doubts = new Doubts(module)
+    this.#facts.isStrict = module !== undefined
+    for (const { name } of module?.declaration.parameters ?? []) this.#assigned(name)
+  }
+
+  facts(body: Block): Facts {
     this.#block(body)
     const { variables, parameters } = this.#facts
     for (const [name, at] of this.#uses) if (!variables.has(name)) throw this.#unassigned(name, at)
@@ -108,6 +147,9 @@ class Checker {
     switch (statement.type) {
       case 'getStatement':
         return this.#expression(statement.get)
+      case 'callStatement':
+        if (this.#module?.programs.has(statement.call.name)) return this.#expression(statement.call)
+        throw this.#unusedCall(statement.call)
       case 'put':
         this.#facts.canWrite = true
         this.#key(statement.key, 'write')
@@ -118,7 +160,7 @@ class Checker {
         this.#facts.canWrite = true
         if (statement.key.type !== 'scan') return this.#key(statement.key, 'write')
         this.#facts.computedKeys.add('write')
-        this.#facts.deletesRanges = true
+        this.#facts.deletesRanges = !this.#facts.isStrict
         return this.#expression(statement.key)
       case 'assignment':
         this.#assigned(statement.name)
@@ -139,11 +181,13 @@ class Checker {
         this.#loops -= 1
         return
       case 'break':
+      case 'continue':
         if (this.#loops > 0) return
-        throw new TokenError('syntax_error', 'break stands in the block of a for only', statement.at)
+        throw new TokenError('syntax_error', `${statement.type} is only allowed inside a for loop`, statement.at)
       case 'return':
       case 'abort':
-        return this.#expression(statement.value)
+        if (statement.value !== null) this.#expression(statement.value)
+        return
       default:
         return statement satisfies never
     }
@@ -155,10 +199,26 @@ class Checker {
       case 'constant':
       case 'literal':
         return
-      case 'variable':
-        return remember(this.#uses, expression)
+      case 'variable': {
+        const local = this.#locals.findLast(({ name }) => name === expression.name)
+        if (local === undefined) remember(this.#uses, expression)
+        else this.#facts.locals.set(expression.at, local.index)
+        return
+      }
       case 'parameter':
-        return remember(this.#facts.parameters, expression)
+        if (this.#module === undefined) return remember(this.#facts.parameters, expression)
+        throw new TokenError(
+          'syntax_error',
+          'in a module, parameters are declared and written without $',
+          expression.at,
+        )
+      case 'template':
+        return this.#all(expression.values)
+      case 'comprehension':
+        return this.#comprehension(expression)
+      case 'conditional':
+        for (const { condition, value } of expression.choices) this.#all([condition, value])
+        return this.#expression(expression.otherwise)
       case 'list':
         return this.#all(expression.items)
       case 'map':
@@ -197,6 +257,14 @@ class Checker {
 
   #all(expressions: readonly Expression[]): void {
     for (const expression of expressions) this.#expression(expression)
+  }
+
+  #comprehension({ item, names, each, condition, at }: Comprehension): void {
+    this.#expression(each)
+    this.#facts.locals.set(at, this.#facts.localCount)
+    for (const name of names) this.#locals.push({ name, index: this.#facts.localCount++ })
+    this.#all(condition === null ? [item] : [condition, item])
+    this.#locals.length -= names.length
   }
 
   #steps(steps: readonly Step[]): void {
@@ -260,9 +328,15 @@ class Checker {
 
   #call({ name, args, at }: Call): void {
     this.#all(args)
+    const program = this.#module?.programs.get(name)
+    if (program !== undefined) return this.#programCall(program, args.length, at)
     const builtin = builtins.get(name)
     if (builtin === undefined) {
-      throw new TokenError('unknown_name', `there is no function ${shown(name)}${adviceOnFunction(name)}`, at)
+      throw new TokenError(
+        'unknown_name',
+        `there is no function ${shown(name)}${this.#nearProgram(name) || adviceOnFunction(name)}`,
+        at,
+      )
     }
     const [least, most] = builtin.arity
     if ((name === 'entry' || name === 'owned') && args[0] !== undefined) this.#use(args[0], 'read')
@@ -272,6 +346,25 @@ class Checker {
       `${name} takes ${range(least, most)}, not ${args.length}: ${builtin.signature}`,
       at,
     )
+  }
+
+  #programCall(program: Declaration, args: number, at: number): void {
+    const { name, parameters } = program
+    if (!this.#facts.calls.has(program)) this.#facts.calls.set(program, at)
+    const least = parameters.findLastIndex(({ type }) => type.kind !== 'optional') + 1
+    if (args >= least && args <= parameters.length) return
+    throw new TokenError('syntax_error', `${shown(name)} takes ${range(least, parameters.length)}, not ${args}`, at)
+  }
+
+  #unusedCall({ name, at }: Call): TokenError {
+    const sentence = builtins.has(name)
+      ? `the result of ${name} is not used; functions never change their arguments, so assign or return it`
+      : `there is no statement or program named ${shown(name)}${this.#nearProgram(name)}`
+    return new TokenError('syntax_error', sentence, at)
+  }
+
+  #nearProgram(name: string): string {
+    return suggestion(name, this.#module?.programs.keys() ?? [])
   }
 
   #unassigned(name: string, at: number): TokenError {
@@ -284,6 +377,8 @@ class Checker {
   }
 
   #adviceOnVariable(name: string, at: number): string {
+    const makesKeys = name === 'key' || this.#module?.programs.has(name)
+    if (makesKeys && this.#keyUses.has(at)) return `; to use a call as this key, write (${shown(name)}(…))`
     const near = suggestion(name, this.#facts.variables.keys())
     if (near !== '') return near
     if (this.#keyUses.has(at)) return `; a literal key is written in quotes: "${shown(name)}"`
@@ -298,9 +393,9 @@ export function duplicateKey(key: string, at: number): TokenError {
   return new TokenError('syntax_error', `this map has the key "${shown(key)}" twice`, at)
 }
 
-/** Describes how many arguments a function takes. If it takes any number, a single argument must be a list. */
+/** Describes how many arguments a function takes. */
 function range(least: number, most: number): string {
-  if (most === Number.POSITIVE_INFINITY) return 'one list, or two arguments or more'
+  if (most === Number.POSITIVE_INFINITY) return `at least ${count(least)}`
   return least === most ? count(least) : `${least} to ${count(most)}`
 }
 

@@ -100,11 +100,11 @@ describe('expressions', () => {
     ['return null < 1;', 'cannot order null and int; write a ?? 0 where a may be absent (line 1, column 13)'],
     [
       'x = null; return x[0];',
-      'null cannot be indexed; write (a ?? {}) or (a ?? []) where a may be absent (line 1, column 19)',
+      'null cannot be indexed; write a?.name or a?.[i] where a may be absent (line 1, column 19)',
     ],
     [
       'x = null; return x.a;',
-      'null has no member a; write (a ?? {}) or (a ?? []) where a may be absent (line 1, column 19)',
+      'null has no member a; write a?.name or a?.[i] where a may be absent (line 1, column 19)',
     ],
     [
       'x = "abc"; return x[0];',

@@ -1,28 +1,28 @@
-import type { Assignment, Block, Expression, For, If, Put, Scan, Statement } from '../ast.ts'
+import type { Assignment, Block, End, Expression, For, If, Put, Scan, Statement } from '../ast.ts'
 import { TokenError } from '../errors.ts'
 import type { Frame } from '../runtime/frame.ts'
 import { isKeep, type Lifetime, ttlOf } from '../runtime/ttl.ts'
-import { type Opened, opened, type Value } from '../value.ts'
-import { isList, isMap, typeName } from '../values.ts'
 import { compileAssignment } from './assignment.ts'
-import type { Facts } from './check.ts'
+import { ABORTED, compileResult } from './calls.ts'
+import type { Scope } from './evaluate.ts'
 import { compileBool, compileExpression, compileKey, slotOf } from './expressions.ts'
 import { isChange } from './in-place.ts'
+import { compileLoopNames, itemsOf } from './loops.ts'
 import { compileRange } from './scan.ts'
 
 /** Executes statements in a frame, and returns how execution goes on. Throws a TokenError. */
 export type Perform = (frame: Frame) => Flow
 
-/** The program goes on with the next statement, or behind the innermost loop, or has ended. */
-type Flow = typeof NEXT | typeof BREAK | typeof END
-const [NEXT, BREAK, END] = [0, 1, 2] as const
+/** Where execution continues: at the next statement, after the innermost loop, at its next iteration, or in the program's caller. */
+type Flow = typeof NEXT | typeof BREAK | typeof CONTINUE | typeof END
+export const [NEXT, BREAK, CONTINUE, END] = [0, 1, 2, 3] as const
 
 /**
  * Compiles a checked tree into closures, which run about ten times faster than an interpreter of the tree. The closures
  * do not depend on the values of literals, which are in the frame.
  */
-export function compileBlock(block: Block, facts: Facts): Perform {
-  const statements = block.map((statement) => compileStatement(statement, facts))
+export function compileBlock(block: Block, scope: Scope): Perform {
+  const statements = block.map((statement) => compileStatement(statement, scope))
   return (frame) => {
     for (const perform of statements) {
       const flow = perform(frame)
@@ -32,13 +32,16 @@ export function compileBlock(block: Block, facts: Facts): Perform {
   }
 }
 
-function compileStatement(statement: Statement, facts: Facts): Perform {
+function compileStatement(statement: Statement, scope: Scope): Perform {
   const { at } = statement
   switch (statement.type) {
     case 'getStatement':
+    case 'callStatement':
     case 'assignment': {
-      const isGet = statement.type === 'getStatement'
-      const act = isGet ? compileExpression(statement.get, facts) : compileTracked(statement, facts)
+      const act =
+        statement.type === 'assignment'
+          ? compileTracked(statement, scope)
+          : compileExpression(statement.type === 'getStatement' ? statement.get : statement.call, scope)
       return (frame) => {
         frame.step(at)
         act(frame)
@@ -46,10 +49,10 @@ function compileStatement(statement: Statement, facts: Facts): Perform {
       }
     }
     case 'put':
-      return compilePut(statement, facts)
+      return compilePut(statement, scope)
     case 'delete': {
-      if (statement.key.type === 'scan') return compileDeleteAll(statement.key, facts)
-      const key = compileKey(statement.key, facts)
+      if (statement.key.type === 'scan') return compileDeleteAll(statement.key, scope)
+      const key = compileKey(statement.key, scope)
       return (frame) => {
         frame.step(at)
         frame.put(key(frame), null, at)
@@ -57,34 +60,48 @@ function compileStatement(statement: Statement, facts: Facts): Perform {
       }
     }
     case 'if':
-      return compileIf(statement, facts)
+      return compileIf(statement, scope)
     case 'for':
-      return compileFor(statement, facts)
+      return compileFor(statement, scope)
     case 'break':
+    case 'continue': {
+      const flow = statement.type === 'break' ? BREAK : CONTINUE
       return (frame) => {
         frame.step(at)
-        return BREAK
-      }
-    case 'return':
-    case 'abort': {
-      const value = compileExpression(statement.value, facts)
-      const hasAborted = statement.type === 'abort'
-      return (frame) => {
-        frame.step(at)
-        frame.end(value(frame), hasAborted, at)
-        return END
+        return flow
       }
     }
+    case 'return':
+    case 'abort':
+      return compileEnd(statement, scope)
     default:
       return statement satisfies never
   }
 }
 
+function compileEnd({ type, value, at }: End, scope: Scope): Perform {
+  const evaluate = value === null ? () => null : compileExpression(value, scope)
+  if (type === 'return' && scope.declaration !== undefined) {
+    const result = compileResult(evaluate, scope.declaration, at)
+    return (frame) => {
+      frame.step(at)
+      frame.value = result(frame)
+      return END
+    }
+  }
+  return (frame) => {
+    frame.step(at)
+    frame.end(evaluate(frame), type === 'abort', at)
+    if (frame.isStrict) throw ABORTED
+    return END
+  }
+}
+
 /** Compiles an assignment, which passes on to its variable whether null was added (see `NullJoins`). */
-function compileTracked(assignment: Assignment, facts: Facts): (frame: Frame) => void {
-  const assign = compileAssignment(assignment, facts)
-  if (!facts.deletesRanges) return assign
-  const slot = slotOf(assignment.name, facts)
+function compileTracked(assignment: Assignment, scope: Scope): (frame: Frame) => void {
+  const assign = compileAssignment(assignment, scope)
+  if (!scope.deletesRanges) return assign
+  const slot = slotOf(assignment.name, scope)
   const keepsOld = assignment.operator !== '=' || isChange(assignment)
   return (frame) => {
     const joins = frame.nullJoins?.begin()
@@ -94,38 +111,45 @@ function compileTracked(assignment: Assignment, facts: Facts): (frame: Frame) =>
   }
 }
 
-function compilePut(put: Put, facts: Facts): Perform {
+function compilePut(put: Put, scope: Scope): Perform {
   const { at } = put
-  const key = compileKey(put.key, facts)
-  const value = compileExpression(put.value, facts)
-  const lifetime = compileLifetime(put.ttl, facts)
+  const key = compileKey(put.key, scope)
+  const value = compileExpression(put.value, scope)
+  const lifetime = compileLifetime(put.ttl, scope)
   return (frame) => {
     frame.step(at)
     const name = key(frame)
-    frame.put(name, value(frame), at, lifetime(frame))
+    const written = value(frame)
+    if (written === null && frame.isStrict)
+      throw new TokenError('type_error', 'cannot put null; use delete to remove a key', at)
+    frame.put(name, written, at, lifetime(frame))
     return NEXT
   }
 }
 
 /** `ttl`: what follows the word; null without it. */
-function compileLifetime(ttl: Expression | null, facts: Facts): (frame: Frame) => Lifetime {
+function compileLifetime(ttl: Expression | null, scope: Scope): (frame: Frame) => Lifetime {
   if (ttl === null) return () => null
-  if (isKeep(ttl) && !facts.variables.has('keep')) return () => 'keep'
+  if (isKeep(ttl) && !scope.variables.has('keep')) return () => 'keep'
   const { at } = ttl
-  const evaluate = compileExpression(ttl, facts)
+  const evaluate = compileExpression(ttl, scope)
   return (frame) => ttlOf(evaluate(frame), at)
 }
 
-function compileDeleteAll(scan: Scan, facts: Facts): Perform {
+function compileDeleteAll(scan: Scan, scope: Scope): Perform {
   const { at } = scan
   const range = compileRange(scan, (part) => {
-    const evaluate = compileExpression(part, facts)
+    const evaluate = compileExpression(part, scope)
     if (part === scan.limit) return evaluate
     const role = part === scan.prefix ? 'the prefix of delete scan' : 'a bound of delete scan'
     return (frame) => {
       const joins = frame.nullJoins?.begin()
       const operand = evaluate(frame)
       joins?.check(role, part.at)
+      if (operand === null && part !== scan.prefix) {
+        if (frame.isStrict) throw new TokenError('invalid_key', `${role} must be a string, not null`, part.at)
+        frame.notes.add(part.at, 'this bound is null, so it does not limit what delete scan deletes')
+      }
       return operand
     }
   })
@@ -137,13 +161,13 @@ function compileDeleteAll(scan: Scan, facts: Facts): Perform {
   }
 }
 
-function compileIf(statement: If, facts: Facts): Perform {
+function compileIf(statement: If, scope: Scope): Perform {
   const branches = statement.branches.map(({ condition, body, at }) => ({
-    condition: compileBool(condition, facts, 'the condition of if'),
-    perform: compileBlock(body, facts),
+    condition: compileBool(condition, scope, 'the condition of if'),
+    perform: compileBlock(body, scope),
     at,
   }))
-  const otherwise = compileBlock(statement.otherwise, facts)
+  const otherwise = compileBlock(statement.otherwise, scope)
   return (frame) => {
     for (const { condition, perform, at } of branches) {
       frame.step(at)
@@ -153,15 +177,15 @@ function compileIf(statement: If, facts: Facts): Perform {
   }
 }
 
-function compileFor({ names, each, body, at }: For, facts: Facts): Perform {
-  const items = compileExpression(each, facts)
-  const assign = names.length === 1 ? assignOne(names, facts) : assignTwo(names, facts, each.at)
-  const perform = compileBlock(body, facts)
-  const slots = names.map((name) => slotOf(name, facts))
+function compileFor({ names, each, body, at }: For, scope: Scope): Perform {
+  const items = compileExpression(each, scope)
+  const perform = compileBlock(body, scope)
+  const slots = names.map((name) => slotOf(name, scope))
+  const assign = compileLoopNames(slots, each.at)
   return (frame) => {
     frame.step(at)
     const joins = frame.nullJoins?.begin()
-    const all = itemsOf(opened(items(frame)), names.length, each.at)
+    const all = itemsOf(items(frame), names.length, each.at)
     const isAffected = joins?.isAffected === true
     let index = 0
     for (const item of all) {
@@ -174,35 +198,5 @@ function compileFor({ names, each, body, at }: For, facts: Facts): Perform {
       if (flow === END) return END
     }
     return NEXT
-  }
-}
-
-/** What a loop with this number of names iterates over. Values are immutable, so the loop body cannot change it. */
-function itemsOf(value: Opened, names: number, at: number): Iterable<Value> {
-  if (isList(value)) return value
-  if (isMap(value)) return names === 1 ? value.keys() : value
-  const advice = value === null ? '; write a ?? [] where a may be absent' : ''
-  throw new TokenError('type_error', `for goes over a list or a map, not ${typeName(value)}${advice}`, at)
-}
-
-type Assign = (frame: Frame, item: Value, index: number) => void
-
-function assignOne([name]: readonly [string], facts: Facts): Assign {
-  const slot = slotOf(name, facts)
-  return (frame, item) => {
-    frame.variables[slot] = item
-  }
-}
-
-function assignTwo([first, second]: readonly [string, string], facts: Facts, at: number): Assign {
-  const [firstSlot, secondSlot] = [slotOf(first, facts), slotOf(second, facts)]
-  return (frame, pair, index) => {
-    const item = opened(pair)
-    if (!isList(item) || item.length !== 2) {
-      const found = `element ${index} is ${isList(item) ? `a list of ${item.length}` : typeName(item)}`
-      throw new TokenError('type_error', `for with two names goes over a map, or lists of two elements; ${found}`, at)
-    }
-    frame.variables[firstSlot] = item[0] ?? null
-    frame.variables[secondSlot] = item[1] ?? null
   }
 }

@@ -62,6 +62,7 @@ export function compilePath({ steps }: Path, target: Evaluate, compile: Compile)
     let value = target(frame)
     for (const step of compiled) {
       const { at } = step
+      if (value === null && step.isOptional) return null
       if (step.type === 'index') {
         const index = step.index(frame)
         frame.step(at)
@@ -116,7 +117,7 @@ function adviceOnMember(target: Opened, name: string): string {
 }
 
 function adviceToIndex(target: Value): string {
-  if (target === null) return '; write (a ?? {}) or (a ?? []) where a may be absent'
+  if (target === null) return '; write a?.name or a?.[i] where a may be absent'
   if (typeof target === 'string') return '; write slice(s, from, to) for a part of it'
   return target instanceof Uint8Array ? '; write slice(b, from, to) for a part of it' : ''
 }

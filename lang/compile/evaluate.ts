@@ -1,6 +1,7 @@
-import type { Expression } from '../ast.ts'
+import type { Declaration, Expression } from '../ast.ts'
 import type { Frame } from '../runtime/frame.ts'
 import type { Value } from '../value.ts'
+import type { Facts } from './check.ts'
 
 /** Evaluates an expression in a frame. Throws a TokenError. */
 export type Evaluate = (frame: Frame) => Value
@@ -11,3 +12,19 @@ export type EvaluateKey = (frame: Frame) => string
 
 /** Compiles a part of an expression. */
 export type Compile = (part: Expression) => Evaluate
+
+/** A compiled program of a module. */
+export interface Routine {
+  readonly declaration: Declaration
+  /** The number of its parameters and variables. */
+  readonly slots: number
+  /** Runs the program and returns its result. `args` must have the declared types, and is reused for the variables. */
+  run(frame: Frame, args: Value[]): Value
+}
+
+/** What the compiler knows about the program that it is compiling. Bare statements have neither of the optional fields. */
+export interface Scope extends Facts {
+  readonly declaration?: Declaration
+  /** Contains every program that this one calls. */
+  readonly routines?: ReadonlyMap<string, Routine>
+}

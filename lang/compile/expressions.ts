@@ -1,21 +1,23 @@
-import type { Call, Expression, Get } from '../ast.ts'
+import type { Call, Comparison, Expression, Get, Variable } from '../ast.ts'
 import { builtins } from '../builtins/index.ts'
 import { TokenError } from '../errors.ts'
 import { checkedKey, keyProblem } from '../keys.ts'
 import { costs } from '../limits.ts'
 import type { Value } from '../value.ts'
 import { typeName } from '../values.ts'
+import { compileRoutineCall } from './calls.ts'
 import { share } from './change.ts'
-import type { Facts } from './check.ts'
 import { compileList, compileMap, compilePath } from './containers.ts'
-import type { Evaluate, EvaluateBool, EvaluateKey } from './evaluate.ts'
-import { coalesce, compare, compileChain, decide, minus, not } from './operators.ts'
+import type { Evaluate, EvaluateBool, EvaluateKey, Scope } from './evaluate.ts'
+import { compileComprehension } from './loops.ts'
+import { choose, coalesce, compare, compileChain, decide, minus, not } from './operators.ts'
 import { compileScan } from './scan.ts'
+import { compileTemplate } from './template.ts'
 
 /** Compiles a checked expression into a closure, which does not depend on the values of literals. */
-export function compileExpression(expression: Expression, facts: Facts): Evaluate {
+export function compileExpression(expression: Expression, scope: Scope): Evaluate {
   const { at } = expression
-  const compile = (part: Expression): Evaluate => compileExpression(part, facts)
+  const compile = (part: Expression): Evaluate => compileExpression(part, scope)
   switch (expression.type) {
     case 'constant': {
       const { value } = expression
@@ -26,10 +28,24 @@ export function compileExpression(expression: Expression, facts: Facts): Evaluat
       return (frame) => frame.literals[slot] ?? null
     }
     case 'variable':
-      return compileVariable(expression.name, facts, facts.changed.has(expression.name))
+      return compileVariable(expression, scope, scope.changed.has(expression.name))
     case 'parameter': {
       const { name } = expression
       return (frame) => frame.parameters.get(name) ?? null
+    }
+    case 'template':
+      return compileTemplate(expression, compile)
+    case 'comprehension': {
+      const condition = expression.condition && compileBool(expression.condition, scope, 'the condition of if')
+      return compileComprehension(expression, localSlot(at, scope), condition, compile)
+    }
+    case 'conditional': {
+      const choices = expression.choices.map(({ condition, value, at }) => ({
+        condition: compileBool(condition, scope, 'the condition before ?'),
+        value: compile(value),
+        at,
+      }))
+      return choose(choices, compile(expression.otherwise))
     }
     case 'list':
       return compileList(expression, compile)
@@ -40,36 +56,38 @@ export function compileExpression(expression: Expression, facts: Facts): Evaluat
     case 'version':
     case 'revision':
     case 'expires':
-      return compileGet(expression, facts)
+      return compileGet(expression, scope)
     case 'scan':
       return compileScan(expression, compile)
-    case 'call':
-      return compileCall(expression, facts)
+    case 'call': {
+      const routine = scope.routines?.get(expression.name)
+      return routine === undefined ? compileCall(expression, scope) : compileRoutineCall(expression, routine, compile)
+    }
     case 'unary':
       if (expression.operator === '-') return minus(compile(expression.operand), at)
-      return not(compileBool(expression.operand, facts, 'the operand of !'), at)
+      return not(compileBool(expression.operand, scope, 'the operand of !'), at)
     case 'logic': {
       const { operator, operands } = expression
       if (operator === '??') return coalesce(operands.map(compile), at)
-      const conditions = operands.map((operand) => compileBool(operand, facts, `an operand of ${operator}`))
+      const conditions = operands.map((operand) => compileBool(operand, scope, `an operand of ${operator}`))
       return decide(operator === '||', conditions, at)
     }
     case 'comparison':
-      return compare(expression.operator, compile(expression.left), compile(expression.right), at)
+      return compileComparison(expression, scope)
     case 'sum':
     case 'product':
       return compileChain(expression, compile)
     case 'path':
-      return compilePath(expression, compileLook(expression.target, facts), compile)
+      return compilePath(expression, compileLook(expression.target, scope), compile)
     default:
       return expression satisfies never
   }
 }
 
 /** Compiles an expression that must be a bool. `role` is the subject of the error message. */
-export function compileBool(expression: Expression, facts: Facts, role: string): EvaluateBool {
+export function compileBool(expression: Expression, scope: Scope, role: string): EvaluateBool {
   const { at } = expression
-  const evaluate = compileExpression(expression, facts)
+  const evaluate = compileExpression(expression, scope)
   return (frame) => {
     const value = evaluate(frame)
     if (typeof value === 'boolean') return value
@@ -91,7 +109,7 @@ function adviceOnBool(value: Value, role: string): string {
 }
 
 /** Compiles an expression that is used as a key. */
-export function compileKey(key: Expression, facts: Facts): EvaluateKey {
+export function compileKey(key: Expression, scope: Scope): EvaluateKey {
   // Literals are checked in `bind`, and parameters before the program runs.
   if (key.type === 'literal') {
     const { slot } = key
@@ -102,37 +120,53 @@ export function compileKey(key: Expression, facts: Facts): EvaluateKey {
     return (frame) => frame.parameters.get(name) as string
   }
   const { at } = key
-  const evaluate = compileExpression(key, facts)
-  return (frame) => checkedKey(evaluate(frame), keyProblem, 'a key', at)
+  const evaluate = compileExpression(key, scope)
+  return (frame) => frame.notes.usedAsKey(checkedKey(evaluate(frame), keyProblem, 'a key', at), at)
 }
 
 /** The slot of a variable. */
-export function slotOf(name: string, { variables }: Facts): number {
+export function slotOf(name: string, { variables }: Scope): number {
   const slot = variables.get(name)
   if (slot === undefined) throw new Error(`the variable ${name} has no slot, although the checker has seen it`)
   return slot
 }
 
+/** The slot of a name that a comprehension declares. `at` is a key of `Facts.locals`. */
+function localSlot(at: number, { variables, locals }: Scope): number {
+  const index = locals.get(at)
+  if (index === undefined) throw new Error(`the token ${at} has no slot, although the checker has seen it`)
+  return variables.size + index
+}
+
+function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
+  const { left, right } = comparison
+  // Comparing a stored value with a literal `null` or `""` is the usual way to test for absence.
+  const isComputed = ({ type }: Expression) => type !== 'literal' && type !== 'constant'
+  const hasParameter = left.type === 'parameter' || right.type === 'parameter'
+  const comparesInput = hasParameter || (scope.parameters.size > 0 && isComputed(left) && isComputed(right))
+  return compare(comparison, compileLook(left, scope), compileLook(right, scope), comparesInput)
+}
+
 /** Compiles an expression of whose value nothing keeps the whole list or map. */
-function compileLook(expression: Expression, facts: Facts): Evaluate {
+function compileLook(expression: Expression, scope: Scope): Evaluate {
   return expression.type === 'variable'
-    ? compileVariable(expression.name, facts, false)
-    : compileExpression(expression, facts)
+    ? compileVariable(expression, scope, false)
+    : compileExpression(expression, scope)
 }
 
 /** `isShared`: something may keep the list or map of a variable that is changed in place. */
-function compileVariable(name: string, facts: Facts, isShared: boolean): Evaluate {
-  const slot = slotOf(name, facts)
+function compileVariable({ name, at }: Variable, scope: Scope, isShared: boolean): Evaluate {
+  const slot = scope.locals.has(at) ? localSlot(at, scope) : slotOf(name, scope)
   const read: Evaluate = isShared ? share(slot) : (frame) => frame.variables[slot] ?? null
-  if (!facts.deletesRanges) return read
+  if (!scope.deletesRanges) return read
   return (frame) => {
     frame.nullJoins?.read(slot)
     return read(frame)
   }
 }
 
-function compileGet({ type, key: expression, at }: Get, facts: Facts): Evaluate {
-  const key = compileKey(expression, facts)
+function compileGet({ type, key: expression, at }: Get, scope: Scope): Evaluate {
+  const key = compileKey(expression, scope)
   switch (type) {
     case 'get':
       return (frame) => frame.get(key(frame), at)
@@ -149,11 +183,11 @@ function compileGet({ type, key: expression, at }: Get, facts: Facts): Evaluate 
   }
 }
 
-function compileCall({ name, args, at }: Call, facts: Facts): Evaluate {
+function compileCall({ name, args, at }: Call, scope: Scope): Evaluate {
   const builtin = builtins.get(name)
   if (builtin === undefined) throw new Error(`there is no function ${name}, although the checker has seen it`)
   const compile = LOOKING.has(name) ? compileLook : compileExpression
-  const compiled = args.map((arg) => compile(arg, facts))
+  const compiled = args.map((arg) => compile(arg, scope))
   return (frame) => {
     const values = compiled.map((arg) => arg(frame))
     frame.step(at, costs.call)

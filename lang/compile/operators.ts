@@ -1,7 +1,11 @@
 import type { Comparison, Expression, Product, Sum } from '../ast.ts'
+import { Call } from '../builtins/call.ts'
+import { isContained } from '../builtins/sequences.ts'
 import { TokenError } from '../errors.ts'
 import { add, divide, multiply, negate, type Operation, remainder, subtract } from '../runtime/arithmetic.ts'
 import { compareValues } from '../runtime/compare.ts'
+import type { Frame } from '../runtime/frame.ts'
+import type { Value } from '../value.ts'
 import { equalValues, typeName } from '../values.ts'
 import type { Compile, Evaluate, EvaluateBool } from './evaluate.ts'
 
@@ -31,10 +35,21 @@ export function compileChain({ first, terms }: Sum | Product, compile: Compile):
       frame.step(at)
       const left = result
       result = apply(left, right, at, frame.spend)
-      frame.nullJoins?.added(left, right, result)
+      checkSum(left, right, result, frame, at)
     }
     return result
   }
+}
+
+/** Applies the rules for null in a concatenation: an error in modules, and tracking for notes and `delete scan` elsewhere. */
+export function checkSum(left: Value, right: Value, sum: Value, frame: Frame, at: number): void {
+  if (typeof sum !== 'string' && !(sum instanceof Uint8Array)) return
+  if (frame.isStrict && (left === null || right === null)) {
+    const sentence = `cannot add ${typeName(left)} and ${typeName(right)}; use ?? to give a default for null`
+    throw new TokenError('type_error', sentence, at)
+  }
+  frame.nullJoins?.added(left, right, sum)
+  frame.notes.added(left, right, sum)
 }
 
 /** What reads something else than a value, so that a string behind `+` most likely belongs to the key. */
@@ -88,14 +103,43 @@ export function coalesce(operands: readonly Evaluate[], at: number): Evaluate {
   }
 }
 
-export function compare(operator: Comparison['operator'], left: Evaluate, right: Evaluate, at: number): Evaluate {
+/** `a ? b : c`: returns the value of the first choice whose condition is true. */
+export function choose(
+  choices: readonly { readonly condition: EvaluateBool; readonly value: Evaluate; readonly at: number }[],
+  otherwise: Evaluate,
+): Evaluate {
+  return (frame) => {
+    for (const { condition, value, at } of choices) {
+      frame.step(at)
+      if (condition(frame)) return value(frame)
+    }
+    return otherwise(frame)
+  }
+}
+
+/** `comparesInput`: an operand may come from a parameter, so a note warns if null equals the empty string. */
+export function compare(
+  { operator, at }: Comparison,
+  left: Evaluate,
+  right: Evaluate,
+  comparesInput: boolean,
+): Evaluate {
+  if (operator === 'in') {
+    return (frame) => {
+      const element = left(frame)
+      const container = right(frame)
+      frame.step(at)
+      return isContained(container, element, new Call('y in x', frame, at))
+    }
+  }
   if (operator === '==' || operator === '!=') {
     const wanted = operator === '=='
     return (frame) => {
       const a = left(frame)
       const b = right(frame)
       frame.step(at)
-      return equalValues(a, b, frame.spend, at) === wanted
+      if (comparesInput && (a === null || b === null) && (a ?? b) === '') frame.notes.add(at, NULL_EQUALS_EMPTY)
+      return equalValues(a, b, frame.spend, at, frame.isStrict) === wanted
     }
   }
   const holds = ORDERS[operator]
@@ -106,6 +150,9 @@ export function compare(operator: Comparison['operator'], left: Evaluate, right:
     return holds(compareValues(a, b, at, frame.spend))
   }
 }
+
+const NULL_EQUALS_EMPTY =
+  'null was compared with "", which counts as equal; tell them apart with exists or type(x), or use a module'
 
 const ORDERS = {
   '<': (order: number) => order < 0,

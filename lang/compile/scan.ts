@@ -36,10 +36,14 @@ export function compileRange(
     const common = checkedKey(start(frame), prefixProblem, 'the prefix of a scan', prefix.at)
     const [first, end, last] = [from(frame, common), to(frame, common), after(frame, '')]
     const count = most === null ? null : countOf(most(frame), limit?.at ?? at)
+    if (prefix.type !== 'literal' && prefix.type !== 'parameter') frame.notes.usedAsKey(common, prefix.at)
+    if (last && !last.startsWith(common)) frame.notes.add(scan.after?.at ?? at, AFTER_OUTSIDE_PREFIX)
     // No text is before the empty one.
     return [rangeOf(common, first ?? '', end ?? '', last ?? '', isReverse), end === '' ? 0 : count, count]
   }
 }
+
+const AFTER_OUTSIDE_PREFIX = 'unlike from and to, after takes a whole key, and this key does not begin with the prefix'
 
 /** Evaluates a bound of a scan to a key that begins with `prefix`. An empty text stays empty, and null means no bound. */
 type Bound = (frame: Frame, prefix: string) => string | null

@@ -1,6 +1,8 @@
-import type { ProgramNode } from '../ast.ts'
+import type { Tree } from '../ast.ts'
+import { EntryPoint } from '../module/entry.ts'
+import type { Frame } from '../runtime/frame.ts'
 import { check, type Facts } from './check.ts'
-import { compileBlock, type Perform } from './compile.ts'
+import { compileBlock } from './compile.ts'
 
 /**
  * A compiled shape, which all programs of that shape share: the facts about it, and the closures that run it. Nothing
@@ -8,11 +10,17 @@ import { compileBlock, type Perform } from './compile.ts'
  */
 export interface Shape {
   readonly facts: Facts
-  readonly perform: Perform
+  readonly perform: (frame: Frame) => void
+  /** Absent for bare statements. */
+  readonly entry?: EntryPoint
 }
 
 /** Checks and compiles the tree of a shape. Throws a TokenError. */
-export function shapeOfTree(tree: ProgramNode): Shape {
+export function shapeOfTree(tree: Tree): Shape {
+  if (tree.type === 'module') {
+    const entry = new EntryPoint(tree)
+    return { facts: entry.facts, perform: entry.perform, entry }
+  }
   const facts = check(tree)
   return { facts, perform: compileBlock(tree.body, facts) }
 }

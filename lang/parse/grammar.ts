@@ -29,6 +29,9 @@ function readGrammars(): ohm.Grammar {
       int := ${quoted(MARKS.int)}
       float := ${quoted(MARKS.float)}
       lowest := ${quoted(MARKS.lowest)}
+      templateHead<quote> := ${quoted(MARKS.head)}
+      templateMiddle<quote> := ${quoted(MARKS.middle)}
+      templateTail<quote> := ${quoted(MARKS.tail)}
       space := ${quoted(SEPARATOR)}
     }`,
     { Decree },

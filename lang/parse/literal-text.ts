@@ -18,16 +18,16 @@ export function escapeEnd(text: string, start: number): number {
 
 /** The value of a string literal, given the text between its quotes. */
 export function unescaped(content: string): string {
-  // JSON has the same escapes, but it allows no control characters in strings.
-  return JSON.parse(`"${content.replace(CONTROL, (control) => JSON.stringify(control).slice(1, -1))}"`)
+  // The escapes are those of JSON, and one for the single quote.
+  return content.replace(ESCAPE, (sequence) => (sequence === "\\'" ? "'" : JSON.parse(`"${sequence}"`)))
 }
 
 const [LOWER_E, UPPER_E, PLUS, MINUS] = [0x65, 0x45, 0x2b, 0x2d]
 
-const ESCAPED = '"\\/bfnrt'
+const ESCAPED = `"'\\/bfnrt`
 const UNICODE_ESCAPE = /^\\u[0-9a-fA-F]{4}$/
-/** The characters before the space. */
-const CONTROL = /[^ -\uffff]/g
+/** An escaped single quote, or a run of other escapes. */
+const ESCAPE = /\\'|(?:\\u....|\\[^'])+/g
 
 /** Tests for UTF-16 units in numbers and words. They are false for `NaN`, which `charCodeAt` returns past the end. */
 

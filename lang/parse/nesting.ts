@@ -16,6 +16,11 @@ export class Nesting {
   /** The greatest depth so far. */
   deepest = 0
 
+  /** The number of open brackets. */
+  get brackets(): number {
+    return this.#open.length
+  }
+
   prefix(at: number): void {
     this.#prefixes += 1
     this.#check(at)

@@ -1,7 +1,8 @@
-import type { Block, ProgramNode, Statement } from '../ast.ts'
+import type { Block, Statement, Tree } from '../ast.ts'
 import { syntaxFault } from '../diagnostics/syntax-fault.ts'
 import { type LanguageErrorCode, TokenError } from '../errors.ts'
 import { shapeGrammar } from './grammar.ts'
+import { isWordStart } from './literal-text.ts'
 import { instantiate, type Segment, splitStatements } from './split.ts'
 import { Tokens, tokensOf } from './tokens.ts'
 import { TreeBuilder } from './tree-builder.ts'
@@ -14,7 +15,7 @@ export interface ParseJob {
 
 /** The outcome of parsing: a tree, or the contents of a TokenError. Plain data. */
 export type ParseOutcome =
-  | { readonly type: 'tree'; readonly tree: ProgramNode }
+  | { readonly type: 'tree'; readonly tree: Tree }
   | {
       readonly type: 'fault'
       readonly code: LanguageErrorCode
@@ -27,29 +28,36 @@ export type ParseOutcome =
  * nesting.
  */
 export function parseShape({ shape }: ParseJob): ParseOutcome {
-  const segments = splitStatements(tokensOf(shape))
+  const words = tokensOf(shape)
+  const rule = startRule(words)
+  const segments = rule === 'Module' ? [] : splitStatements(words)
   const outcome = segments.length > 1 ? parseSegments(segments) : null
   if (outcome !== null) return outcome
   // The message and position of a syntax error depend on the whole shape.
   const tokens = Tokens.ofShape(shape)
-  const match = shapeGrammar.match(shape)
+  const match = shapeGrammar.match(shape, rule)
   if (match.succeeded()) return { type: 'tree', tree: shapeBuilder.build(match, tokens) }
   const { code, message, at } = syntaxFault(shape, match, tokens)
   return { type: 'fault', code, sentence: message, at }
 }
 
 /** The tree of an outcome. Throws a TokenError if there is none. */
-export function treeOf(outcome: ParseOutcome): ProgramNode {
+export function treeOf(outcome: ParseOutcome): Tree {
   if (outcome.type === 'tree') return outcome.tree
   throw new TokenError(outcome.code, outcome.sentence, outcome.at)
 }
 
 /**
  * Parses a shape statement by statement. Statements that differ only in names and literals are parsed once. Returns null if the shape
- * is invalid, or if its distinct statements have more than `tokensMax` tokens together.
+ * is invalid, or if its distinct statements have more than `tokensMax` tokens together. A module is parsed as a whole.
  */
 export function parseStatements(shape: string, tokensMax = Number.POSITIVE_INFINITY): ParseOutcome | null {
-  const segments = splitStatements(tokensOf(shape))
+  const words = tokensOf(shape)
+  if (startRule(words) === 'Module') {
+    const tree = words.length > tokensMax ? null : parseRule(shape, 'Module')
+    return tree === null ? null : { type: 'tree', tree }
+  }
+  const segments = splitStatements(words)
   const distinct = new Map(segments.map(({ template, tokenCount }) => [template, tokenCount]))
   const tokens = [...distinct.values()].reduce((sum, count) => sum + count, 0)
   return tokens > tokensMax ? null : parseSegments(segments)
@@ -68,8 +76,19 @@ function parseSegments(segments: readonly Segment[]): ParseOutcome | null {
 }
 
 function parseTemplate(template: string): Block | null {
-  const match = shapeGrammar.match(template)
-  return match.succeeded() ? shapeBuilder.build(match, Tokens.ofShape(template)).body : null
+  const tree = parseRule(template, 'Program')
+  return tree?.type === 'program' ? tree.body : null
+}
+
+function parseRule(shape: string, rule: StartRule): Tree | null {
+  const match = shapeGrammar.match(shape, rule)
+  return match.succeeded() ? shapeBuilder.build(match, Tokens.ofShape(shape)) : null
+}
+
+type StartRule = 'Program' | 'Module'
+
+function startRule([first, second = '']: readonly string[]): StartRule {
+  return first === 'module' && isWordStart(second.charCodeAt(0)) ? 'Module' : 'Program'
 }
 
 function endsWithBlock(statements: Block): boolean {

@@ -87,7 +87,9 @@ describe('the scanner and the grammar', () => {
       expect(grammar.match(word, 'reserved').succeeded()).toBe(true)
       expect(grammar.match(word, 'name').succeeded()).toBe(false)
     }
-    const words = Object.keys(grammar.rules).filter((rule) => /^[a-z]+Word$/.test(rule))
+    const words = Object.keys(grammar.rules).filter(
+      (rule) => !/^(module|export|program|string|type)Word$/.test(rule) && /^[a-z]+Word$/.test(rule),
+    )
     const free = words.filter((rule) => !NOT_RESERVED.includes(rule)).map((rule) => rule.slice(0, -'Word'.length))
     expect(free.sort()).toEqual([...reservedWords].sort())
     const all = words.filter((rule) => rule !== 'readWord').map((rule) => rule.slice(0, -'Word'.length))
@@ -149,7 +151,7 @@ describe('a shape', () => {
 test.each([
   ['9223372036854775809', 'overflow'],
   ['1e999', 'overflow'],
-  ["'a'", 'syntax_error'],
+  ["'a", 'syntax_error'],
   ['\u{e9}', 'syntax_error'],
 ])('%s is refused with %s', (text, code) => {
   expect(() => scan(text)).toThrow(expect.objectContaining({ code, offset: 0 }))
@@ -189,7 +191,7 @@ test('trees are frozen and know their tokens', () => {
   }
   if (outcome.type === 'fault') throw new Error(outcome.sentence)
   visit(outcome.tree)
-  expect(outcome.tree.body).toMatchObject([
+  expect(outcome.tree.type === 'program' && outcome.tree.body).toMatchObject([
     {
       type: 'assignment',
       at: 0,
@@ -219,6 +221,7 @@ test.each([
 })
 
 const NOT_RESERVED = [
+  'continueWord',
   ...['fromWord', 'toWord', 'afterWord', 'reverseWord', 'limitWord', 'ttlWord', 'expiresWord', 'breakWord'],
   'readWord',
 ]

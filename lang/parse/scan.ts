@@ -11,6 +11,7 @@ import { exceeded, TextFault } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { hasLineEnd, lineEnd } from '../source.ts'
 import { isWellFormed } from '../text.ts'
+import { isModule } from './header.ts'
 import { digitsEnd, escapeEnd, exponentEnd, isDigit, isWordStart, unescaped, wordEnd } from './literal-text.ts'
 import { Nesting } from './nesting.ts'
 import { MARKS, ShapeWriter } from './shape-writer.ts'
@@ -48,24 +49,39 @@ export type TokenKind = 'word' | 'parameter' | 'string' | 'int' | 'float' | 'sig
  * Throws a TextFault, after `listener` has received everything before the error.
  */
 export function scan(text: string, listener?: ScanListener): Scanned {
-  // A UTF-16 unit has at most three bytes in UTF-8, so short texts need not be measured.
-  if (text.length * 3 > limits.programBytesMax) checkLength(text)
-  return new Scanner(text, listener).scan()
+  return new Scanner(text, listener, isModule(text) ? MODULE : PROGRAM).scan()
 }
 
-function checkLength(text: string): void {
+/** Like `scan`, for a text that is to be run. The limits of a program apply even if the text is a module. */
+export function scanProgram(text: string): Scanned {
+  return new Scanner(text, undefined, PROGRAM).scan()
+}
+
+const PROGRAM = { noun: 'program', bytes: 'programBytesMax', tokens: 'programTokensMax' } as const
+const MODULE = { noun: 'module', bytes: 'moduleBytesMax', tokens: 'moduleTokensMax' } as const
+type Bounds = typeof PROGRAM | typeof MODULE
+
+function checkLength(text: string, bounds: Bounds): void {
+  // A UTF-16 unit has at most three bytes in UTF-8, so short texts need not be measured.
+  if (text.length * 3 <= limits[bounds.bytes]) return
   const bytes = Buffer.byteLength(text)
-  if (bytes <= limits.programBytesMax) return
-  throw new TextFault(exceeded('programBytesMax', `a program of ${bytes} bytes`, bytes, undefined), undefined)
+  if (bytes <= limits[bounds.bytes]) return
+  throw new TextFault(exceeded(bounds.bytes, `a ${bounds.noun} of ${bytes} bytes`, bytes, undefined), undefined)
 }
 
 /** The number is a lower bound, because counting stops at the limit. */
-function tooManyTokens(tokens: number, at: number): TextFault {
-  const what = `a program of ${tokens} tokens or more`
-  return new TextFault(
-    exceeded('programTokensMax', what, tokens, undefined, { advice: '; data is better passed in parameters' }),
-    at,
-  )
+function tooManyTokens(tokens: number, bounds: Bounds, at: number): TextFault {
+  const what = `a ${bounds.noun} of ${tokens} tokens or more`
+  const advice = bounds === MODULE ? '; split it into several modules' : '; data is better passed in parameters'
+  return new TextFault(exceeded(bounds.tokens, what, tokens, undefined, { advice }), at)
+}
+
+/** A template in which the scanner has reached a value. */
+interface OpenTemplate {
+  readonly start: number
+  readonly quote: number
+  /** The number of open brackets, including the brace before the value. */
+  readonly brackets: number
 }
 
 class Scanner {
@@ -75,13 +91,19 @@ class Scanner {
   readonly #literals: (string | bigint | number)[] = []
   readonly #nesting = new Nesting()
   readonly #shape = new ShapeWriter()
+  readonly #templates: OpenTemplate[] = []
+  readonly #bounds: Bounds
+  readonly #tokensMax: number
   #tokens = 0
   /** Whether the previous token can end an expression. Then `{` begins a block, otherwise a map. */
   #isAfterOperand = false
   /** After a dot, every word is a name. */
   #isAfterPoint = false
 
-  constructor(text: string, listener: ScanListener | undefined) {
+  constructor(text: string, listener: ScanListener | undefined, bounds: Bounds) {
+    checkLength(text, bounds)
+    this.#bounds = bounds
+    this.#tokensMax = limits[bounds.tokens]
     this.#text = text
     this.#listener = listener
     this.#isWellFormed = isWellFormed(text)
@@ -104,7 +126,7 @@ class Scanner {
           at = this.#number(at)
           break
         case QUOTE:
-          at = this.#string(at)
+          at = this.#string(at, unit)
           break
         case SIGN: {
           const next = text.charCodeAt(at + 1)
@@ -141,7 +163,7 @@ class Scanner {
   /** Counts a token that begins at `start`. */
   #count(start: number): void {
     this.#tokens += 1
-    if (this.#tokens > limits.programTokensMax) throw tooManyTokens(this.#tokens, start)
+    if (this.#tokens > this.#tokensMax) throw tooManyTokens(this.#tokens, this.#bounds, start)
   }
 
   #word(start: number): number {
@@ -203,13 +225,13 @@ class Scanner {
     this.#addLiteral(value, value === LOWEST ? MARKS.lowest : MARKS.int, start, end, 'int')
   }
 
-  #string(start: number): number {
+  #string(start: number, quote: number): number {
     const text = this.#text
     let hasEscape = false
     let at = start + 1
     for (;;) {
       const unit = text.charCodeAt(at)
-      if (unit === QUOTE_UNIT) break
+      if (unit === quote) break
       if (unit === BACKSLASH) {
         hasEscape = true
         const end = escapeEnd(text, at)
@@ -223,6 +245,29 @@ class Scanner {
     if ((hasEscape || !this.#isWellFormed) && !isWellFormed(value)) throw halfCharacter('this string', start)
     this.#addLiteral(value, MARKS.string, start, at + 1, 'string')
     return at + 1
+  }
+
+  /** Scans one text of a template, from the `$` or the `}` at `start` up to and including the next `{` or the closing quote. */
+  #templateText(start: number, template: OpenTemplate): number {
+    const text = this.#text
+    const isFirst = start === template.start
+    const contentStart = start + (isFirst ? 2 : 1)
+    const end = templateTextEnd(text, contentStart, template)
+    const value = unescaped(text.slice(contentStart, end).replace(/([{}])\1/g, '$1'))
+    if (!isWellFormed(value)) throw halfCharacter('this string', start)
+    const isLast = text.charCodeAt(end) === template.quote
+    const [continuing, closing] = isFirst ? [MARKS.head, MARKS.string] : [MARKS.middle, MARKS.tail]
+    this.#addLiteral(value, isLast ? closing : continuing, start, end + 1, 'string')
+    if (!isFirst) {
+      this.#templates.pop()
+      this.#nesting.close()
+    }
+    if (!isLast) {
+      this.#templates.push(template)
+      this.#nesting.open(start, false)
+      this.#isAfterOperand = false
+    }
+    return end + 1
   }
 
   #comment(start: number): number {
@@ -245,10 +290,18 @@ class Scanner {
       this.#isAfterPoint = false
       return end
     }
-    const isPair = next === EQUALS ? PAIRED_WITH_EQUALS.includes(unit) : next === unit && DOUBLED.includes(unit)
+    if (unit === DOLLAR && CLASSES[next] === QUOTE) {
+      return this.#templateText(start, { start, quote: next, brackets: this.#nesting.brackets + 1 })
+    }
+    const template = unit === CLOSE_CURLY ? this.#templates.at(-1) : undefined
+    if (template !== undefined && template.brackets >= this.#nesting.brackets)
+      return this.#templateText(start, template)
+    const isOptional = unit === QUESTION && next === POINT
+    const isPair =
+      isOptional || (next === EQUALS ? PAIRED_WITH_EQUALS.includes(unit) : next === unit && DOUBLED.includes(unit))
     const end = start + (isPair ? 2 : 1)
     this.#add(start, end, 'sign')
-    this.#isAfterPoint = unit === POINT
+    this.#isAfterPoint = unit === POINT || isOptional
     this.#nest(start, unit, isPair)
     return end
   }
@@ -260,9 +313,24 @@ class Scanner {
     if (isPrefix) this.#nesting.prefix(at)
     else if (isOpening) this.#nesting.open(at, unit === OPEN_CURLY && this.#isAfterOperand)
     else if (isClosing) this.#nesting.close()
-    else if (unit !== POINT) this.#nesting.separate()
+    else if (!this.#isAfterPoint) this.#nesting.separate()
     this.#isAfterOperand = isClosing
   }
+}
+
+/** The offset of the single `{` or the quote that ends the text at `start`. */
+function templateTextEnd(text: string, start: number, template: OpenTemplate): number {
+  for (let at = start; at < text.length; ) {
+    const unit = text.charCodeAt(at)
+    if ((unit === OPEN_CURLY || unit === CLOSE_CURLY) && text.charCodeAt(at + 1) === unit) at += 2
+    else if (unit === OPEN_CURLY || unit === template.quote) return at
+    else if (unit === CLOSE_CURLY)
+      throw new TextFault({ code: 'syntax_error', message: 'write }} for a brace in a template' }, at)
+    else if (unit !== BACKSLASH) at += 1
+    else if (escapeEnd(text, at) === at) throw noEscape(text, at)
+    else at = escapeEnd(text, at)
+  }
+  throw unclosedString(text, template.start, undefined)
 }
 
 /** The offset of the first string that contains a line break; undefined if there is none. The text must be valid. */
@@ -279,7 +347,7 @@ function firstWithLineBreak(text: string): number | undefined {
 const codeOf = (character: string): number => character.charCodeAt(0)
 const [SLASH, STAR, POINT, DOLLAR, EQUALS, ZERO] = ['/', '*', '.', '$', '=', '0'].map(codeOf) as Six
 const [OPEN_ROUND, CLOSE_ROUND, OPEN_SQUARE, CLOSE_SQUARE, OPEN_CURLY, CLOSE_CURLY] = [...'()[]{}'].map(codeOf) as Six
-const [NOT, MINUS, QUOTE_UNIT, BACKSLASH] = ['!', '-', '"', '\\'].map(codeOf) as [number, number, number, number]
+const [NOT, MINUS, QUESTION, BACKSLASH] = ['!', '-', '?', '\\'].map(codeOf) as [number, number, number, number]
 type Six = [number, number, number, number, number, number]
 
 const PAIRED_WITH_EQUALS: readonly number[] = ['=', '!', '<', '>', '+', '-'].map(codeOf)
@@ -298,7 +366,7 @@ const CLASSES: Readonly<Uint8Array> = Uint8Array.from({ length: 128 }, (_, unit)
   if (' \t\n\r'.includes(character)) return WHITE
   if (isWordStart(unit)) return WORD
   if (isDigit(unit)) return DIGIT
-  if (character === '"') return QUOTE
+  if (character === '"' || character === "'") return QUOTE
   return '()[]{};,:=!<>+-*/%&|?.$'.includes(character) ? SIGN : STRANGE
 })
 

@@ -3,8 +3,16 @@ import { limits } from '../limits.ts'
 /** Separates the tokens of a shape. */
 export const SEPARATOR = '\u0001'
 
-/** The marks for literals by type; `lowest` stands for the int 2^63. */
-export const MARKS = { string: '\u0002', int: '\u0003', float: '\u0004', lowest: '\u0005' } as const
+/** The marks for literals by type; `lowest` stands for the int 2^63. The last three are the texts of a template. */
+export const MARKS = {
+  string: '\u0002',
+  int: '\u0003',
+  float: '\u0004',
+  lowest: '\u0005',
+  head: '\u0006',
+  middle: '\u0007',
+  tail: '\u0008',
+} as const
 
 export const LITERAL_MARKS: ReadonlySet<string> = new Set(Object.values(MARKS))
 
@@ -40,4 +48,4 @@ export class ShapeWriter {
 const SEPARATOR_UNIT = SEPARATOR.charCodeAt(0)
 
 /** Each token has at least one character in the text and needs at most one more as separator. */
-const shared = Buffer.allocUnsafeSlow(2 * limits.programBytesMax)
+const shared = Buffer.allocUnsafeSlow(2 * limits.moduleBytesMax)

@@ -3,16 +3,22 @@ import type {
   Assignment,
   Block,
   Branch,
+  Break,
+  Choice,
   Comparison,
+  Declaration,
   Expression,
+  Field,
   Get,
   Literal,
   Logic,
   MapEntry,
-  ProgramNode,
+  Put,
   Statement,
   Step,
   Term,
+  Tree,
+  Type,
   Unary,
 } from '../ast.ts'
 import { grammar as grammarOfRecord } from './grammar.ts'
@@ -28,11 +34,10 @@ export class TreeBuilder {
   }
 
   /** `tokens` are those of the matched text. */
-  build(match: ohm.MatchResult, tokens: Tokens): ProgramNode {
+  build(match: ohm.MatchResult, tokens: Tokens): Tree {
     underWay = tokens
     try {
-      const body: Block = this.#semantics(match).tree()
-      return Object.freeze({ type: 'program', body, at: 0 })
+      return this.#semantics(match).tree()
     } finally {
       underWay = null
     }
@@ -45,24 +50,59 @@ let underWay: Tokens | null = null
 const semantics = grammarOfRecord.createSemantics()
 
 /** What a rule of the grammar becomes: a part of the tree, or a list of such parts. */
-type Built = Statement | Branch | Expression | MapEntry | Step | readonly Built[] | readonly string[]
+type Built =
+  | Tree
+  | Declaration
+  | Field
+  | Type
+  | Statement
+  | Branch
+  | Expression
+  | MapEntry
+  | Step
+  | readonly Built[]
+  | readonly string[]
 
 semantics.addOperation<Built>('tree', {
   _iter: (...nodes) => Object.freeze(nodes.map((node): Built => node.tree())),
-  Program: (statements, _end) => statements.tree(),
+  Program: (statements, _end) => Object.freeze({ type: 'program', body: statements.tree(), at: 0 }),
   Block: (_open, statements, _close) => statements.tree(),
+
+  Module: (_word, name, _stop, programs, _end) =>
+    Object.freeze({ type: 'module', name: name.sourceString, programs: programs.tree(), at: 0 }),
+  Declaration: (exported, word, name, _open, parameters, _close, result, _begin, body, end) =>
+    Object.freeze({
+      name: name.sourceString,
+      isExported: exported.numChildren > 0,
+      parameters: parameters.tree(),
+      result: result.children[0]?.tree() ?? null,
+      body: body.tree(),
+      at: tokenOf(word) - exported.numChildren,
+      end: tokenOf(end),
+    }),
+  Result: (_colon, type) => type.tree(),
+  Fields_some: (fields, _comma) => fields.asIteration().tree(),
+  Fields_none: (_nothing) => Object.freeze([]),
+  Field: (name, _colon, type) => Object.freeze({ name: name.sourceString, type: type.tree(), at: tokenOf(name) }),
+  Type: (type, sign) => (sign.numChildren === 0 ? type.tree() : Object.freeze({ kind: 'optional', of: type.tree() })),
+  RequiredType_word: (word) => Object.freeze({ kind: word.sourceString }) as Type,
+  RequiredType_list: (_open, type, _close) => Object.freeze({ kind: 'list', of: type.tree() }),
+  RequiredType_map: (_begin, _open, _key, _close, _colon, type, _end) =>
+    Object.freeze({ kind: 'map', of: type.tree() }),
+  RequiredType_record: (_open, fields, _close) => Object.freeze({ kind: 'record', fields: fields.tree() }),
 
   Statement_get: (word, key, _end) => {
     const get = readOf(word, key)
     return Object.freeze({ type: 'getStatement', get, at: get.at })
   },
-  Statement_put: (word, key, value, ttl, _end) =>
-    Object.freeze({ type: 'put', key: key.tree(), value: value.tree(), ttl: optional(ttl), at: tokenOf(word) }),
+  Statement_put: putOf,
+  Statement_putCall: putOf,
+  Statement_call: (call, _end) => Object.freeze({ type: 'callStatement', call: call.tree(), at: tokenOf(call) }),
   Statement_delete: (word, key, _end) => Object.freeze({ type: 'delete', key: key.tree(), at: tokenOf(word) }),
   Statement_for: (word, names, _in, each, body) =>
     Object.freeze({ type: 'for', names: names.tree(), each: each.tree(), body: body.tree(), at: tokenOf(word) }),
-  Statement_break: (word, _end) => Object.freeze({ type: 'break', at: tokenOf(word) }),
-  Statement_return: (word, value, _end) => Object.freeze({ type: 'return', value: value.tree(), at: tokenOf(word) }),
+  Statement_break: (word, _end) => Object.freeze({ type: word.sourceString as Break['type'], at: tokenOf(word) }),
+  Statement_return: (word, value, _end) => Object.freeze({ type: 'return', value: optional(value), at: tokenOf(word) }),
   Statement_abort: (word, value, _end) => Object.freeze({ type: 'abort', value: value.tree(), at: tokenOf(word) }),
   Statement_assign: (name, steps, sign, value, _end) =>
     Object.freeze({
@@ -83,7 +123,8 @@ semantics.addOperation<Built>('tree', {
   Ttl: (_word, ttl) => ttl.tree(),
   Names: (first, _comma, second) => Object.freeze([first, ...second.children].map((name) => name.sourceString)),
 
-  Expression: (first, signs, rest) => logicOf('??', first, signs, rest),
+  Expression: (first, signs, rest, choices) => conditionalOf(logicOf('??', first, signs, rest), choices),
+  Coalesce: (first, signs, rest) => logicOf('??', first, signs, rest),
   Or: (first, signs, rest) => logicOf('||', first, signs, rest),
   And: (first, signs, rest) => logicOf('&&', first, signs, rest),
   Comparison: (first, signs, rest) => {
@@ -113,7 +154,28 @@ semantics.addOperation<Built>('tree', {
   },
   Step_index: (open, index, _close) => Object.freeze({ type: 'index', index: index.tree(), at: tokenOf(open) }),
   Step_member: (point, name) => Object.freeze({ type: 'member', name: name.sourceString, at: tokenOf(point) }),
+  OptionalStep_index: (sign, _open, index, _close) =>
+    Object.freeze({ type: 'index', index: index.tree(), isOptional: true, at: tokenOf(sign) }),
+  OptionalStep_member: (sign, name) =>
+    Object.freeze({ type: 'member', name: name.sourceString, isOptional: true, at: tokenOf(sign) }),
 
+  Interpolation: (head, first, middles, rest, tail) =>
+    Object.freeze({
+      type: 'template',
+      texts: Object.freeze([head, ...middles.children, tail].map(literalOf)),
+      values: Object.freeze([first.tree(), ...rest.tree()]),
+      at: tokenOf(head),
+    }),
+  Comprehension: (open, item, _for, names, _in, each, filter, _close) =>
+    Object.freeze({
+      type: 'comprehension',
+      item: item.tree(),
+      names: names.tree(),
+      each: each.tree(),
+      condition: optional(filter),
+      at: tokenOf(open),
+    }),
+  Filter: (_if, condition) => condition.tree(),
   List: (open, items, _close) => Object.freeze({ type: 'list', items: items.tree(), at: tokenOf(open) }),
   Items_some: (items, _comma) => items.asIteration().tree(),
   Items_none: (_nothing) => Object.freeze([]),
@@ -156,6 +218,27 @@ semantics.addOperation<Built>('tree', {
 /** The expression in an optional part of a rule; null without it. */
 function optional(node: ohm.Node): Expression | null {
   return node.children[0]?.tree() ?? null
+}
+
+function putOf(word: ohm.Node, key: ohm.Node, value: ohm.Node, ttl: ohm.Node, _end: ohm.Node): Put {
+  return Object.freeze({ type: 'put', key: key.tree(), value: value.tree(), ttl: optional(ttl), at: tokenOf(word) })
+}
+
+/** Each of `rest` is `? value : next`, where `next` is the following condition or the final value. */
+function conditionalOf(first: Expression, rest: ohm.Node): Expression {
+  if (rest.numChildren === 0) return first
+  const choices: Choice[] = []
+  let next = first
+  for (const choice of rest.children) {
+    choices.push(Object.freeze({ condition: next, value: choice.child(1).tree(), at: tokenOf(choice.child(0)) }))
+    next = choice.child(3).tree()
+  }
+  return Object.freeze({
+    type: 'conditional',
+    choices: Object.freeze(choices),
+    otherwise: next,
+    at: tokenOf(rest.child(0)),
+  })
 }
 
 function readOf(word: ohm.Node, key: ohm.Node): Get {

@@ -24,8 +24,15 @@ export const scanWords: ReadonlySet<string> = new Set(['from', 'to', 'after', 'r
  */
 export const clauseWords: ReadonlySet<string> = new Set(['after', 'limit', 'ttl'])
 
-/** All words to which the grammar gives a meaning. Those that are not reserved are names elsewhere. */
-export const languageWords: ReadonlySet<string> = new Set([...reservedWords, ...scanWords, 'break', 'expires', 'ttl'])
+/** All words that have a meaning in statements. Those that are not reserved are names elsewhere. */
+export const languageWords: ReadonlySet<string> = new Set([
+  ...reservedWords,
+  ...scanWords,
+  'break',
+  'continue',
+  'expires',
+  'ttl',
+])
 
 /** Entries of a map in which all these words have the same value. */
 export function all<T extends string>(value: T, words: readonly string[]): readonly (readonly [string, T])[] {

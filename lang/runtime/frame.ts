@@ -11,18 +11,22 @@ import { NullJoins } from './null-joins.ts'
 import { firstIndex, OwnKeys } from './own-keys.ts'
 import { Ownership } from './ownership.ts'
 import type { Guard, ProgramView, RunOptions, ScanRange, ViewEntry, Written } from './run.ts'
+import { RunNotes } from './run-notes.ts'
 import type { Lifetime } from './ttl.ts'
 
 /** One execution of a program: its variables, reads, writes and cost. */
 export class Frame implements CallContext {
-  /** By slot. A variable that was not assigned in this execution is undefined here, and null for the program. */
-  readonly variables: (Value | undefined)[]
+  /** The variables of the innermost call, by slot. An unassigned variable is undefined here, and null for the program. */
+  variables: (Value | undefined)[]
   /** By slot. The lists and maps to which only their variable refers; see `compile/in-place.ts`. */
-  readonly owned: (Value | undefined)[]
+  owned: (Value | undefined)[]
   /** By slot. */
   readonly literals: readonly Value[]
   /** Contains every parameter that the text uses. */
   readonly parameters: ReadonlyMap<string, Value>
+  /** Whether the strict rules of modules apply. */
+  readonly isStrict: boolean
+  readonly notes = new RunNotes()
   readonly nowMs: number
   readonly scanEntriesMax: number
   readonly writes = new Map<string, Written>()
@@ -70,6 +74,7 @@ export class Frame implements CallContext {
   ) {
     this.variables = new Array<Value | undefined>(facts.variables.size)
     this.owned = facts.changed.size === 0 ? NONE_OWNED : []
+    this.isStrict = facts.isStrict
     this.literals = literals
     this.parameters = parameters
     this.nullJoins = facts.deletesRanges ? new NullJoins() : undefined

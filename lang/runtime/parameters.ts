@@ -10,11 +10,10 @@ import { Encoded, type Value } from '../value.ts'
 import { compareKeys, isList, isMap, tooDeep } from '../values.ts'
 
 /**
- * Checks the parameters of a program: their names are those that the text uses, their values are valid, and those used
+ * Checks that the values of a program's parameters are valid, and that those used
  * as keys are valid keys. Returns them in canonical form. Throws a TokenError before anything has run.
  */
 export function checkParameters(given: ReadonlyMap<string, Value>, facts: Facts): ReadonlyMap<string, Value> {
-  checkNames(given, facts)
   let bytes = 0
   let checked = given
   for (const [name, value] of given) {

@@ -1,3 +1,4 @@
+import type { Note } from '../diagnostics/notes.ts'
 import type { Value } from '../value.ts'
 
 /** The state of a key. */
@@ -61,6 +62,8 @@ export interface RunResult {
   readonly writes: ReadonlyMap<string, Written>
   /** Deleted owners whose keys are not in `writes`; the caller must delete those. See `RunOptions.ownedMax`. */
   readonly deferred?: ReadonlySet<string>
+  /** Probable mistakes that this execution revealed, other than `Program.notes`. Absent if there are none. */
+  readonly notes?: readonly Note[]
 }
 
 /** What a program may do. A key is checked before it is looked up, so an error tells nothing about the data. */

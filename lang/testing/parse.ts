@@ -1,6 +1,8 @@
+import type { ModuleNode } from '../ast.ts'
 import { syntaxFault } from '../diagnostics/syntax-fault.ts'
 import { grammar } from '../parse/grammar.ts'
-import type { ParseOutcome } from '../parse/parse.ts'
+import { isModule } from '../parse/header.ts'
+import { type ParseOutcome, treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
 import { Tokens } from '../parse/tokens.ts'
 import { TreeBuilder } from '../parse/tree-builder.ts'
@@ -14,10 +16,17 @@ export function parseDirectly(text: string): ParseOutcome {
   scan(text, {
     token: (start, end, kind) => tokens.add(start, end, kind === 'string' || kind === 'int' || kind === 'float'),
   })
-  const match = grammar.match(text)
+  const match = grammar.match(text, isModule(text) ? 'Module' : 'Program')
   if (match.succeeded()) return { type: 'tree', tree: builder.build(match, tokens) }
   const { code, message, at } = syntaxFault(text, match, tokens)
   return { type: 'fault', code, sentence: message, at }
+}
+
+/** Returns the tree of a module. Throws if the text is anything else. */
+export function parseModule(text: string): ModuleNode {
+  const tree = treeOf(parseDirectly(text))
+  if (tree.type !== 'module') throw new Error('the text is not a module')
+  return tree
 }
 
 const builder = new TreeBuilder(grammar)

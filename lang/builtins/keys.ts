@@ -1,0 +1,28 @@
+import { joinKey, type KeyPart, keyPartProblem } from '../key-parts.ts'
+import { limits } from '../limits.ts'
+import type { Value } from '../value.ts'
+import { typeName } from '../values.ts'
+import { type Call, define } from './call.ts'
+import { weights } from './weights.ts'
+
+const key = define('key(part, ...)', 'a key made of strings and numbers, as in the library', build)
+
+const keyPrefix = define('keyPrefix(...)', 'the prefix of all keys that continue these parts', (parts, call) =>
+  parts.length === 0 ? '' : build([...parts, ''], call),
+)
+
+export const keyFunctions = [key, keyPrefix]
+
+function build(parts: readonly Value[], call: Call): string {
+  for (const [index, part] of parts.entries()) {
+    if (typeof part === 'string' && part.length > limits.keyBytesMax) call.key(part)
+    const problem = keyPartProblem(part)
+    if (problem !== undefined) {
+      const found = typeof part === 'number' ? problem : typeName(part)
+      throw call.invalidKey(`part ${index + 1} is ${found}; it must be a string, or a number of at most 64 bits`)
+    }
+    if (typeof part === 'string') call.weigh(weights.call + part.length * weights.visit)
+    else call.weigh(typeof part === 'number' ? weights.decimal : weights.call)
+  }
+  return call.key(joinKey(parts as readonly KeyPart[]))
+}

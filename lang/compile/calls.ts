@@ -1,0 +1,36 @@
+import type { Call, Declaration } from '../ast.ts'
+import { shown } from '../diagnostics/shown.ts'
+import { costs } from '../limits.ts'
+import { conform, type Expectation } from '../module/conform.ts'
+import type { Compile, Evaluate, Routine } from './evaluate.ts'
+
+/** Thrown by `abort` in a module, to unwind the callers. The frame contains the value. */
+export const ABORTED = new Error('the program has aborted')
+
+/** Compiles a call of another program of the module. */
+export function compileRoutineCall({ args, at }: Call, routine: Routine, compile: Compile): Evaluate {
+  const { name, parameters } = routine.declaration
+  const compiled = args.map(compile)
+  const expectations = parameters.slice(0, args.length).map(
+    (parameter, index): Expectation => ({
+      type: parameter.type,
+      subject: `in the call of ${name}, the argument ${shown(parameter.name)}`,
+      at: args[index]?.at ?? at,
+      isExact: false,
+    }),
+  )
+  const cost = costs.call + Math.floor(routine.slots / costs.variablesPerUnit)
+  return (frame) => {
+    const values = compiled.map((arg) => arg(frame))
+    frame.step(at, cost)
+    const checked = expectations.map((expectation, index) => conform(values[index] ?? null, expectation, frame.spend))
+    return routine.run(frame, checked)
+  }
+}
+
+/** Adds the check of the declared result type, if there is one, to the value that a program returns at the token `at`. */
+export function compileResult(value: Evaluate, { result }: Declaration, at: number): Evaluate {
+  if (result === null) return value
+  const expectation = { type: result, subject: 'the result', at, isExact: false }
+  return (frame) => conform(value(frame), expectation, frame.spend)
+}

@@ -1,0 +1,63 @@
+import type { Comprehension } from '../ast.ts'
+import { exceeded, TokenError } from '../errors.ts'
+import { limits } from '../limits.ts'
+import type { Frame } from '../runtime/frame.ts'
+import { opened, type Value } from '../value.ts'
+import { isList, isMap, typeName } from '../values.ts'
+import type { Compile, Evaluate, EvaluateBool } from './evaluate.ts'
+
+/** `[item for names in each if condition]`. The names have consecutive slots, from `firstSlot`. */
+export function compileComprehension(
+  { item, names, each, at }: Comprehension,
+  firstSlot: number,
+  condition: EvaluateBool | null,
+  compile: Compile,
+): Evaluate {
+  const [source, element] = [compile(each), compile(item)]
+  const slots = names.map((_, index) => firstSlot + index)
+  const assign = compileLoopNames(slots, each.at)
+  return (frame) => {
+    frame.step(at)
+    const list: Value[] = []
+    let index = 0
+    for (const value of itemsOf(source(frame), names.length, each.at)) {
+      frame.step(at)
+      assign(frame, value, index++)
+      if (condition !== null && !condition(frame)) continue
+      const length = list.push(element(frame))
+      frame.step(at)
+      if (length > limits.elementsMax) throw exceeded('elementsMax', `a list of ${length} elements`, length, at)
+    }
+    return list
+  }
+}
+
+/** What a loop with this number of names iterates over. Values are immutable, so the loop body cannot change it. */
+export function itemsOf(source: Value, names: number, at: number): Iterable<Value> {
+  const value = opened(source)
+  if (isList(value)) return value
+  if (isMap(value)) return names === 1 ? value.keys() : value
+  const advice = value === null ? '; write a ?? [] where a may be absent' : ''
+  throw new TokenError('type_error', `for goes over a list or a map, not ${typeName(value)}${advice}`, at)
+}
+
+/** Returns a function that assigns an item to the one or two variables of a loop. */
+export function compileLoopNames(
+  [first = 0, second]: readonly number[],
+  at: number,
+): (frame: Frame, item: Value, index: number) => void {
+  if (second === undefined) {
+    return (frame, item) => {
+      frame.variables[first] = item
+    }
+  }
+  return (frame, pair, index) => {
+    const item = opened(pair)
+    if (!isList(item) || item.length !== 2) {
+      const found = `element ${index} is ${isList(item) ? `a list of ${item.length}` : typeName(item)}`
+      throw new TokenError('type_error', `for with two names goes over a map, or lists of two elements; ${found}`, at)
+    }
+    frame.variables[first] = item[0] ?? null
+    frame.variables[second] = item[1] ?? null
+  }
+}

@@ -1,0 +1,33 @@
+import type { Template } from '../ast.ts'
+import { Call } from '../builtins/call.ts'
+import { toText } from '../builtins/conversions.ts'
+import type { Compile, Evaluate } from './evaluate.ts'
+
+/** `$"text {value} text"`. */
+export function compileTemplate({ texts, values, at }: Template, compile: Compile): Evaluate {
+  const slots = texts.map(({ slot }) => slot)
+  const placeholders = values.map((value) => ({ evaluate: compile(value), at: value.at }))
+  return (frame) => {
+    const call = new Call(SUBJECT, frame, at)
+    let text = ''
+    let bytes = 0
+    const append = (part: string): void => {
+      const partBytes = Buffer.byteLength(part)
+      bytes += partBytes
+      call.checkBytes(bytes)
+      call.weigh(partBytes)
+      text += part
+    }
+    for (const [index, slot] of slots.entries()) {
+      append(frame.literals[slot] as string)
+      const placeholder = placeholders[index]
+      if (placeholder === undefined) break
+      const value = placeholder.evaluate(frame)
+      frame.step(placeholder.at)
+      append(toText(value, new Call(SUBJECT, frame, placeholder.at)))
+    }
+    return text
+  }
+}
+
+const SUBJECT = '$"{x}"'

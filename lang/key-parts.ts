@@ -1,0 +1,70 @@
+// The encoding of parts in a key, which the library's `key` and the language's `key` share.
+import { isWellFormed } from './text.ts'
+
+/** A part of a key. Ints have 64 bits. */
+export type KeyPart = string | number | bigint
+
+/** Joins parts for which `keyPartProblem` returns undefined. The result can be empty, or too long for a key. */
+export function joinKey(parts: readonly KeyPart[]): string {
+  return parts.map(encodePart).join('/')
+}
+
+/** Describes a value that cannot be a part of a key. Returns undefined if it can. */
+export function keyPartProblem(part: unknown): string | undefined {
+  if (typeof part === 'string') return isWellFormed(part) ? undefined : 'a string with a lone surrogate'
+  if (typeof part !== 'number' && typeof part !== 'bigint') return part === null ? 'null' : `of the type ${typeof part}`
+  if (typeof part === 'number' && !Number.isFinite(part)) return String(part)
+  return part >= -OFFSET && part < OFFSET ? undefined : `${BigInt(part)}, which does not fit into 64 bits`
+}
+
+/** Returns the parts of a key that `key` has made. An int that is not a safe integer is a `bigint`. */
+export function parseKey(key: string): KeyPart[] {
+  return key.split('/').map((part) => {
+    const [, sign, digits, fraction] = NUMBER.exec(part) ?? []
+    if (digits !== undefined) return decodeNumber(BigInt(digits) - (sign === '-' ? OFFSET : 0n), fraction)
+    return part.replace(/%(00|25|2D|2F|30)/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 16)))
+  })
+}
+
+/**
+ * A number in a key: 20 digits, of which the first is 0 because an int has at most 19, and the digits of the fraction.
+ * Negative numbers are counted from the lowest int, so that they are sorted, too. `:` is behind `/`, so 7.5 follows all
+ * keys that continue 7.
+ */
+const NUMBER = /^(-?)(0\d{19})(?::(\d+))?$/
+const OFFSET = 2n ** 63n
+
+function encodePart(part: KeyPart): string {
+  if (typeof part === 'number' && !Number.isInteger(part)) return encodeFraction(part)
+  if (typeof part !== 'string') return encodeNumber(BigInt(part), '')
+  return part.replace(NUMBER.test(part) ? /^./ : /[%/\0]/g, escaped)
+}
+
+/** Made from the shortest decimal digits, as JavaScript shows them, so that no part gets longer than its number. */
+function encodeFraction(value: number): string {
+  const [mantissa = '', exponent = '0'] = String(value).split('e')
+  const [whole = '', decimals = ''] = mantissa.split('.')
+  const places = decimals.length - Number(exponent)
+  const unit = 10n ** BigInt(places)
+  const digits = BigInt(whole + decimals)
+  const fraction = ((digits % unit) + unit) % unit
+  return encodeNumber((digits - fraction) / unit, `:${String(fraction).padStart(places, '0')}`)
+}
+
+function encodeNumber(int: bigint, fraction: string): string {
+  const digits = String(int < 0n ? int + OFFSET : int).padStart(20, '0')
+  return `${int < 0n ? '-' : ''}${digits}${fraction}`
+}
+
+function decodeNumber(int: bigint, fraction: string | undefined): number | bigint {
+  if (fraction !== undefined) {
+    const places = fraction.length
+    return Number(`${int * 10n ** BigInt(places) + BigInt(fraction)}e-${places}`)
+  }
+  const number = Number(int)
+  return Number.isSafeInteger(number) ? number : int
+}
+
+function escaped(character: string): string {
+  return `%${character.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`
+}

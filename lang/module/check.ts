@@ -1,0 +1,119 @@
+import type { Declaration, Field, ModuleNode, Type } from '../ast.ts'
+import { check, type Facts } from '../compile/check.ts'
+import { shown } from '../diagnostics/shown.ts'
+import { exceeded, TokenError } from '../errors.ts'
+import { limits } from '../limits.ts'
+
+/** A program of a module that has passed all checks. */
+export interface CheckedProgram {
+  readonly declaration: Declaration
+  /** The facts about its own statements, without those of its callees. */
+  readonly facts: Facts
+  /** The programs that it calls directly, by name. */
+  readonly callees: ReadonlyMap<string, CheckedProgram>
+  /** The number of programs in the longest chain of calls that begins with this one. */
+  readonly depth: number
+}
+
+/** Checks the declarations of a module and the calls between them. Returns the programs in the order of the text. Throws a TokenError. */
+export function checkModule(module: ModuleNode): readonly CheckedProgram[] {
+  checkName(module)
+  checkDistinct(module.programs, 'program')
+  const programs = new Map(module.programs.map((declaration) => [declaration.name, declaration]))
+  const checked = new Map<Declaration, CheckedProgram>()
+
+  const visit = (declaration: Declaration, callers: readonly string[]): CheckedProgram => {
+    const known = checked.get(declaration)
+    if (known !== undefined) return known
+    checkSignature(declaration)
+    const facts = check(declaration, { declaration, programs })
+    const chain = [...callers, declaration.name]
+    const callees = new Map<string, CheckedProgram>()
+    let depth = 1
+    for (const [called, at] of facts.calls) {
+      if (chain.includes(called.name)) throw recursion(chain, called.name, at)
+      checkDepth(chain.length + 1, at)
+      const callee = visit(called, chain)
+      callees.set(called.name, callee)
+      depth = Math.max(depth, callee.depth + 1)
+      checkDepth(depth, at)
+    }
+    const program = { declaration, facts, callees, depth }
+    checked.set(declaration, program)
+    return program
+  }
+
+  return module.programs.map((declaration) => visit(declaration, []))
+}
+
+/** Returns the program and all that it calls, directly or indirectly, in the order of the text. */
+export function withCallees(program: CheckedProgram): readonly CheckedProgram[] {
+  const found = new Set([program])
+  for (const { callees } of found) for (const callee of callees.values()) found.add(callee)
+  return [...found].sort((a, b) => a.declaration.at - b.declaration.at)
+}
+
+/** The facts about a transaction that begins with `entry`, including the programs that it calls. */
+export function transactionFacts(entry: CheckedProgram): Facts {
+  const all = withCallees(entry).map(({ facts }) => facts)
+  const parameters = new Map(entry.declaration.parameters.map(({ name, at }) => [name, at]))
+  return {
+    ...entry.facts,
+    parameters,
+    parameterNames: new Set(parameters.keys()),
+    keyLiterals: all.flatMap((facts) => facts.keyLiterals),
+    prefixLiterals: all.flatMap((facts) => facts.prefixLiterals),
+    keyUses: all.flatMap((facts) => facts.keyUses),
+    computedKeys: new Set(all.flatMap((facts) => [...facts.computedKeys])),
+    mapKeys: all.flatMap((facts) => facts.mapKeys),
+    canWrite: all.some((facts) => facts.canWrite),
+    usesExpiry: all.some((facts) => facts.usesExpiry),
+    doubts: all.flatMap((facts) => facts.doubts),
+  }
+}
+
+type Named = Pick<Field, 'name' | 'at'>
+
+function checkSignature(declaration: Declaration): void {
+  checkName(declaration)
+  if (declaration.name === 'expires') {
+    throw new TokenError(
+      'syntax_error',
+      'a program cannot be named expires, because expires(k) reads a key',
+      declaration.at,
+    )
+  }
+  checkFields(declaration.parameters, 'parameter')
+  if (declaration.result !== null) checkType(declaration.result)
+}
+
+function checkFields(fields: readonly Field[], kind: string): void {
+  checkDistinct(fields, kind)
+  for (const { type } of fields) checkType(type)
+}
+
+function checkType(type: Type): void {
+  if (type.kind === 'record') checkFields(type.fields, 'field')
+  else if ('of' in type) checkType(type.of)
+}
+
+function checkDistinct(items: readonly Named[], kind: string): void {
+  const seen = new Set<string>()
+  for (const { name, at } of items) {
+    if (seen.has(name)) throw new TokenError('syntax_error', `the ${kind} ${shown(name)} is declared twice`, at)
+    seen.add(name)
+  }
+}
+
+function checkName({ name: { length }, at }: Named): void {
+  if (length > limits.nameLengthMax) throw exceeded('nameLengthMax', `a name of ${length} characters`, length, at)
+}
+
+function checkDepth(depth: number, at: number): void {
+  if (depth > limits.callDepthMax) throw exceeded('callDepthMax', `a chain of ${depth} programs`, depth, at)
+}
+
+function recursion(chain: readonly string[], name: string, at: number): TokenError {
+  const cycle = [...chain.slice(chain.indexOf(name)), name].join(' -> ')
+  return new TokenError('syntax_error', `programs cannot be recursive: ${cycle}`, at)
+}

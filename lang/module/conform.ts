@@ -1,0 +1,114 @@
+import type { Field, Type } from '../ast.ts'
+import { entriesWeight, Meter, weights } from '../builtins/weights.ts'
+import { shown } from '../diagnostics/shown.ts'
+import { suggestion } from '../diagnostics/suggestion.ts'
+import { TokenError } from '../errors.ts'
+import { Encoded, opened, type Value } from '../value.ts'
+import { isList, isMap, type Spend, typeName } from '../values.ts'
+import { formatType } from './signature.ts'
+
+/** A place where a value must have a type. */
+export interface Expectation {
+  readonly type: Type
+  /** Describes the value in error messages, such as `the argument cents`. */
+  readonly subject: string
+  readonly at: number
+  /** Whether records must not contain other fields than those of their type. */
+  readonly isExact: boolean
+}
+
+/** Checks the type of a value. Returns the value, with ints converted where floats are expected. Throws a TokenError. */
+export function conform(value: Value, expectation: Expectation, spend: Spend): Value {
+  const { type } = expectation
+  const isScalar = typeof value !== 'object'
+  return isScalar && typeName(value) === type.kind ? value : new TypeCheck(expectation, spend).value(value, type)
+}
+
+class TypeCheck {
+  readonly #expectation: Expectation
+  readonly #meter: Meter
+  /** The indexes and keys that lead to the part being checked. */
+  readonly #path: (number | string)[] = []
+
+  constructor(expectation: Expectation, spend: Spend) {
+    this.#expectation = expectation
+    this.#meter = new Meter(spend)
+  }
+
+  value(value: Value, declared: Type): Value {
+    this.#meter.add(weights.visit)
+    const type = declared.kind === 'optional' ? declared.of : declared
+    if (type.kind === 'any' || (value === null && declared.kind === 'optional')) return value
+    if (type.kind === 'float' && typeof value === 'bigint') return Number(value)
+    if (typeName(value) !== (type.kind === 'record' ? 'map' : type.kind)) {
+      throw this.#error(`must be ${shown(formatType(declared), TYPE_LENGTH_MAX)}, not ${typeName(value)}`)
+    }
+    if (value instanceof Encoded) this.#meter.add(weights.jsonMap)
+    const container = opened(value)
+    if (type.kind === 'list' && isList(container)) return this.#list(container, type.of) ?? value
+    if (type.kind === 'map' && isMap(container)) return this.#map(container, () => type.of) ?? value
+    if (type.kind === 'record' && isMap(container)) return this.#record(container, type.fields) ?? value
+    return value
+  }
+
+  // The next three methods return a copy if a part was converted, and otherwise undefined.
+
+  #list(list: readonly Value[], type: Type): Value | undefined {
+    let copy: Value[] | undefined
+    for (const [index, element] of list.entries()) {
+      const checked = this.#part(index, element, type)
+      if (checked === element) continue
+      copy ??= [...list]
+      copy[index] = checked
+    }
+    return copy
+  }
+
+  #map(map: ReadonlyMap<string, Value>, typeOf: (key: string) => Type): Value | undefined {
+    this.#meter.add(entriesWeight(map.size))
+    let copy: Map<string, Value> | undefined
+    for (const [key, item] of map) {
+      const checked = this.#part(key, item, typeOf(key))
+      if (checked === item) continue
+      copy ??= new Map(map)
+      copy.set(key, checked)
+    }
+    return copy
+  }
+
+  #record(map: ReadonlyMap<string, Value>, fields: readonly Field[]): Value | undefined {
+    const types = fieldTypes.get(fields) ?? new Map(fields.map(({ name, type }) => [name, type]))
+    fieldTypes.set(fields, types)
+    const copy = this.#map(map, (key) => {
+      const type = types.get(key)
+      if (type !== undefined || !this.#expectation.isExact) return type ?? ANY
+      throw this.#error(`has the unknown field ${JSON.stringify(shown(key))}${suggestion(key, types.keys())}`)
+    })
+    for (const { name, type } of fields) if (!map.has(name)) this.#part(name, null, type)
+    return copy
+  }
+
+  #part(step: number | string, value: Value, type: Type): Value {
+    this.#path.push(step)
+    const checked = this.value(value, type)
+    this.#path.pop()
+    return checked
+  }
+
+  #error(problem: string): TokenError {
+    const { subject, at } = this.#expectation
+    return new TokenError('type_error', `${subject}${this.#path.map(formatStep).join('')} ${problem}`, at)
+  }
+}
+
+function formatStep(step: number | string): string {
+  if (typeof step === 'number') return `[${step}]`
+  return /^[A-Za-z_]\w*$/.test(step) ? `.${shown(step)}` : `[${JSON.stringify(shown(step))}]`
+}
+
+/** An index of each record type's fields by name. */
+const fieldTypes = new WeakMap<readonly Field[], ReadonlyMap<string, Type>>()
+
+const ANY: Type = { kind: 'any' }
+/** Longer types are truncated in messages. */
+const TYPE_LENGTH_MAX = 200

@@ -1,0 +1,111 @@
+import type { Declaration, ModuleNode } from '../ast.ts'
+import { ABORTED, compileResult } from '../compile/calls.ts'
+import type { Facts } from '../compile/check.ts'
+import { compileBlock, END } from '../compile/compile.ts'
+import type { Routine } from '../compile/evaluate.ts'
+import { shown } from '../diagnostics/shown.ts'
+import { suggestion } from '../diagnostics/suggestion.ts'
+import { TokenError } from '../errors.ts'
+import type { Frame } from '../runtime/frame.ts'
+import type { Value } from '../value.ts'
+import type { Spend } from '../values.ts'
+import { type CheckedProgram, checkModule, transactionFacts } from './check.ts'
+import { conform, type Expectation } from './conform.ts'
+import { predictKeys } from './predict-keys.ts'
+import { formatType } from './signature.ts'
+
+type Arguments = ReadonlyMap<string, Value>
+
+/** The only exported program of a module, compiled together with the programs that it calls. Its methods throw TokenErrors. */
+export class EntryPoint {
+  /** The qualified name, such as `bank.transfer`. */
+  readonly name: string
+  readonly facts: Facts
+  readonly #program: CheckedProgram
+  readonly #helpers: readonly Declaration[]
+  readonly #routine: Routine
+  readonly #parameters: readonly (Expectation & { readonly name: string })[]
+
+  constructor(module: ModuleNode) {
+    const exported = checkModule(module).filter(({ declaration }) => declaration.isExported)
+    const [program, second] = exported
+    if (program === undefined || second !== undefined) {
+      const problem = `a module can be run directly only if it exports one program, but this one exports ${exported.length}`
+      const advice = second === undefined ? '' : '; use decree-client types or deploy'
+      throw new TokenError('syntax_error', problem + advice, second?.declaration.at ?? module.at)
+    }
+    this.name = `${module.name}.${program.declaration.name}`
+    this.facts = transactionFacts(program)
+    this.#program = program
+    this.#helpers = module.programs.filter(({ isExported }) => !isExported)
+    this.#routine = compileRoutine(program, new Map())
+    this.#parameters = program.declaration.parameters.map((field) => ({
+      ...field,
+      subject: `the argument ${shown(field.name)}`,
+      isExact: true,
+    }))
+  }
+
+  /** Checks that all required arguments are given, and no unknown ones. */
+  checkNames(given: Arguments): void {
+    for (const { name, type, subject, at } of this.#parameters) {
+      if (given.has(name) || type.kind === 'optional') continue
+      throw new TokenError('missing_parameter', `${subject} of type ${shown(formatType(type))} is missing`, at)
+    }
+    const names = this.facts.parameterNames
+    for (const name of given.keys()) {
+      if (names.has(name)) continue
+      throw new TokenError(
+        'unknown_parameter',
+        `unexpected argument ${shown(name)}${suggestion(name, names)}`,
+        undefined,
+      )
+    }
+  }
+
+  /** Checks the types of the arguments, and returns their values in the order of the parameters. */
+  checkTypes(given: Arguments, spend: Spend): Value[] {
+    return this.#parameters.map((parameter) => conform(given.get(parameter.name) ?? null, parameter, spend))
+  }
+
+  readonly perform = (frame: Frame): void => {
+    try {
+      const value = this.#routine.run(frame, this.checkTypes(frame.parameters, frame.spend))
+      frame.end(value, false, this.#program.declaration.at)
+    } catch (error) {
+      if (error !== ABORTED) throw error
+    }
+  }
+
+  /** The keys that follow from the arguments alone. */
+  knownKeys(given: Arguments, literals: readonly Value[]): readonly string[] {
+    const args = this.#parameters.map(({ name }) => given.get(name))
+    return predictKeys(this.#program, args, literals)
+  }
+
+  /** Begins a message about the token `at` with this program's name, and that of the helper that contains the token. */
+  attribute(message: string, at: number | undefined): string {
+    const helper = this.#helpers.find((each) => at !== undefined && each.at <= at && at <= each.end)
+    return `${this.name}${helper === undefined ? '' : `, in ${helper.name}`}: ${message}`
+  }
+}
+
+/** Compiles a program after its callees, and adds them all to `routines`. */
+function compileRoutine({ declaration, facts, callees }: CheckedProgram, routines: Map<string, Routine>): Routine {
+  for (const [name, callee] of callees) if (!routines.has(name)) compileRoutine(callee, routines)
+  const perform = compileBlock(declaration.body, { ...facts, routines, declaration })
+  const withoutReturn = compileResult(() => null, declaration, declaration.end)
+  const run: Routine['run'] = (frame, args) => {
+    const { variables, owned } = frame
+    // Parameters have the first slots.
+    frame.variables = args
+    frame.owned = []
+    const value = perform(frame) === END ? frame.value : withoutReturn(frame)
+    frame.variables = variables
+    frame.owned = owned
+    return value
+  }
+  const routine = { declaration, run, slots: facts.variables.size + facts.localCount }
+  routines.set(declaration.name, routine)
+  return routine
+}

@@ -1,0 +1,87 @@
+import type { Block, Declaration, Type } from '../ast.ts'
+import { bind } from '../compile/bind.ts'
+import { blaming } from '../diagnostics/blame.ts'
+import { type Note, notesOf } from '../diagnostics/notes.ts'
+import { exceeded, TokenError } from '../errors.ts'
+import { limits } from '../limits.ts'
+import { parseShape, treeOf } from '../parse/parse.ts'
+import { scan } from '../parse/scan.ts'
+import { type CheckedProgram, checkModule, withCallees } from './check.ts'
+import type { Signature } from './signature.ts'
+import { ModuleSource, type TokenRange } from './source.ts'
+
+/** A checked module, as plain data. */
+export interface Module {
+  readonly name: string
+  /** The text of the `///` comments before `module`. */
+  readonly doc: string
+  /** Probable mistakes, in the order of the text. */
+  readonly notes: readonly Note[]
+  readonly programs: readonly ExportedProgram[]
+}
+
+/** A program that can be called from outside its module. */
+export interface ExportedProgram extends Signature {
+  /** The text of the `///` comments before the program. */
+  readonly doc: string
+  /** False if neither the program nor any that it calls contains a write. */
+  readonly canWrite: boolean
+  /** A module that exports only this program and contains the helpers that it needs. Every token keeps its line and column. */
+  readonly text: string
+}
+
+/** Checks the source of a module, and extracts a text that runs each exported program. Throws a LanguageError. */
+export function compileModule(text: string): Module {
+  return blaming(text, true, () => {
+    const source = new ModuleSource(text)
+    const { shape, literals } = scan(text, source)
+    const tree = treeOf(parseShape({ type: 'parse', shape }))
+    if (tree.type !== 'module') throw new TokenError('syntax_error', 'a module must begin with "module NAME;"', 0)
+    const programs = checkModule(tree)
+    for (const { facts } of programs) bind(facts, literals)
+    const exported = programs.filter(({ declaration }) => declaration.isExported)
+    const { length } = exported
+    if (length > limits.exportsMax) throw exceeded('exportsMax', `exporting ${length} programs`, length, tree.at)
+    return {
+      name: tree.name,
+      doc: source.docBefore(tree.at),
+      notes: programs.flatMap(({ facts }) => notesOf(text, facts, literals)),
+      programs: exported.map((program) => extract(program, source)),
+    }
+  })
+}
+
+function extract(entry: CheckedProgram, source: ModuleSource): ExportedProgram {
+  const { name, parameters, at } = entry.declaration
+  const needed = withCallees(entry)
+  const ranges = [HEADER, ...needed.map((program) => rangeOf(program.declaration, program === entry))]
+  const tokens = ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0)
+  const what = `${name} with the programs that it calls`
+  if (tokens > limits.programTokensMax) throw exceeded('programTokensMax', `${what}, ${tokens} tokens,`, tokens, at)
+  const text = source.keeping(ranges)
+  const bytes = Buffer.byteLength(text)
+  if (bytes > limits.programBytesMax) throw exceeded('programBytesMax', `${what}, ${bytes} bytes,`, bytes, at)
+  const canWrite = needed.some(({ facts }) => facts.canWrite)
+  return { name, parameters, result: resultOf(entry.declaration), doc: source.docBefore(at), canWrite, text }
+}
+
+/** `module name;` */
+const HEADER: TokenRange = [0, 2]
+
+/** An exported program that is only needed as a helper loses the word `export`. */
+function rangeOf({ at, end, isExported }: Declaration, isEntry: boolean): TokenRange {
+  return [isExported && !isEntry ? at + 1 : at, end]
+}
+
+function resultOf({ result, body }: Declaration): Type | null {
+  return result ?? (returnsValue(body) ? { kind: 'any' } : null)
+}
+
+function returnsValue(block: Block): boolean {
+  return block.some((statement) => {
+    if (statement.type === 'return') return statement.value !== null
+    if (statement.type === 'for') return returnsValue(statement.body)
+    if (statement.type !== 'if') return false
+    return statement.branches.some(({ body }) => returnsValue(body)) || returnsValue(statement.otherwise)
+  })
+}

@@ -1,0 +1,40 @@
+import { TextFault } from '../errors.ts'
+import { limits } from '../limits.ts'
+import { isModule, skipSpace } from '../parse/header.ts'
+import { scan } from '../parse/scan.ts'
+
+/** Returns `bank.transfer` for the text `call bank.transfer`, which calls a stored program, and undefined for any other text. */
+export function calledName(text: string): string | undefined {
+  if (text.length > limits.programBytesMax) return undefined
+  const start = skipSpace(text, 0)
+  if (!text.startsWith('call', start)) return undefined
+  QUALIFIED_NAME.lastIndex = skipSpace(text, start + 'call'.length)
+  const name = QUALIFIED_NAME.exec(text)?.[0]
+  if (name === undefined) return undefined
+  const next = skipSpace(text, QUALIFIED_NAME.lastIndex)
+  const end = text[next] === ';' ? skipSpace(text, next + 1) : next
+  return end === text.length ? name : undefined
+}
+
+const NAME = `[A-Za-z_]\\w{0,${limits.nameLengthMax - 1}}`
+const QUALIFIED_NAME = new RegExp(`\\b${NAME}\\.${NAME}`, 'y')
+
+/**
+ * Returns the name of the program that a text runs, without parsing it: the stored program that it calls, or the only exported
+ * program of a module. Bare statements have no name.
+ */
+export function programName(text: string): string | undefined {
+  if (!isModule(text)) return calledName(text)
+  const tokens: string[] = []
+  try {
+    scan(text, { token: (start, end) => tokens.push(text.slice(start, end)) })
+  } catch (error) {
+    if (error instanceof TextFault) return undefined
+    throw error
+  }
+  const exported = tokens.filter(
+    (_, at) => tokens[at - 1] === 'program' && tokens[at - 2] === 'export' && /^[;}]$/.test(tokens[at - 3] ?? ''),
+  )
+  // The text may be invalid, and a literal must not be reported as a name.
+  return exported.length === 1 ? calledName(`call ${tokens[1]}.${exported[0]}`) : undefined
+}

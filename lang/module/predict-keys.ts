@@ -1,0 +1,108 @@
+import type { Call, Expression, Statement } from '../ast.ts'
+import { joinKey, keyPartProblem } from '../key-parts.ts'
+import { keyProblem } from '../keys.ts'
+import { limits } from '../limits.ts'
+import { opened, type Value } from '../value.ts'
+import { isList, isMap } from '../values.ts'
+import type { CheckedProgram } from './check.ts'
+
+/** A value that follows from the arguments and literals, or undefined if it is not known. */
+type Known = Value | undefined
+
+/**
+ * Predicts which keys a program will use, so that they can be fetched from a database in one round trip. The prediction visits every
+ * branch, and evaluates only the expressions from which keys are usually built. A missing or extra key affects only the speed.
+ */
+export function predictKeys(program: CheckedProgram, args: readonly Known[], literals: readonly Value[]): string[] {
+  const keys = new Set<string>()
+  let stepsLeft = STEPS_MAX
+
+  function run({ declaration, callees }: CheckedProgram, values: readonly Known[]): Known {
+    const variables = new Map(values.map((value, index) => [declaration.parameters[index]?.name, value]))
+    let result: Known
+
+    function call({ name, args }: Call): Known {
+      const parts = args.map(visit)
+      const callee = callees.get(name)
+      if (callee !== undefined) return run(callee, parts)
+      if (name === 'entry') return use(parts[0])
+      if (name === 'str') return concatenate(parts)
+      return name === 'key' && parts.every(isPart) ? joinKey(parts) : undefined
+    }
+
+    function visit(node: Statement | Expression): Known {
+      if (stepsLeft-- <= 0) return undefined
+      switch (node.type) {
+        case 'literal':
+          return literals[node.slot]
+        case 'variable':
+          return variables.get(node.name)
+        case 'call':
+          return call(node)
+        case 'template':
+          return concatenate(
+            node.texts.flatMap((text, index) => [text, ...node.values.slice(index, index + 1)]).map(visit),
+          )
+        case 'sum': {
+          const parts = [node.first, ...node.terms.map(({ operand }) => operand)].map(visit)
+          return typeof parts[0] === 'string' ? concatenate(parts) : undefined
+        }
+        case 'path':
+          return node.steps.reduce((value: Known, step) => {
+            const map = opened(value ?? null)
+            return step.type === 'member' && isMap(map) ? map.get(step.name) : undefined
+          }, visit(node.target))
+        case 'assignment': {
+          const value = visit(node.value)
+          if (node.steps.length === 0) variables.set(node.name, node.operator === '=' ? value : undefined)
+          return undefined
+        }
+        case 'for':
+        case 'comprehension': {
+          const list = opened(visit(node.each) ?? null)
+          for (const item of isList(list) && node.names.length === 1 ? list : [undefined]) {
+            if (stepsLeft-- <= 0) break
+            for (const name of node.names) variables.set(name, item)
+            visitChildren(node.type === 'for' ? node.body : [node.condition, node.item])
+          }
+          return undefined
+        }
+        case 'return':
+          result = node.value === null ? undefined : visit(node.value)
+          return undefined
+        default:
+          if (node.type === 'put') visit(node.value)
+          return 'key' in node ? use(visit(node.key)) : visitChildren(node)
+      }
+    }
+
+    function visitChildren(parent: object): undefined {
+      for (const child of Object.values(parent)) {
+        if (typeof child !== 'object' || child === null) continue
+        if ('type' in child) visit(child)
+        else visitChildren(child)
+      }
+    }
+
+    visitChildren(declaration.body)
+    return result
+  }
+
+  function use(key: Known): undefined {
+    if (typeof key === 'string' && isPart(key) && keyProblem(key) === undefined) keys.add(key)
+  }
+
+  run(program, args)
+  return [...keys]
+}
+
+function concatenate(parts: readonly Known[]): Known {
+  return parts.every(isPart) ? parts.join('') : undefined
+}
+
+function isPart(part: Known): part is string | bigint | number {
+  return typeof part === 'string' ? part.length <= limits.keyBytesMax : keyPartProblem(part) === undefined
+}
+
+/** The prediction stops after this many nodes, because calls and loops can multiply their number. */
+const STEPS_MAX = 5_000

@@ -1,0 +1,35 @@
+import type { Field, Type } from '../ast.ts'
+
+/** What a caller must know about a program. */
+export interface Signature {
+  /** The name within the module. */
+  readonly name: string
+  readonly parameters: readonly Field[]
+  /** Null if the program returns nothing. */
+  readonly result: Type | null
+}
+
+/** Formats a signature as it is declared, such as `balance(name: string): int`. */
+export function formatSignature({ name, parameters, result }: Signature): string {
+  return `${name}(${formatFields(parameters)})${result === null ? '' : `: ${formatType(result)}`}`
+}
+
+/** Formats a type as it is written in a module. */
+export function formatType(type: Type): string {
+  switch (type.kind) {
+    case 'list':
+      return `[${formatType(type.of)}]`
+    case 'map':
+      return `{[string]: ${formatType(type.of)}}`
+    case 'optional':
+      return `${formatType(type.of)}?`
+    case 'record':
+      return `{${formatFields(type.fields)}}`
+    default:
+      return type.kind
+  }
+}
+
+function formatFields(fields: readonly Field[]): string {
+  return fields.map(({ name, type }) => `${name}: ${formatType(type)}`).join(', ')
+}

@@ -1,0 +1,50 @@
+import type { ScanListener } from '../parse/scan.ts'
+import { codePoints } from '../source.ts'
+
+/** The numbers of the first and the last token of a range. */
+export type TokenRange = readonly [first: number, last: number]
+
+/** The source of a module. It records the tokens and documentation comments while the text is scanned. */
+export class ModuleSource implements ScanListener {
+  readonly #text: string
+  readonly #tokens: { readonly start: number; readonly end: number }[] = []
+  /** The lines of the `///` comments before each token, by the token's number. */
+  readonly #docs: string[][] = []
+
+  constructor(text: string) {
+    this.#text = text
+  }
+
+  token(start: number, end: number): void {
+    this.#tokens.push({ start, end })
+  }
+
+  comment(start: number, end: number): void {
+    const line = /^\/\/\/(?!\/) ?(.*)/s.exec(this.#text.slice(start, end))?.[1]
+    if (line === undefined) return
+    const token = this.#tokens.length
+    this.#docs[token] ??= []
+    this.#docs[token].push(line.trimEnd())
+  }
+
+  /** The documentation directly before a token; empty if there is none. */
+  docBefore(token: number): string {
+    return this.#docs[token]?.join('\n') ?? ''
+  }
+
+  /** Returns a text with only the tokens in these ascending ranges. White space keeps each token at its line and column. */
+  keeping(ranges: readonly TokenRange[]): string {
+    const parts: string[] = []
+    let offset = 0
+    for (const { start, end } of ranges.flatMap(([first, last]) => this.#tokens.slice(first, last + 1))) {
+      const lines = this.#text.slice(offset, start).split(/\r\n|\r|\n/)
+      parts.push(
+        '\n'.repeat(lines.length - 1),
+        ' '.repeat(codePoints(lines.at(-1) ?? '')),
+        this.#text.slice(start, end),
+      )
+      offset = end
+    }
+    return parts.join('')
+  }
+}
