@@ -49,6 +49,13 @@ export class Lru<V> {
     if (bytes <= this.#halfBytes && !this.#young.has(key) && !this.#old.has(key)) this.#add(key, { value, bytes })
   }
 
+  delete(key: string): void {
+    this.#youngBytes -= this.#young.get(key)?.bytes ?? 0
+    this.#oldBytes -= this.#old.get(key)?.bytes ?? 0
+    this.#young.delete(key)
+    this.#old.delete(key)
+  }
+
   #add(key: string, item: Item<V>): void {
     if (this.#youngBytes + item.bytes > this.#halfBytes) {
       this.#old = this.#young

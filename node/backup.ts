@@ -17,8 +17,17 @@ const LOOK_MS = 50
 export async function* readBackup(store: Store, cluster: string, revision: number): AsyncGenerator<Uint8Array> {
   const snapshot = await snapshotOf(store, revision)
   try {
-    const { slot, revision, timeMs, count, expires, isSecured: tokens, isTracked: tracked } = snapshot.state()
-    const state = { cluster, slot, revision, timeMs, entries: count, expires, tokens, tracked }
+    const {
+      slot,
+      revision,
+      timeMs,
+      count,
+      expires,
+      isSecured: tokens,
+      isTracked: tracked,
+      hasModules,
+    } = snapshot.state()
+    const state = { cluster, slot, revision, timeMs, entries: count, expires, tokens, tracked, modules: hasModules }
     yield encoded(BackupPiece, { state, entries: [] })
     let startedMs = performance.now()
     for (const rows of snapshot.entries()) {

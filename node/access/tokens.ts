@@ -41,10 +41,11 @@ export class Tokens {
   /** The value of the entry. */
   encode(): Value {
     return this.all.map(
-      ({ name, hash, read, write, isAdmin, expiresMs, createdMs }) =>
+      ({ name, hash, read, write, call = [], isAdmin, expiresMs, createdMs }) =>
         // In the order of the names, as maps are stored.
         new Map<string, Value>([
           ['admin', isAdmin],
+          ...(call.length > 0 ? [['call', call] as const] : []),
           ['created', BigInt(createdMs)],
           ['expires', expiresMs === null ? null : BigInt(expiresMs)],
           ['hash', hash],
@@ -63,14 +64,15 @@ function decodeToken(value: Opened): Token {
   return {
     name,
     hash,
-    read: prefixes(field('read')),
-    write: prefixes(field('write')),
+    read: strings(field('read')),
+    write: strings(field('write')),
+    call: strings(field('call')),
     isAdmin: field('admin') === true,
     expiresMs: expires === null ? null : Number(expires),
     createdMs: Number(field('created')),
   }
 }
 
-function prefixes(value: Opened): readonly string[] {
+function strings(value: Opened): readonly string[] {
   return Array.isArray(value) ? value.filter((each) => typeof each === 'string') : []
 }

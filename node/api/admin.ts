@@ -7,11 +7,14 @@ import {
   type ChangeMembersRequest,
   type ChangeMembersResponse,
   type HandOffResponse,
+  type ModulesResponse,
   type RestoreRequest,
   type RestoreResponse,
   type TokensResponse,
 } from '../../proto/gen/decree/v1/store.ts'
-import { type Caller, callerOf, Tokens } from '../access/index.ts'
+import type { ModuleRequest } from '../../proto/wire/modules.ts'
+import { type Caller, callerOf, isGrant, Tokens } from '../access/index.ts'
+import { decodeModule } from '../codec/modules.ts'
 import { decodeNodeId } from '../codec/records.ts'
 import type { MemberRequest } from '../engine/members.ts'
 import type { Response, TokenRequest } from '../exec/requests.ts'
@@ -24,6 +27,7 @@ const NAME = /^[\w.@:+-]{1,64}$/
 const HASH_BYTES = 32
 /** Maximum number of prefixes for reading, and for writing. Each request may have to be compared with all of them. */
 const PREFIXES_MAX = 100
+const GRANTS_MAX = 100
 
 /** The commands of operators. */
 export interface AdminHandler extends BackupHandler {
@@ -33,6 +37,8 @@ export interface AdminHandler extends BackupHandler {
   restore(request: RestoreRequest): Promise<RestoreResponse>
   /** Rejects with `NotAllowed` if the caller may not do this. */
   changeTokens(request: TokenRequest, caller: Caller): Promise<TokensResponse>
+  /** Likewise. Without a caller, the request comes from the node's own process. */
+  manageModules(request: ModuleRequest, caller?: Caller): Promise<ModulesResponse>
 }
 
 export function serveAdmin(server: Server, handler: AdminHandler): void {
@@ -50,11 +56,19 @@ export function serveAdmin(server: Server, handler: AdminHandler): void {
     revokeToken: ({ request: { name }, metadata }, send) =>
       reply(handler.changeTokens({ type: 'revoke', name }, callerOf(metadata)), send),
     listTokens: ({ metadata }, send) => reply(handler.changeTokens({ type: 'list' }, callerOf(metadata)), send),
+    deployModule: ({ request, metadata }, send) =>
+      reply(handler.manageModules({ type: 'deploy', ...request }, callerOf(metadata)), send),
+    removeModule: ({ request, metadata }, send) =>
+      reply(handler.manageModules({ type: 'remove', ...request }, callerOf(metadata)), send),
+    getModule: ({ request, metadata }, send) =>
+      reply(handler.manageModules({ type: 'get', ...request }, callerOf(metadata)), send),
+    listModules: ({ metadata }, send) => reply(handler.manageModules({ type: 'list' }, callerOf(metadata)), send),
   } satisfies Partial<AdminServer>
   const methods = Object.entries(AdminService).map(([name, method]) => [name, short(method)])
-  // Only a restore has large requests.
-  const definition = { ...Object.fromEntries(methods), backup: backupMethod, restore: AdminService.restore }
-  server.addService(definition, { ...commands, backup: sendBackup(handler) })
+  // Only these methods have large requests.
+  const { restore, deployModule } = AdminService
+  const definition = { ...Object.fromEntries(methods), backup: backupMethod, restore, deployModule }
+  server.addService(definition, { ...commands, addTokenWithGrants: commands.addToken, backup: sendBackup(handler) })
 }
 
 /** Refuses the request and returns null if it makes no sense. */
@@ -88,7 +102,7 @@ function decodeRequest({ add, replaces, remove }: ChangeMembersRequest): MemberR
 /** Throws an Error with one sentence if the token cannot exist. */
 function decodeTokenRequest({ token, hash }: AddTokenRequest): TokenRequest {
   if (token === undefined || hash.length !== HASH_BYTES) throw new Error('The request has no token, or no hash of it.')
-  const { name, read, write, admin, expiresMs } = token
+  const { name, read, write, call, admin, expiresMs } = token
   if (!NAME.test(name)) {
     throw new Error('The name of a token has 1 to 64 letters, digits and characters of ".@:+-_".')
   }
@@ -96,6 +110,9 @@ function decodeTokenRequest({ token, hash }: AddTokenRequest): TokenRequest {
     if (prefixes.length > PREFIXES_MAX) throw new Error(`A token has at most ${PREFIXES_MAX} prefixes of each kind.`)
     for (const prefix of prefixes) checkPrefix(prefix)
   }
+  if (call.length > GRANTS_MAX) throw new Error(`A token can have at most ${GRANTS_MAX} call grants.`)
+  if (!call.every(isGrant))
+    throw new Error('A call grant has the form MODULE.PROGRAM or MODULE.*, such as bank.transfer.')
   return {
     type: 'add',
     token: {
@@ -103,6 +120,7 @@ function decodeTokenRequest({ token, hash }: AddTokenRequest): TokenRequest {
       hash: Buffer.from(hash).toString('base64url'),
       read,
       write,
+      call,
       isAdmin: admin,
       expiresMs: expiresMs === 0 ? null : expiresMs,
     },
@@ -129,15 +147,23 @@ export class NotAllowed extends Error {}
 export async function tokensResponse(leader: string, response: Response): Promise<TokensResponse> {
   if (response.type === 'failed' && response.code === 'not_allowed') throw new NotAllowed(response.message)
   const all = response.type === 'committed' ? Tokens.decode(response.value).all : []
-  const tokens = all.map(({ name, read, write, isAdmin, expiresMs, createdMs }) => ({
+  const tokens = all.map(({ name, read, write, call = [], isAdmin, expiresMs, createdMs }) => ({
     name,
     read: [...read],
     write: [...write],
+    call: [...call],
     admin: isAdmin,
     expiresMs: expiresMs ?? 0,
     createdMs,
   }))
   return { leader, ...refusalIn(response), tokens }
+}
+
+/** `response`: that of `manageModules` of the executor. Rejects with `NotAllowed`. */
+export async function modulesResponse(leader: string, response: Response): Promise<ModulesResponse> {
+  if (response.type === 'failed' && response.code === 'not_allowed') throw new NotAllowed(response.message)
+  const encoded = response.type === 'committed' && Array.isArray(response.value) ? response.value : []
+  return { leader, ...refusalIn(response), modules: encoded.map(decodeModule) }
 }
 
 function refusalIn(response: Response): { readonly why: string; readonly temporary: boolean } {

@@ -1,4 +1,5 @@
 import type { ParseOutcome } from '../../lang/index.ts'
+import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import type { Caller, Holder } from '../access/index.ts'
 import {
   type Backing,
@@ -152,6 +153,7 @@ export class Engine {
         servedMs: () => this.time.servedMs,
         workClock: host.workClock,
         keepAlive: () => this.#keepAlive.check(),
+        logRedacted: (failure) => options.log.warn(failure, 'a stored program failed'),
         uuid: () => host.uuid(),
         parse: (job) => host.parse(job, (outcome) => this.#parsed(outcome)),
       },
@@ -298,6 +300,13 @@ export class Engine {
   changeTokens(request: TokenRequest, caller: Caller, respond: Respond): void {
     this.#wake()
     this.#guarded(() => this.#executor.changeTokens(request, caller, respond, this.#host.nowMs()))
+    this.#proposing.proposeSoon()
+  }
+
+  /** See `Executor.manageModules`. `respond` is called once, possibly before this call returns. */
+  manageModules(request: ModuleRequest, caller: Caller | undefined, respond: Respond): void {
+    this.#wake()
+    this.#guarded(() => this.#executor.manageModules(request, caller, respond, this.#host.nowMs()))
     this.#proposing.proposeSoon()
   }
 

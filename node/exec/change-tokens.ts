@@ -1,4 +1,5 @@
 import { ACCESS_KEY, type Caller, isValid, type Token, Tokens } from '../access/index.ts'
+import { GRANTS_KEY } from '../codec/modules.ts'
 import { refusalOfAdministration } from './access.ts'
 import { FEATURES, refusalOfFeature } from './features.ts'
 import type { ChangeContext } from './host.ts'
@@ -39,9 +40,12 @@ export function changeTokens(
   const changed = request.type === 'add' ? added(term, request.token, context) : revoked(all, request.name, context)
   if ('code' in changed) return answer(changed)
   if (changed === all) return answer(listed(tokens, layers.revision))
+  const addsGrants = request.type === 'add' && (request.token.call ?? []).length > 0
+  const unsupported = addsGrants ? refusalOfFeature(FEATURES.modules, layers.view, context.memberBelow) : null
+  if (unsupported !== null) return answer(unsupported)
   const next = new Tokens(changed)
   const value = next.encode()
-  const bytes = entryBytes(ACCESS_KEY, value)
+  const bytes = entryBytes(ACCESS_KEY, value) + (addsGrants ? entryBytes(GRANTS_KEY, true) : 0)
   if (bytes > TOKENS_BYTES_MAX) return answer(failed('limit_exceeded', 'There are too many tokens; revoke some first.'))
   const { building } = layers
   if (building.bytes + bytes > context.batchBytesMax) {
@@ -52,6 +56,7 @@ export function changeTokens(
   building.bytes += bytes
   building.count += 1
   layers.put(ACCESS_KEY, { revision: building.revision, version, value })
+  if (addsGrants) layers.put(GRANTS_KEY, { revision: building.revision, version: 0, value: true })
   term.tokens = next
   building.answers.push({ respond, response: listed(next, building.revision) })
 }

@@ -6,16 +6,26 @@ import { admission } from './access.ts'
 import { mayDeferDeletes, mayTrack, refusalOfEntries } from './features.ts'
 import type { ExecutionContext } from './host.ts'
 import { type Layers, resultBytes, sessionBytes } from './layers.ts'
+import type { NamedCall } from './named-call.ts'
 import type { ExecutorOptions } from './options.ts'
 import { ownSession } from './own-session.ts'
 import { marked, stoppingAt } from './owner-deletion.ts'
-import type { Work } from './queue.ts'
+import { isRead, type Work } from './queue.ts'
 import { isAnsweredByRecord } from './recorded.ts'
+import { redact } from './redaction.ts'
 import { overloaded } from './refusals.ts'
-import { type Failure, failed, type ProgramCall, type Request, type Respond, type Result } from './requests.ts'
+import {
+  type Failure,
+  failed,
+  type ProgramCall,
+  programCall,
+  type Request,
+  type Respond,
+  type Result,
+} from './requests.ts'
 import { refusalByRestore } from './restore.ts'
 import { type EncodedResult, encodeResult } from './results.ts'
-import { ended, failureOf, type Ran, responseBytes, run } from './run.ts'
+import { argumentFailure, ended, failureOf, type Ran, responseBytes, run } from './run.ts'
 import { heldBy, lookUp, recordResult } from './sessions.ts'
 import { ENTRY_FIELDS_BYTES, entryBytes } from './size.ts'
 import type { Term } from './term.ts'
@@ -24,10 +34,10 @@ import { hasEnded, NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded } from './u
 /**
  * Executes a request on top of the term's layers. Its response waits for the events that make it certain. Returns false
  * if the request does not fit into the batch being built; then nothing has happened, and it must be executed again for
- * the next batch. Throws `Interrupted`, also without any effect, if it must be executed again later.
+ * the next batch. Throws `Interrupted` or `NotParsed`, also without any effect, if it must be executed again later.
  */
 export function execute(term: Term, work: Work, nowMs: number, context: ExecutionContext): boolean {
-  const { request, program } = work
+  const { request, named } = work
   const { kind } = request
   if (request.deadlineMs < nowMs) {
     context.answer(work.respond, failed('timeout', 'the deadline passed before the request was executed'))
@@ -35,8 +45,8 @@ export function execute(term: Term, work: Work, nowMs: number, context: Executio
   }
   const guard = guardOf(term, request, context)
   if (guard !== undefined && 'code' in guard) return isRefused(refusalOfCopy(term, request, guard), term, work.respond)
-  const respond = guard === undefined ? work.respond : withReadable(work.respond, guard)
-  const mayRecord = guard?.canWrite !== false
+  const respond = guard === undefined || named !== undefined ? work.respond : withReadable(work.respond, guard)
+  const mayRecord = guard?.mayRecord !== false
   switch (kind.type) {
     case 'open':
       return mayRecord ? open(term, request, respond, context) : openUnrecorded(term, respond)
@@ -44,13 +54,10 @@ export function execute(term: Term, work: Work, nowMs: number, context: Executio
       if (!mayRecord) return outcomeUnrecorded(term, request, kind.number, respond, context)
       return outcome(term, request, kind.number, respond, context)
     case 'program': {
-      if (program === null) throw new Error('a program was not compiled before its execution')
-      const programGuard = (kind.managesLeases === true ? guard?.forLeases : undefined) ?? guard
-      if (program.canWrite && mayRecord) {
-        return write(term, request, kind, program, programGuard, respond, context)
-      }
-      if (program.canWrite && hasEnded(term, request, respond, context)) return true
-      return read(term, request, kind, program, programGuard, respond, context)
+      const canWrite = !isRead(work)
+      if (canWrite && mayRecord) return write(term, work, kind, guard, respond, context)
+      if (canWrite && hasEnded(term, request, respond, context)) return true
+      return read(term, work, kind, guard, respond, context)
     }
     default:
       return kind satisfies never
@@ -105,22 +112,23 @@ function outcome(term: Term, request: Request, number: number, respond: Respond,
 
 function write(
   term: Term,
-  request: Request,
+  work: Work,
   call: ProgramCall,
-  program: Program,
-  guard: Guard | undefined,
+  guard: TokenGuard | undefined,
   respond: Respond,
   context: ExecutionContext,
 ): boolean {
+  const { request, program, named } = work
   const { session, number } = request
   if (isAnsweredByRecord(term, session, number, respond, context)) return true
   if (isRefused(refusalByRestore(term), term, respond)) return true
-  const ran = runCall(term, request, call, program, guard, context)
-  if (program.usesExpiry) {
+  const ran = runWork(term, work, call, guard, context)
+  if (named !== undefined || program?.usesExpiry) {
     const refusal = refusalOfEntries(ran.writes.values(), term.layers.view, context.memberBelow)
     if (isRefused(refusal, term, respond)) return true
   }
-  if (context.shortage !== null && grows(ran.writes, keptBytes(ran, context), term.layers, guard)) {
+  const keyGuard = named === undefined ? guard : undefined
+  if (context.shortage !== null && grows(ran.writes, keptBytes(ran, context), term.layers, keyGuard)) {
     return refuse(term, request, context.shortage, respond, context)
   }
   return record(term, request, number, withMarks(ran, term.layers, context.options), respond, context)
@@ -144,18 +152,17 @@ function withMarks(ran: Ran, layers: Layers, { batchBytesMax }: ExecutorOptions)
 
 function read(
   term: Term,
-  request: Request,
+  work: Work,
   call: ProgramCall,
-  program: Program,
-  guard: Guard | undefined,
+  guard: TokenGuard | undefined,
   respond: Respond,
   context: ExecutionContext,
 ): boolean {
   if (isRefused(refusalByRestore(term), term, respond)) return true
   const { layers, established } = term
-  const { backing } = request
+  const { backing } = work.request
   layers.beginRead()
-  const { result } = runCall(term, request, call, program, guard, context)
+  const { result } = runWork(term, work, call, guard, context)
   // Before the term is established, a decree that an earlier leader proposed may be missing. And with a fast disk, all callers of a slot
   // should go on together, because their next requests then share messages and a slot again.
   const awaited = established && context.isStorageSlow() ? layers.seen : layers.unsettled
@@ -188,6 +195,54 @@ function refuse(term: Term, request: Request, why: string, respond: Respond, con
   }
   term.reads.add(respond, overloaded(why, ROOM_MS), term.layers.unsettled)
   return true
+}
+
+function runWork(
+  term: Term,
+  work: Work,
+  call: ProgramCall,
+  guard: TokenGuard | undefined,
+  context: ExecutionContext,
+): Ran {
+  const { request, program, named } = work
+  if (named !== undefined) return runStored(term, work, named, call, guard, context)
+  if (program === null) throw new Error('a program was not compiled before its execution')
+  const programGuard = (call.managesLeases === true ? guard?.forLeases : undefined) ?? guard
+  return runCall(term, request, call, program, programGuard, context)
+}
+
+/**
+ * Runs the current version of a stored program, with the rights to all keys. The grant is checked first, so that a caller without
+ * one cannot find out which programs exist. All failures depend on the state, so they are recorded like other results.
+ */
+function runStored(
+  term: Term,
+  work: Work,
+  named: NamedCall,
+  call: ProgramCall,
+  guard: TokenGuard | undefined,
+  context: ExecutionContext,
+): Ran {
+  const { name } = named
+  if (guard?.mayCall(name) === false) return ended(failed('not_allowed', `the access token may not call ${name}`))
+  const program = context.stored.current(term, named, work.program)
+  if (program === null) return ended(failed('unknown_program', `the program ${name} is not deployed`))
+  if ('code' in program) return ended(guard === undefined ? program : redact(program, name, context))
+  if (named.isReadOnly && program.canWrite) {
+    return ended(failed('protocol_error', `${name} can write, so it cannot be called as read-only`))
+  }
+  const ran = runCall(
+    term,
+    work.request,
+    programCall(call.text, call.parameters, true, false),
+    program,
+    undefined,
+    context,
+  )
+  if (guard === undefined) return ran
+  const invalid = ran.result.type === 'failed' ? argumentFailure(program, call.parameters) : null
+  const result = invalid === null ? redact(ran.result, name, context) : failed(invalid.code, invalid.message)
+  return result === ran.result ? ran : { ...ran, result }
 }
 
 /** Runs a program with the time and random values that it may use. The decree gets a time that is not before any `now()` in it. */
@@ -252,7 +307,7 @@ function record(
   if (building.bytes + bytes > options.batchBytesMax) {
     if (building.count > 0) return false
     // Alone in its batch, and still too large: it can never be proposed.
-    ending = encodeOrFail(ended(tooLarge(bytes, options.batchBytesMax)), bytesMax)
+    ending = encodeOrFail(ended(tooLarge(options.batchBytesMax)), bytesMax)
     bytes = around + resultBytes(ending.kept)
   }
   const { result, writes, whole, kept } = ending
@@ -302,11 +357,9 @@ function keptBytes(ran: Ran, { options }: ExecutionContext): number {
   return encodeOrFail(ran, options.resultBytesMax).kept.byteLength
 }
 
-function tooLarge(bytes: number, bytesMax: number): Ran['result'] {
-  return failed(
-    'limit_exceeded',
-    `a transaction of about ${bytes} bytes does not fit into a decree (${bytesMax} bytes)`,
-  )
+/** The message omits the transaction's size, which may depend on data that the caller is not allowed to read. */
+function tooLarge(bytesMax: number): Ran['result'] {
+  return failed('limit_exceeded', `the transaction does not fit into a decree (${bytesMax} bytes)`)
 }
 
 /** While a transaction's writes are added to the batch, the leader shows that it is alive after this many keys. */

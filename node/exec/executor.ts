@@ -1,6 +1,7 @@
 import { type CacheStats, type ParseOutcome, ProgramCache } from '../../lang/index.ts'
 import { TimeBudget } from '../../proto/util/time-budget.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
+import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import type { Caller } from '../access/index.ts'
 import type { ReadView } from '../store/index.ts'
 import { changeTokens } from './change-tokens.ts'
@@ -11,6 +12,7 @@ import { Expiry } from './expiry.ts'
 import { Interrupted } from './heads.ts'
 import type { Batch, ChangeContext, ExecutionContext, ExecutorHost } from './host.ts'
 import type { HeldResponse } from './layers.ts'
+import { manageModules } from './manage-modules.ts'
 import { DEFAULT_EXECUTOR_OPTIONS, type ExecutorOptions } from './options.ts'
 import { inOwnSession } from './own-session.ts'
 import { OwnerBeingDeleted } from './owner-deletion.ts'
@@ -24,6 +26,7 @@ import { type RestorePiece, restorePiece, undoRestore } from './restore.ts'
 import { isUnderWay } from './restore-record.ts'
 import { WaitingRoom } from './room.ts'
 import { requestBytes } from './run.ts'
+import { NotParsed, StoredPrograms } from './stored-programs.ts'
 import { Term } from './term.ts'
 
 type Mode =
@@ -87,6 +90,8 @@ export class Executor {
     })
     this.#context = {
       options: this.#options,
+      stored: new StoredPrograms(compiler, this.#options.programCacheBytes),
+      logRedacted: (failure) => host.logRedacted?.(failure),
       answer: (respond, response) => this.#answer({ respond, response }),
       answerRead: (respond, response) => {
         this.#answer({ respond, response })
@@ -184,6 +189,12 @@ export class Executor {
   changeTokens(request: TokenRequest, caller: Caller | undefined, respond: Respond, nowMs: number): void {
     const term = this.#termOrRedirect(respond, nowMs)
     if (term !== null) changeTokens(term, request, caller, respond, this.#changeContext(term))
+  }
+
+  /** Like `changeTokens`, for stored modules (see `manageModules`). */
+  manageModules(request: ModuleRequest, caller: Caller | undefined, respond: Respond, nowMs: number): void {
+    const term = this.#termOrRedirect(respond, nowMs)
+    if (term !== null) manageModules(term, request, caller, respond, this.#changeContext(term))
   }
 
   /**
@@ -393,8 +404,8 @@ export class Executor {
   #enqueue(work: Work, queue: WorkQueue): void {
     const bytes = requestBytes(work.request)
     if (!this.#room.enter(work.request.session, bytes)) return this.#refuse(work.respond)
-    const { request, respond, program } = work
-    queue.push({ request, respond, program, bytes, parsed: null })
+    const { request, respond, program, named } = work
+    queue.push({ request, respond, program, named, bytes, parsed: null })
   }
 
   #unblock(): void {
@@ -429,6 +440,10 @@ export class Executor {
       term.full = !execute(term, work, this.#nowMs, this.#context)
       return term.full ? this.#queue : null
     } catch (error) {
+      if (error instanceof NotParsed) {
+        this.#preparation.park(work, error.text, error.job)
+        return null
+      }
       if (!(error instanceof Interrupted)) throw error
       return error instanceof OwnerBeingDeleted ? this.#blocked : this.#queue
     }

@@ -7,7 +7,7 @@ import { type Failure, failed } from './requests.ts'
  * What this software knows. Nodes tell each other their levels. Raise it in the first version with a feature that older
  * software must not meet in a decree; an older node has a lower level.
  */
-export const LEVEL = 3
+export const LEVEL = 4
 
 /** Something that all members must know before the first decree uses it. */
 interface Feature {
@@ -26,6 +26,8 @@ export const FEATURES = {
   tokens: { level: 1, name: 'access tokens', isUsed: (view) => view.isSecured },
   /** Older software would lose the owner of an entry. */
   owners: { level: 2, name: 'keys that own others', isUsed: (view) => view.isTracked },
+  /** Older software cannot run stored programs, and would drop the grants to call them. */
+  modules: { level: 4, name: 'stored programs', isUsed: (view) => view.hasModules },
 } satisfies Record<string, Feature>
 
 /** Why the cluster cannot use a feature yet; null: it can. */

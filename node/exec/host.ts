@@ -4,7 +4,9 @@ import type { Caller } from '../access/index.ts'
 import type { Backing } from '../core/index.ts'
 import type { AccessRules } from './access.ts'
 import type { ExecutorOptions } from './options.ts'
+import type { RedactedFailure, RedactionContext } from './redaction.ts'
 import type { Respond, Response } from './requests.ts'
+import type { StoredPrograms } from './stored-programs.ts'
 
 /** A member whose software is older than a feature, or whose version is not known yet. */
 export interface LaggingMember {
@@ -40,6 +42,8 @@ export interface ExecutorHost {
   readonly workClock?: WorkClock | undefined
   /** Called every few milliseconds while a program runs, so that the node can show that it is alive. */
   keepAlive?(): void
+  /** Logs the details of a failure that its caller may not see. */
+  logRedacted?(failure: RedactedFailure): void
   /** A new UUID for each call. */
   uuid(): string
   /** Parses a shape outside this thread, and reports the result by `Executor.parsed`. It receives one job at a time. */
@@ -47,7 +51,8 @@ export interface ExecutorHost {
 }
 
 /** What the execution of a request needs apart from the term. */
-export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'> {
+export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, RedactionContext {
+  readonly stored: StoredPrograms
   readonly options: ExecutorOptions
   isBackedBy(backing: Backing): boolean
   isStorageSlow(): boolean
@@ -56,7 +61,6 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'> {
   answerRead(respond: Respond, response: Response): void
   /** The time for the decree being built, never before `lastMs`. */
   timeMs(lastMs: number): number
-  uuid(): string
   /** Why writes that need more storage are refused; null: they are accepted. */
   readonly shortage: string | null
   readonly memberBelow: MemberBelow
@@ -66,7 +70,7 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'> {
   ran(program: Program, cost: number): void
 }
 
-/** What a change of the access tokens or a restore needs apart from the term. */
+/** What a change of the access tokens or modules, or a restore, needs apart from the term. */
 export interface ChangeContext extends AccessRules {
   readonly batchBytesMax: number
   /** As in `ExecutionContext`. */

@@ -59,7 +59,7 @@ export class Layer implements Patch {
   isWatched = false
   /** Whether other nodes may learn before this one that the layer is chosen, and respond to callers. */
   isLearnedByAll = false
-  /** Whether it changes tokens or a restore, on which programs depend without reading them. */
+  /** Whether it changes tokens, modules or a restore, on which programs depend without reading them. */
   changesRules = false
   readonly replaced: ReplacedEntry[] = []
   isWhole = true

@@ -1,12 +1,10 @@
 import type { ParseJob } from '../../lang/index.ts'
 import { isOfKind } from '../codec/session-name.ts'
-import type { Request, Respond } from './requests.ts'
+import type { Work } from './queue.ts'
 import type { WaitingRoom } from './room.ts'
 
 /** A request whose program must be parsed first. */
-export interface Parked {
-  readonly request: Request
-  readonly respond: Respond
+export interface Parked extends Omit<Work, 'program'> {
   readonly text: string
   /** Approximate memory of the request. */
   readonly bytes: number

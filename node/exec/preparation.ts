@@ -1,5 +1,6 @@
 import type { CacheStats, ParseJob, ParseOutcome, Program } from '../../lang/index.ts'
 import type { Compiler } from './compiler.ts'
+import { parseNamedCall } from './named-call.ts'
 import { type Parked, ParkedWork } from './parking.ts'
 import type { WaitingWork, Work } from './queue.ts'
 import { refusalOf, UNPARSED } from './refusals.ts'
@@ -47,9 +48,11 @@ export class Preparation {
     const { kind } = request
     let program: Program | null = null
     if (kind.type === 'program') {
+      const named = parseNamedCall(kind.text)
+      if (named !== undefined) return this.#checked({ request, respond, program, named })
       const prepared = this.#compiler.prepare(kind.text)
       if ('code' in prepared) this.#host.answer(respond, prepared)
-      else if ('shape' in prepared) this.#park(request, respond, kind.text, prepared)
+      else if ('shape' in prepared) this.park({ request, respond }, kind.text, prepared)
       if ('code' in prepared || 'shape' in prepared) return null
       program = prepared
     }
@@ -58,9 +61,9 @@ export class Preparation {
 
   /** As `prepare`, for a request that has waited in the queue. */
   resume(waiting: WaitingWork, nowMs: number): Work | null {
-    const { request, respond, program, parsed } = waiting
+    const { request, respond, program, named, parsed } = waiting
     const { kind } = request
-    if (kind.type !== 'program' || (program !== null && parsed === null)) return waiting
+    if (kind.type !== 'program' || named !== undefined || (program !== null && parsed === null)) return waiting
     // After the deadline the program is not compiled; `execute` responds with a timeout.
     if (request.deadlineMs < nowMs) return waiting
     if (parsed === null) return this.prepare(request, respond)
@@ -86,9 +89,9 @@ export class Preparation {
     // wait.
     const first = this.#compiler.finish(text, job, outcome)
     const parsed = { job, outcome }
-    return waiting.map(({ request, respond, text: own, bytes }) => {
+    return waiting.map(({ request, respond, named, text: own, bytes }) => {
       const program = own === text && !('code' in first) ? first : null
-      return { request, respond, program, bytes, parsed }
+      return { request, respond, program, named, bytes, parsed }
     })
   }
 
@@ -103,10 +106,10 @@ export class Preparation {
   }
 
   /** Lets a request wait until the shape of its program is parsed. */
-  #park(request: Request, respond: Respond, text: string, job: ParseJob): void {
-    const bytes = requestBytes(request) + job.shape.length
+  park({ request, respond, named }: Omit<Work, 'program'>, text: string, job: ParseJob): void {
+    const bytes = requestBytes(request) + job.shape.length + (named === undefined ? 0 : text.length)
     if (!this.#room.enter(request.session, bytes)) return this.#host.refuse(respond)
-    this.#parked.park({ request, respond, text, bytes }, job)
+    this.#parked.park({ request, respond, named, text, bytes }, job)
     this.#parse()
   }
 
@@ -117,7 +120,7 @@ export class Preparation {
   }
 
   #checked(work: Work): Work | null {
-    const refusal = refusalOf(work.request, work.program)
+    const refusal = refusalOf(work)
     if (refusal === null) return withNotes(work)
     this.#host.answer(work.respond, refusal)
     return null
@@ -133,7 +136,7 @@ function withNotes(work: Work): Work {
     ...work,
     respond: (response, encoded) => {
       if (response.type === 'opened' || response.type === 'redirect') respond(response, encoded)
-      else respond({ ...response, notes })
+      else respond({ ...response, notes: [...notes, ...(response.notes ?? [])] })
     },
   }
 }

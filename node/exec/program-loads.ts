@@ -2,7 +2,7 @@ import { Lru, type Program, withoutLiterals } from '../../lang/index.ts'
 
 /** What the programs of one shape have cost this node since it began to count them. */
 export interface ProgramLoad {
-  /** On one line, with `?` in place of literals; cut if it is long. */
+  /** The program's name, or else its text on one line, with `?` in place of literals; cut if it is long. */
   readonly text: string
   readonly runs: number
   /** In the language's units. */
@@ -24,7 +24,7 @@ export class ProgramLoads {
       load.cost += cost
       return
     }
-    const text = withoutLiterals(program.text, LENGTH_MAX)
+    const text = program.name ?? withoutLiterals(program.text, LENGTH_MAX)
     this.#loads.add(program.shapeKey, { text, runs: 1, cost, id: ++this.#lastId }, BYTES_MIN + program.shapeKey.length)
   }
 

@@ -1,5 +1,6 @@
 import type { ParseJob, ParseOutcome, Program } from '../../lang/index.ts'
 import { Fifo } from '../shared/fifo.ts'
+import type { NamedCall } from './named-call.ts'
 import type { Request, Respond } from './requests.ts'
 import type { WaitingRoom } from './room.ts'
 
@@ -7,7 +8,15 @@ import type { WaitingRoom } from './room.ts'
 export interface Work {
   readonly request: Request
   readonly respond: Respond
+  /** For a call by name, this is null unless the call has waited for the parser. */
   readonly program: Program | null
+  /** Set if the request calls a stored program, which is looked up when the request is executed. */
+  readonly named?: NamedCall | undefined
+}
+
+/** Whether the request cannot write in any state. */
+export function isRead({ program, named }: Work): boolean {
+  return named?.isReadOnly ?? program?.canWrite === false
 }
 
 /** The result of parsing a program outside this thread. */

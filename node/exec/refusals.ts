@@ -1,6 +1,5 @@
-import type { Program } from '../../lang/index.ts'
 import { isOfKind } from '../codec/session-name.ts'
-import type { WorkQueue } from './queue.ts'
+import { isRead, type Work, type WorkQueue } from './queue.ts'
 import { type Failure, failed, type Request } from './requests.ts'
 import { parameterFailure } from './run.ts'
 import type { Term } from './term.ts'
@@ -13,10 +12,12 @@ export interface Leader {
 }
 
 /** Why a request must be refused in any state; null if it may be executed. */
-export function refusalOf({ session, number, kind }: Request, program: Program | null): Failure | null {
+export function refusalOf(work: Work): Failure | null {
+  const { request, program } = work
+  const { session, number, kind } = request
   const failure = kind.type === 'program' && program !== null ? parameterFailure(program, kind.parameters) : null
   const hasSession = session !== '' && !isOfKind('reads', session)
-  if (failure !== null || hasSession || kind.type === 'open' || program?.canWrite === false) return failure
+  if (failure !== null || hasSession || kind.type === 'open' || isRead(work)) return failure
   return failed('protocol_error', `Request ${number} names no session; open one first.`)
 }
 

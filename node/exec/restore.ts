@@ -1,6 +1,8 @@
 import { keyProblem } from '../../lang/keys.ts'
+import { isModuleKey } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY, Tokens } from '../access/index.ts'
 import { readUntrusted } from '../codec/encoded-value.ts'
+import { GRANTS_KEY, isValidModuleEntry, keysOfModule, SUMMARY_PREFIX } from '../codec/modules.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { decodePatch, type Patch } from '../store/index.ts'
@@ -51,7 +53,7 @@ const RESTORED_MS = 1_000
  * of the backup are restored by then, the first ones in key order. The next piece must begin there. A piece that begins
  * elsewhere changes nothing, so each entry is written once, whoever sends the pieces and however often.
  *
- * The first piece is accepted only if there are no entries.
+ * The first piece is accepted only if there are no entries and no modules.
  */
 export function restorePiece(term: Term, piece: RestorePiece, respond: Respond, limits: Limits): void {
   const { layers, restore: latest } = term
@@ -68,19 +70,22 @@ export function restorePiece(term: Term, piece: RestorePiece, respond: Respond, 
     // The response to the last piece may have been lost. And a command that is repeated sends all pieces again: it learns
     // whether all entries are there.
     if (isDone && isInPlace(patch, layers)) return answer(restoredTo(from + patch.entries.size, layers.revision))
-    if (!hasNoEntries(layers)) return answer(isDone ? RESTORED : OCCUPIED)
+    if (hasEntries(layers, '')) return answer(isDone ? RESTORED : OCCUPIED)
+    if (hasEntries(layers, SUMMARY_PREFIX)) return answer(HAS_MODULES)
     if (from > 0) return answer(isDone ? restoredTo(entries, layers.revision) : UNDONE)
   }
   if (limits.shortage !== null) return answer(overloaded(limits.shortage, RESTORED_MS))
   const written = [...patch.entries.keys()].find(
-    (key) => key !== ACCESS_KEY && (layers.get(key)?.value ?? null) !== null,
+    (key) => !isAboutTokens(key) && (layers.get(key)?.value ?? null) !== null,
   )
   // A leader with older software runs programs during a restore.
   if (written !== undefined) return answer(invalid(`a program has written ${JSON.stringify(written)} meanwhile`))
   const isLast = from + patch.entries.size === entries
   let bytes = RECORD_BYTES + (isLast ? restoredTokensBytes(layers, patch) : 0)
   for (const [key, { value, owner }] of patch.entries) bytes += entryBytes(key, value, owner)
+  const hasModules = [...patch.entries.keys()].some(isModuleKey)
   const refusal =
+    (hasModules ? refusalOfFeature(FEATURES.modules, layers.view, limits.memberBelow) : null) ??
     refusalOfEntries(patch.entries.values(), layers.view, limits.memberBelow) ??
     (patch.entries.has(ACCESS_KEY) ? refusalOfFeature(FEATURES.tokens, layers.view, limits.memberBelow) : null)
   if (refusal !== null) return answer(refusal)
@@ -122,7 +127,7 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
   }
   const keys: string[] = []
   let bytes = RECORD_BYTES
-  for (const [key] of layers.scan('', '')) {
+  for (const key of restoredKeys(layers)) {
     bytes += entryBytes(key, null)
     if (keys.push(key) >= UNDONE_AT_ONCE) break
   }
@@ -137,6 +142,12 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
   const restored = keys.length < UNDONE_AT_ONCE ? 0 : Math.max(0, latest.restored - keys.length)
   term.restore = recordRestore(building, latest, { ...latest, restored, undoing: true })
   building.answers.push({ respond, response: restoredTo(restored, building.revision) })
+}
+
+/** The keys of all modules come first, and fit into one step of `undoRestore`. */
+function* restoredKeys(layers: Layers): Iterable<string> {
+  for (const [key] of layers.scan(SUMMARY_PREFIX, '')) yield* keysOfModule(key.slice(SUMMARY_PREFIX.length))
+  for (const [key] of layers.scan('', '')) yield key
 }
 
 /** Why programs are refused while a backup is being restored; null: they are not. */
@@ -160,6 +171,10 @@ const OCCUPIED = failed(
   'invalid_argument',
   'The cluster has entries. A backup can only be restored into a cluster without entries, such as a new one. To bring back deleted entries here, name the prefix of their keys.',
 )
+const HAS_MODULES = failed(
+  'invalid_argument',
+  'The cluster has modules. A backup can only be restored into a cluster without entries and modules, so remove them first.',
+)
 const RESTORED = failed(
   'invalid_argument',
   'This backup was restored here before, and the cluster has entries. Nothing was changed. To restore it again, use a cluster without entries.',
@@ -172,15 +187,20 @@ function restoredTo(restored: number, revision: number): Response {
   return { type: 'committed', revision, reads: new Map(), value: BigInt(restored), complete: true }
 }
 
-function hasNoEntries(layers: Layers): boolean {
-  for (const _ of layers.scan('', '')) return false
-  return true
+function hasEntries(layers: Layers, prefix: string): boolean {
+  for (const _ of layers.scan(prefix, '')) return true
+  return false
+}
+
+/** A cluster may have these entries before a restore. */
+function isAboutTokens(key: string): boolean {
+  return key === ACCESS_KEY || key === GRANTS_KEY
 }
 
 /** Whether the cluster has all entries of the piece unchanged. */
 function isInPlace({ entries }: Patch, layers: Layers): boolean {
   if (entries.size === 0) return false
-  return [...entries].every(([key, { revision }]) => key === ACCESS_KEY || layers.get(key)?.revision === revision)
+  return [...entries].every(([key, { revision }]) => isAboutTokens(key) || layers.get(key)?.revision === revision)
 }
 
 /**
@@ -205,7 +225,8 @@ function decoded({ entries, from, patch: bytes }: RestorePiece): Patch | Failure
   if (size > missing || (size === 0 && missing > 0)) return invalid(`there are ${size}, and ${missing} are missing`)
   for (const [key, { value, revision }] of patch.entries) {
     const name = JSON.stringify(key)
-    const problem = key === ACCESS_KEY ? undefined : keyProblem(key)
+    if (isModuleKey(key) && !isValidModuleEntry(key, value)) return invalid(`${name} does not contain a module`)
+    const problem = key === ACCESS_KEY || isModuleKey(key) ? undefined : keyProblem(key)
     if (problem !== undefined) return invalid(`the key ${name} ${problem}`)
     if (value === null) return invalid(`${name} has no value`)
     if (revision > patch.revision) return invalid(`the revision of ${name} is above that of the backup`)

@@ -14,13 +14,22 @@ export interface EncodedResult {
 /**
  * Encodes a result. If the encoding is longer than `bytesMax`, at least 256 bytes, the kept version lacks the values.
  * For a committed result it has the revision and `complete: false`; for an aborted one, only the fact that it was
- * aborted; for a failure, the beginning of its message.
+ * aborted; for a failure, the beginning of its message. Notes are never kept.
  *
  * Throws an Error on a value that cannot be encoded.
  */
 export function encodeResult(result: Result, bytesMax: number): EncodedResult {
   const whole = encodeWhole(result)
-  return { whole, kept: whole.byteLength <= bytesMax ? whole : encodeWhole(withoutValues(result, bytesMax)) }
+  const recorded = withoutNotes(result)
+  const kept = recorded === result ? whole : encodeWhole(recorded)
+  return { whole, kept: kept.byteLength <= bytesMax ? kept : encodeWhole(withoutValues(recorded, bytesMax)) }
+}
+
+/** Returns the same object if the result has no notes. */
+export function withoutNotes(result: Result): Result {
+  if (result.notes === undefined) return result
+  const { notes: _, ...rest } = result
+  return rest
 }
 
 /** Whether a kept result is certainly the full one. False if it might be shortened. */

@@ -4,6 +4,7 @@ import {
   type Program,
   type ProgramView,
   type RunOptions,
+  type RunResult,
   type Value,
   valueBytes,
   type Written,
@@ -46,18 +47,22 @@ export function run(
     if (valueBytes(ran.value) === Number.POSITIVE_INFINITY) return ended(tooDeep('the value given back'))
     const value = toEncoded(ran.value)
     const reads = mapValues(ran.reads, toEncoded)
-    if (ran.status === 'aborted') return ended({ type: 'aborted', value, reads })
+    if (ran.status === 'aborted') return ended(noted({ type: 'aborted', value, reads }, ran))
     const writes = mapValues(ran.writes, encodeWritten)
     let bytes = 0
     for (const [key, written] of writes) bytes += entryBytes(key, written.value, written.owner)
     const revision = writes.size > 0 ? view.revision + 1 : view.revision
-    const result = { type: 'committed', revision, reads, value, complete: true } as const
+    const result = noted({ type: 'committed', revision, reads, value, complete: true }, ran)
     return { result, writes, bytes, deferred: ran.deferred }
   } catch (error) {
     // A failure of the store is not a result of the program: a node that cannot read its data must end.
     if (error instanceof StoreError || error instanceof Interrupted) throw error
     return ended(failureOf(error))
   }
+}
+
+function noted(result: Result, { notes }: RunResult): Result {
+  return notes === undefined ? result : { ...result, notes }
 }
 
 function encodeWritten(written: Written): Written {
@@ -84,6 +89,16 @@ function mapValues<T>(map: ReadonlyMap<string, T>, change: (value: T) => T): Rea
 export function parameterFailure(program: Program, given: ReadonlyMap<string, Value>): Failure | null {
   try {
     program.checkNames(given)
+    return null
+  } catch (error) {
+    return failureOf(error)
+  }
+}
+
+/** Reports arguments that do not match the signature of a stored program. The failure reveals only the signature. */
+export function argumentFailure(program: Program, given: ReadonlyMap<string, Value>): Failure | null {
+  try {
+    program.checkArguments(given)
     return null
   } catch (error) {
     return failureOf(error)

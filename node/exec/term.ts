@@ -8,6 +8,7 @@ import { type HeldResponse, Layers } from './layers.ts'
 import { Pace } from './pace.ts'
 import { WaitingReads } from './reads.ts'
 import { latestRestore, type Restore } from './restore-record.ts'
+import type { Deployment } from './stored-programs.ts'
 
 type Waiting = Pick<HeldResponse, 'respond'>
 
@@ -32,6 +33,8 @@ export class Term {
   restore: Restore | null
   /** The access tokens; null: there are none, and everybody may do everything. */
   tokens: Tokens | null
+  /** The current versions of the modules that were called in this term, by name. */
+  readonly modules = new Map<string, Deployment>()
   readonly pace: Pace
   readonly keyExpiry = new KeyExpiry()
 

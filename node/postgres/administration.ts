@@ -1,8 +1,10 @@
+import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import { ACCESS_KEY, type Caller, Tokens } from '../access/index.ts'
 import {
   changeTokens,
   DEFAULT_EXECUTOR_OPTIONS,
   failed,
+  manageModules,
   RESTORED_ACCESS_KEY,
   type Respond,
   type RestorePiece,
@@ -17,7 +19,7 @@ import type { Connection } from './connection.ts'
 import { memberBelow } from './fetched-view.ts'
 import { entryOf, toBytes } from './rows.ts'
 
-/** How long a change of the tokens may take, ms. */
+/** How long a change of the tokens or modules may take, ms. */
 const CHANGE_MS = 5_000
 
 /** The access tokens as they are now; null: there are none. */
@@ -35,6 +37,16 @@ export function tokensTask(request: TokenRequest, caller: Caller, respond: Respo
     change: (term) => changeTokens(term, request, caller, respond, contextOf(term)),
     deadlineMs: performance.now() + CHANGE_MS,
     failed: (why) => respond(failed('internal', `The database: ${why}.`, 'unknown')),
+  }
+}
+
+/** Lists, returns or changes stored modules, as `manageModules` of the executor does. */
+export function modulesTask(request: ModuleRequest, caller: Caller | undefined, respond: Respond): Task {
+  return {
+    keys: [],
+    change: (term) => manageModules(term, request, caller, respond, contextOf(term)),
+    deadlineMs: performance.now() + CHANGE_MS,
+    failed: (why) => respond(failed('overloaded', `The database: ${why}.`, 'unknown')),
   }
 }
 

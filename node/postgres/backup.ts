@@ -6,6 +6,7 @@ import { behindAll } from '../shared/sorted-keys.ts'
 import type { Row } from './connection.ts'
 import type { Connector } from './connector.ts'
 import { endsRange, toBytes, toName, writeState } from './rows.ts'
+import { MODULES_FORMAT } from './statements.ts'
 
 /** Rows of one piece. */
 const ROWS_MAX = 1_000
@@ -26,6 +27,7 @@ export async function* readBackup(connector: Connector): AsyncGenerator<Uint8Arr
     for (const statement of statements.beginBackup) await connection.run(statement)
     const [found] = await connection.run({ text: statements.contents, query_timeout: COUNT_MS_MAX })
     const tokens = await connection.run(statements.entries, [[toBytes(ACCESS_KEY)]])
+    const [meta] = await connection.run(statements.meta)
     const state = {
       cluster: connector.store,
       slot: SLOT,
@@ -35,6 +37,7 @@ export async function* readBackup(connector: Connector): AsyncGenerator<Uint8Arr
       expires: Number(found?.expiring) > 0,
       tokens: tokens.some(({ value }) => value !== null),
       tracked: false,
+      modules: Number(meta?.format) >= MODULES_FORMAT,
     }
     yield encoded(BackupPiece, { state, entries: [] })
     for (let from: Buffer | null = Buffer.alloc(0); from !== null; ) {

@@ -1,5 +1,7 @@
 import { createRequire } from 'node:module'
 import { expect, it } from 'vitest'
+import { ProgramCache } from '../../lang/index.ts'
+import { Compiler, StoredPrograms } from '../exec/index.ts'
 import { type Task, transact } from './batch.ts'
 import type { Connection } from './connection.ts'
 import { REVISIONS, type Statement, statementsFor } from './statements.ts'
@@ -32,7 +34,15 @@ it('sends the keys, entries and sessions of a large batch in messages that Cockr
       for (const id of sessions) layers.building.sessions.set(id, { dropped: false, acked: 1, results, bytes: 0 })
     },
   }
-  await transact(connection, [], [task], { mayWrite: true, inTurn: false, ended: 0, nowMs: 0, committing: succeed })
+  const calls = { stored: new StoredPrograms(new Compiler(new ProgramCache(0)), 0), logRedacted: succeed }
+  await transact(connection, [], [task], {
+    ...calls,
+    mayWrite: true,
+    inTurn: false,
+    ended: 0,
+    nowMs: 0,
+    committing: succeed,
+  })
 
   const sizes = sent.map(({ values }) => values.reduce<number>((sum, value) => sum + prepareValue(value).length, 0))
   expect(Math.max(...sizes)).toBeLessThan(MESSAGE_BYTES_MAX)

@@ -1,7 +1,9 @@
-import type { ScanRange } from '../../lang/index.ts'
+import type { Program, ScanRange } from '../../lang/index.ts'
 import { endOfScan } from '../../lang/keys.ts'
 import { TimeBudget } from '../../proto/util/time-budget.ts'
+import { isModuleKey } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY, type Tokens } from '../access/index.ts'
+import { SUMMARY_PREFIX } from '../codec/modules.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import {
   DEFAULT_EXECUTOR_OPTIONS,
@@ -9,9 +11,12 @@ import {
   entryBytes,
   execute,
   type HeldResponse,
+  isRead,
   isUnderWay,
+  NotParsed,
   type Respond,
   type Response,
+  type StoredPrograms,
   Term,
   type Work,
 } from '../exec/index.ts'
@@ -29,6 +34,8 @@ export interface BatchResult {
   readonly answers: readonly HeldResponse[]
   /** Requests that did not fit, and had no effect. */
   readonly left: readonly Work[]
+  /** Calls that had no effect, because their stored programs must be parsed first. */
+  readonly unparsed: ReadonlyMap<Work, NotParsed>
   readonly tokens: Tokens | null
   readonly hasWritten: boolean
 }
@@ -47,7 +54,7 @@ export interface Task {
   failed(why: string): void
 }
 
-export interface BatchOptions {
+export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logRedacted'> {
   readonly mayWrite: boolean
   /** Whether it waits until no other batch that waits for its turn is running. */
   readonly inTurn: boolean
@@ -97,7 +104,7 @@ export async function transact(
   tasks: readonly Task[],
   options: BatchOptions,
 ): Promise<BatchResult> {
-  const wanted = firstWanted(works, tasks)
+  const wanted = firstWanted(works, tasks, options.stored)
   if (options.mayWrite) return new Batch(connection, options, false).run(works, tasks, wanted)
   try {
     return await new Batch(connection, options, true).run(works, tasks, wanted)
@@ -124,6 +131,7 @@ class Batch {
   readonly #view = new FetchedView()
   /** Responses that would not wait for a decree. */
   readonly #certain: HeldResponse[] = []
+  readonly #unparsed = new Map<Work, NotParsed>()
   readonly #ids = new Ids()
   /** The session of a restore that is under way. */
   #restoring: unknown = null
@@ -144,7 +152,13 @@ class Batch {
     const left = await this.#execute(term, works, tasks)
     if (!this.#isAtOnce) await this.#end(term)
     const answers = [...term.layers.building.answers, ...term.reads.takeAll(), ...this.#certain]
-    return { answers, left, tokens: term.tokens, hasWritten: term.layers.building.entries.size > 0 }
+    return {
+      answers,
+      left,
+      unparsed: this.#unparsed,
+      tokens: term.tokens,
+      hasWritten: term.layers.building.entries.size > 0,
+    }
   }
 
   /**
@@ -153,7 +167,7 @@ class Batch {
    */
   #marking(work: Work): Work {
     const revision = this.#seenAtLeast
-    if (revision === undefined || work.program?.canWrite !== false) return work
+    if (revision === undefined || !isRead(work)) return work
     const respond: Respond = (response, encoded) =>
       response.type === 'committed'
         ? work.respond({ ...response, revision, inexact: true })
@@ -179,15 +193,17 @@ class Batch {
         try {
           if (budget.isSpent || !execute(term, this.#marking(work), this.#options.nowMs, context)) left.push(work)
         } catch (error) {
-          if (!(error instanceof NotFetched)) throw error
-          this.#explore(term, work)
-          unready.push(work)
+          if (error instanceof NotParsed) this.#unparsed.set(work, error)
+          else if (error instanceof NotFetched) {
+            this.#explore(term, work)
+            unready.push(work)
+          } else throw error
         }
         budget.charge()
       }
       if (unready.length === 0) break
       const wanted = this.#view.takeWanted()
-      if (this.#isAtOnce) throw new NeedsMore(wanted.with(firstWanted(works, tasks)))
+      if (this.#isAtOnce) throw new NeedsMore(wanted.with(firstWanted(works, tasks, this.#options.stored)))
       waiting = unready
       await this.#fetch(wanted)
     }
@@ -207,7 +223,8 @@ class Batch {
   }
 
   #explore({ layers }: Term, work: Work): void {
-    const { program, request } = work
+    const { request } = work
+    const program = expectedProgram(work, this.#options.stored)
     if (program === null || request.kind.type !== 'program') return
     this.#ids.begin(work)
     const options = { nowMs: this.#view.timeMs, uuid: () => this.#ids.next() }
@@ -218,6 +235,8 @@ class Batch {
     const answer = (respond: Respond, response: Response): void => void this.#certain.push({ respond, response })
     return {
       options: EXECUTOR_OPTIONS,
+      stored: this.#options.stored,
+      logRedacted: this.#options.logRedacted,
       answer,
       answerRead: answer,
       timeMs: (lastMs) => lastMs,
@@ -324,6 +343,7 @@ class Batch {
     if (building.entries.size > 0) {
       const { timeMs } = this.#view
       const entries = inOrder(building.entries)
+      if (entries.some(([key]) => isModuleKey(key))) sent.push(this.#connection.run(statements.useModulesFormat))
       sent.push(
         this.#runInParts(statements.writeEntries, [
           entries.map(([key]) => toBytes(key)),
@@ -366,14 +386,21 @@ function inOrder<T>(named: ReadonlyMap<string, T>): readonly (readonly [string, 
   return [...named].sort(([a], [b]) => (a < b ? -1 : 1))
 }
 
-function firstWanted(works: readonly Work[], tasks: readonly Task[]): Wanted {
+/** The program that a request will probably run. For a call by name, the transaction decides which version is current. */
+function expectedProgram({ program, named }: Work, stored: StoredPrograms): Program | null {
+  return named === undefined ? program : (stored.latest(named) ?? program)
+}
+
+function firstWanted(works: readonly Work[], tasks: readonly Task[], stored: StoredPrograms): Wanted {
   const wanted = new Wanted()
   wanted.keys.add(ACCESS_KEY)
   for (const { keys } of tasks) for (const key of keys) wanted.keys.add(key)
-  for (const { request, program } of works) {
-    const { session, kind } = request
+  for (const work of works) {
+    const { session, kind } = work.request
+    const program = expectedProgram(work, stored)
+    if (work.named !== undefined) wanted.keys.add(SUMMARY_PREFIX + work.named.module)
     if (kind.type === 'program') for (const key of program?.knownKeys(kind.parameters) ?? []) wanted.keys.add(key)
-    if (session !== '' && program?.canWrite !== false) wanted.sessions.add(session)
+    if (session !== '' && !isRead(work)) wanted.sessions.add(session)
   }
   return wanted
 }

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from 'pg'
 import { ConnectionLost, failureKindOf, PostgresRefusal, reasonOfFailure, sqlStateOf } from './failures.ts'
-import type { Statement, Statements } from './statements.ts'
+import { type Statement, type Statements, storeIdOf } from './statements.ts'
 
 export type Row = Readonly<Record<string, unknown>>
 
@@ -94,7 +94,7 @@ export function connectionBy(
         lose()
         throw new ConnectionLost(`${data.address} accepts no writes any more`)
       }
-      if (store === data.store) return
+      if (storeIdOf(store) === data.store) return
       throw new PostgresRefusal('closed', `${data.address} has other data than before. Connect anew to use it.`)
     },
     /** Keeps an idle connection alive. Call it often. */

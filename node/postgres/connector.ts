@@ -4,7 +4,7 @@ import { addressIn } from './address.ts'
 import { type Connection, connectionBy, type Server } from './connection.ts'
 import { ConnectionLost, failureKindOf, isOfTls, PostgresRefusal, reasonOfFailure, sqlStateOf } from './failures.ts'
 import { Horizons } from './horizons.ts'
-import { type Engine, FORMAT, REVISIONS, type Statements, statementsFor } from './statements.ts'
+import { type Engine, MODULES_FORMAT, REVISIONS, type Statements, statementsFor, storeIdOf } from './statements.ts'
 
 export interface ConnectorOptions {
   /** `postgres://user:password@host:port/database`, perhaps with `?schema=name`. */
@@ -241,10 +241,10 @@ export class Connector {
   }
 
   #checkFormat({ format, store }: Readonly<Record<string, unknown>>): string {
-    if (Number(format) === FORMAT) return String(store)
+    if (Number(format) <= MODULES_FORMAT) return storeIdOf(store)
     throw new PostgresRefusal(
       'version_mismatch',
-      `The tables in ${this.address} have the format ${format}, and this version knows ${FORMAT}. Use a newer version.`,
+      `The tables in ${this.address} have the format ${format}, and this version knows formats up to ${MODULES_FORMAT}. Use a newer version.`,
     )
   }
 

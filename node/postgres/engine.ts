@@ -3,23 +3,35 @@ import { type ParseOutcome, ProgramCache } from '../../lang/index.ts'
 import type {
   ChangeMembersResponse,
   HandOffResponse,
+  ModulesResponse,
   RestoreRequest,
   RestoreResponse,
   TokensResponse,
 } from '../../proto/gen/decree/v1/store.ts'
+import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import { ANYBODY, type Caller, type Gatekeeper, type Holder, isValid, type Tokens } from '../access/index.ts'
-import { type AdminHandler, type ApiHandler, type NodeStatus, restoreResponse, tokensResponse } from '../api/index.ts'
+import {
+  type AdminHandler,
+  type ApiHandler,
+  modulesResponse,
+  type NodeStatus,
+  restoreResponse,
+  tokensResponse,
+} from '../api/index.ts'
 import { decodeNodeId } from '../codec/records.ts'
 import {
   Compiler,
   DEFAULT_EXECUTOR_OPTIONS,
   type HeldResponse,
   inOwnSession,
+  isRead,
   overloaded,
   Preparation,
+  type RedactedFailure,
   type Request,
   type Respond,
   requestBytes,
+  StoredPrograms,
   type TokenRequest,
   UNPARSED,
   WaitingRoom,
@@ -28,7 +40,7 @@ import {
 import { Parser } from '../parser/index.ts'
 import { memoryOf } from '../runtime/process-memory.ts'
 import { VERSION } from '../shared/version.ts'
-import { readTokens, restoreTask, tokensTask } from './administration.ts'
+import { modulesTask, readTokens, restoreTask, tokensTask } from './administration.ts'
 import { readBackup } from './backup.ts'
 import type { BatchResult } from './batch.ts'
 import type { Connection } from './connection.ts'
@@ -43,6 +55,8 @@ export interface EngineOptions extends ConnectorOptions {
   readonly address?: string
   /** Receives defects, and errors of the database that no retry can help. */
   readonly troubled?: (error: unknown) => void
+  /** Logs the details of a failure that its caller may not see. */
+  readonly logRedacted?: (failure: RedactedFailure) => void
   /** For tests: maximum number of requests in a batch. */
   readonly batchMax?: number
 }
@@ -100,6 +114,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     })
     const host: LaneHost = {
       connector,
+      stored: new StoredPrograms(compiler, programCacheBytes),
+      logRedacted: (failure) => options.logRedacted?.(failure),
       room: this.#room,
       answer: (answer) => this.#answer(answer),
       committed: (done) => this.#committed(done),
@@ -152,6 +168,12 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     return new Promise((resolve) => {
       const respond: Respond = (response) => resolve(tokensResponse('', response))
       this.#writes.do(tokensTask(request, caller, respond))
+    })
+  }
+
+  manageModules(request: ModuleRequest, caller?: Caller): Promise<ModulesResponse> {
+    return new Promise((resolve) => {
+      this.#writes.do(modulesTask(request, caller, (response) => resolve(modulesResponse('', response))))
     })
   }
 
@@ -258,8 +280,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   #accept(work: Work): void {
-    const { request, program, respond } = work
-    const lane = program?.canWrite === false ? this.#reads : this.#writes
+    const { request, respond } = work
+    const lane = isRead(work) ? this.#reads : this.#writes
     if (!this.#room.enter(request.session, requestBytes(request))) return this.#refuse(respond)
     lane.push(work)
   }
@@ -281,9 +303,13 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     this.watches.tick(this.nowMs())
   }
 
-  #committed({ answers, tokens, hasWritten }: BatchResult): void {
+  #committed({ answers, unparsed, tokens, hasWritten }: BatchResult): void {
     this.#tokens = tokens
     for (const answer of answers) this.#answer(answer)
+    for (const [work, { text, job }] of unparsed) {
+      if (this.#isStopping) this.#answer({ respond: work.respond, response: UNPARSED })
+      else this.#preparation.park(work, text, job)
+    }
     if (hasWritten) this.watches.wrote()
   }
 

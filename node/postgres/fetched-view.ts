@@ -57,6 +57,8 @@ export class FetchedView implements ReadView {
   readonly expires = true
   readonly isSecured = false
   readonly isTracked = false
+  /** There are no members to wait for. `Statements.useModulesFormat` keeps older servers out. */
+  readonly hasModules = true
   readonly held = NOTHING_HELD
   revision = 0
   timeMs = 0

@@ -10,7 +10,7 @@ import {
   type Work,
   WorkQueue,
 } from '../exec/index.ts'
-import { type BatchResult, MustWrite, RevisionsBehind, type Task, transact } from './batch.ts'
+import { type BatchOptions, type BatchResult, MustWrite, RevisionsBehind, type Task, transact } from './batch.ts'
 import type { Connection } from './connection.ts'
 import type { Connector } from './connector.ts'
 import { Contention } from './contention.ts'
@@ -18,7 +18,7 @@ import { failureKindOf, PostgresRefusal, reasonOfFailure } from './failures.ts'
 import { lazyConnection } from './lazy-connection.ts'
 import { batchMaxOf } from './statements.ts'
 
-export interface LaneHost {
+export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted'> {
   readonly connector: Connector
   readonly room: WaitingRoom
   answer(answer: HeldResponse): void
@@ -101,6 +101,8 @@ export function openLane(
       try {
         connection = await lazy.get()
         const done = await transact(connection, works, tasks, {
+          stored: host.stored,
+          logRedacted: host.logRedacted,
           mayWrite,
           inTurn: mayWrite && (tries > 0 || contention.isHigh),
           ended: host.connector.horizons.floor - 1,

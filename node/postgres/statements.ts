@@ -10,7 +10,19 @@ export interface Statement {
 export type Engine = 'postgres' | 'cockroach' | 'yugabyte'
 
 /** The number of the format of the tables. */
-export const FORMAT = 1
+const FORMAT = 1
+/** The format since the first stored module or call grant. Older servers would drop the grants when they rewrite the tokens. */
+export const MODULES_FORMAT = 2
+/**
+ * Appended to `meta.store` in that format. Older servers check the format only when they connect, but compare the store's id in
+ * every transaction, so this also stops those that are running.
+ */
+const MODULES_SUFFIX = `, format ${MODULES_FORMAT}`
+
+/** The id of a store, from the column `meta.store`. */
+export function storeIdOf(column: unknown): string {
+  return String(column).replace(MODULES_SUFFIX, '')
+}
 
 /** How many revisions each transaction of the database has, for the requests that it contains. */
 export const REVISIONS = 1_024
@@ -96,6 +108,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ...(isPostgres ? ['COMMIT'] : []),
     ],
     meta: `SELECT format, store FROM ${meta}`,
+    useModulesFormat: `UPDATE ${meta} SET format = ${MODULES_FORMAT}, store = store || ${literal(MODULES_SUFFIX)}
+      WHERE id = 1 AND format < ${MODULES_FORMAT}`,
     /** Returns a row if the entries are ordered by a hash of their keys. Null: the engine never orders them so. */
     hashed: isYugabyte
       ? `SELECT 1 FROM pg_indexes WHERE schemaname = ${literal(schema)} AND tablename = 'entries' AND indexdef LIKE '%(key HASH)%'`

@@ -1,5 +1,5 @@
 import type { HandOffResponse } from '../../proto/gen/decree/v1/store.ts'
-import { type AdminHandler, restoreResponse, tokensResponse } from '../api/index.ts'
+import { type AdminHandler, modulesResponse, restoreResponse, tokensResponse } from '../api/index.ts'
 import { readBackup } from '../backup.ts'
 import type { Engine } from '../engine/engine.ts'
 import type { Log } from '../engine/event-log.ts'
@@ -21,10 +21,14 @@ export function administer(engine: Engine, store: Store, log: Log): AdminHandler
       if (answer.type !== 'refused') return { leader: leader(), why: '', temporary: false }
       return { leader: leader(), why: answer.why, temporary: answer.isTemporary }
     },
-    // This and `restore` resolve when the outcome is certain, or this node leads no longer.
+    // This, `manageModules` and `restore` resolve when the outcome is certain, or this node leads no longer.
     changeTokens: (request, caller) =>
       new Promise((resolve) => {
         engine.changeTokens(request, caller, (response) => resolve(tokensResponse(leader(), response)))
+      }),
+    manageModules: (request, caller) =>
+      new Promise((resolve) => {
+        engine.manageModules(request, caller, (response) => resolve(modulesResponse(leader(), response)))
       }),
     // Includes every transaction that this node has answered.
     backup: (revision = 0) =>

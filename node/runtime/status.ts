@@ -1,5 +1,6 @@
 import { ACCESS_KEY } from '../access/index.ts'
 import type { HeldStatus, NodeStatus } from '../api/index.ts'
+import { GRANTS_KEY, SUMMARY_PREFIX } from '../codec/modules.ts'
 import type { Config } from '../core/index.ts'
 import type { Engine } from '../engine/engine.ts'
 import { recordAt } from '../engine/faults.ts'
@@ -55,8 +56,7 @@ function heldBy(engine: Engine, view: ReadView, nowMs: number): HeldStatus {
   const { usage, warning, ownShortage } = engine.capacity
   return {
     ...view.held,
-    // The access tokens are one entry, which is not the clients'.
-    entries: view.held.entries - (view.isSecured && view.get(ACCESS_KEY) !== undefined ? 1 : 0),
+    entries: view.held.entries - countHiddenEntries(view),
     usedBytes: usage.usedBytes,
     fileBytes: usage.fileBytes,
     memoryBytes: ownMemoryBytes(),
@@ -85,4 +85,11 @@ function delayOf({ core, config }: Engine, nowMs: number): HeldStatus['delay'] {
     sinceMs: awayTicks === null ? null : nowMs - awayTicks * TICK_MS,
     leftMs: leftTicks === null ? null : leftTicks * TICK_MS,
   }
+}
+
+/** Tokens and modules are stored as entries, but clients do not see them as keys. */
+function countHiddenEntries(view: ReadView): number {
+  const tokens = view.isSecured && view.get(ACCESS_KEY) !== undefined ? 1 : 0
+  if (!view.hasModules) return tokens
+  return tokens + (view.get(GRANTS_KEY) === undefined ? 0 : 1) + 2 * [...view.scan(SUMMARY_PREFIX, '')].length
 }

@@ -184,6 +184,7 @@ export class ServerRun {
       connectMs: CONNECT_MS,
       address: this.#settings.address,
       warn: (warning) => log.warn({}, warning),
+      logRedacted: (failure) => log.warn(failure, 'a stored program failed'),
       troubled: (error) => log.error({ err: error }, 'a transaction of the database failed'),
     })
     releases.unshift(() => engine.stop())

@@ -1,4 +1,5 @@
 import type { ScanRange } from '../../lang/index.ts'
+import { isModuleKey } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import type { Marks } from '../core/index.ts'
 import { Gaps, scanLiving } from '../shared/gaps.ts'
@@ -22,20 +23,20 @@ const KIND: RowKind<Entry> = {
 
 const PLACEHOLDER: Entry = { slot: 0, revision: 0, version: 0, value: true }
 
-type Used = Pick<NodeState, 'expires' | 'isSecured' | 'isTracked'>
+type Used = Pick<NodeState, 'expires' | 'isSecured' | 'isTracked' | 'hasModules'>
 
 /** The merged entries. */
 export class Entries extends MergedTable<Entry> {
   readonly expiries: Expiries
   readonly #gaps = new Gaps()
-  /** Whether the store has ever had access tokens, and an entry with `created` or `owner`. */
-  readonly had: { isSecured: boolean; isTracked: boolean }
+  /** Whether the store has ever had access tokens, an entry with `created` or `owner`, and modules. */
+  readonly had: { isSecured: boolean; isTracked: boolean; hasModules: boolean }
 
   /** `used`: what the store has ever had; see `NodeState`. */
   constructor(tables: Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>, marks: Marks, used: Used) {
     super(tables, KIND, marks)
     this.expiries = new Expiries(tables, used.expires)
-    this.had = { isSecured: used.isSecured, isTracked: used.isTracked }
+    this.had = { isSecured: used.isSecured, isTracked: used.isTracked, hasModules: used.hasModules }
   }
 
   override set(key: string, row: Entry, before: Entry | undefined): void {
@@ -48,6 +49,7 @@ export class Entries extends MergedTable<Entry> {
   /** Records the features that an entry uses, as soon as its decree is chosen. */
   noteFeatures(key: string, entry: Omit<Entry, 'slot'>): void {
     if (key === ACCESS_KEY) this.had.isSecured = true
+    if (isModuleKey(key)) this.had.hasModules = true
     if (entry.created !== undefined || entry.owner !== undefined) this.had.isTracked = true
     if (endOf(entry) !== undefined) this.expiries.isUsed = true
   }

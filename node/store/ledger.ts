@@ -146,6 +146,9 @@ export class Ledger {
       get isSecured() {
         return entries.had.isSecured
       },
+      get hasModules() {
+        return entries.had.hasModules
+      },
       get isTracked() {
         return entries.had.isTracked
       },

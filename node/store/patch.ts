@@ -2,7 +2,7 @@ import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import type { Value } from '../../lang/index.ts'
 import { PatchEntryTag, PatchTag, RecordedResultTag, SessionUpdateTag } from '../../proto/gen/decree/v1/record.tags.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
-import { formatFor, isKnownFormat, TRACKED_FORMAT } from '../../proto/wire/entries-format.ts'
+import { formatFor, isKnownFormat, LATEST_FORMAT } from '../../proto/wire/entries-format.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { keptValueReader, type ReadValue } from '../codec/encoded-value.ts'
 import { writeValueField } from '../codec/value-writer.ts'
@@ -97,7 +97,7 @@ export function decodePatch(bytes: Uint8Array, readValue = keptValueReader()): P
     return true
   })
   if (!isKnownFormat(format))
-    throw new Error(`a patch of format ${format}; this software knows formats up to ${TRACKED_FORMAT}`)
+    throw new Error(`a patch of format ${format}; this software knows formats up to ${LATEST_FORMAT}`)
   return { revision, timeMs, entries, sessions, replaced, isWhole }
 }
 

@@ -29,7 +29,7 @@ export function takeSnapshot(
   }
   const rows: Rows = { rows: (table, after) => open().rows(table, after) }
   const state = () => {
-    const { marks, sync, revision, timeMs, expires, isSecured, isTracked } = readState(open(), place).state
+    const { marks, sync, revision, timeMs, expires, isSecured, isTracked, hasModules } = readState(open(), place).state
     return {
       /** The highest slot whose decree it includes. */
       slot: marks.applied,
@@ -44,6 +44,7 @@ export function takeSnapshot(
       expires,
       isSecured,
       isTracked,
+      hasModules,
     }
   }
   function* upTo(slot: number, table: Table): Generator<readonly Row[]> {

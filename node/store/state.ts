@@ -16,8 +16,10 @@ const EXPIRING_FORMAT = 5
 const SECURED_FORMAT = 6
 /** The format since the first entry with `created` or `owner`. Older software would lose that. */
 const TRACKED_FORMAT = 7
+/** The format since the first stored module or call grant. Older software would drop the grants. */
+const MODULES_FORMAT = 8
 /** The latest format that this software reads. */
-export const LATEST_STORE_FORMAT = TRACKED_FORMAT
+export const LATEST_STORE_FORMAT = MODULES_FORMAT
 
 /**
  * Everything that the store keeps outside the merged rows and decrees. It is one record, the last that a checkpoint
@@ -25,7 +27,7 @@ export const LATEST_STORE_FORMAT = TRACKED_FORMAT
  */
 export interface NodeState
   extends Omit<Restored, 'accepted' | 'recent'>,
-    Pick<ReadView, 'revision' | 'timeMs' | 'expires' | 'isSecured' | 'isTracked'> {
+    Pick<ReadView, 'revision' | 'timeMs' | 'expires' | 'isSecured' | 'isTracked' | 'hasModules'> {
   /** See `CollectedRevision`. */
   readonly collectedRevision: number
 }
@@ -42,6 +44,7 @@ const EMPTY_STATE: NodeState = {
   expires: false,
   isSecured: false,
   isTracked: false,
+  hasModules: false,
   collectedRevision: 0,
 }
 
@@ -57,9 +60,9 @@ export interface StoreLog {
 
 export function stateChange(state: NodeState, accepted: Accepted | null, log: StoreLog): RowChange {
   const { identity, pledge, config, promised, marks, sync, revision, timeMs, expires, isSecured, isTracked } = state
-  const plain = isSecured ? SECURED_FORMAT : expires ? EXPIRING_FORMAT : STORE_FORMAT
+  const format = formatOf(state)
   const record: WireState = {
-    format: isTracked ? TRACKED_FORMAT : plain,
+    format,
     identity: identity ?? '',
     pledge: pledge === null ? undefined : encodeConfig(pledge),
     config: config === null ? undefined : encodeConfig(config),
@@ -72,10 +75,19 @@ export function stateChange(state: NodeState, accepted: Accepted | null, log: St
     store: asBuffer(log.storeId),
     log: log.position,
     collectedRevision: state.collectedRevision,
-    expires: (isSecured || isTracked) && expires,
-    secured: isTracked && isSecured,
+    expires: format > EXPIRING_FORMAT && expires,
+    secured: format > SECURED_FORMAT && isSecured,
+    tracked: format > TRACKED_FORMAT ? isTracked : undefined,
   }
   return { table: 'state', key: STATE_KEY, value: WireState.encode(record).finish() }
+}
+
+/** The oldest format that has all features that the store has used. */
+function formatOf({ expires, isSecured, isTracked, hasModules }: NodeState): number {
+  if (hasModules) return MODULES_FORMAT
+  if (isTracked) return TRACKED_FORMAT
+  if (isSecured) return SECURED_FORMAT
+  return expires ? EXPIRING_FORMAT : STORE_FORMAT
 }
 
 /**
@@ -113,7 +125,8 @@ export function readState(
       timeMs,
       expires: format === EXPIRING_FORMAT || record.expires,
       isSecured: format === SECURED_FORMAT || record.secured,
-      isTracked: format === TRACKED_FORMAT,
+      isTracked: format === TRACKED_FORMAT || record.tracked === true,
+      hasModules: format === MODULES_FORMAT,
       collectedRevision,
     },
     accepted,

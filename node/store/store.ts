@@ -41,6 +41,8 @@ export interface ReadView {
   readonly isSecured: boolean
   /** Whether an entry with `created` or `owner` was ever merged. */
   readonly isTracked: boolean
+  /** Whether a stored module or a call grant was ever merged. */
+  readonly hasModules: boolean
   readonly held: Held
   /** The last revision given out by any merged decree. */
   readonly revision: number

@@ -10,14 +10,25 @@ const EXPIRING_FORMAT = 2
 /** There are access tokens. Older software must not serve clients without them. */
 const SECURED_FORMAT = 3
 /** An entry has `created` or `owner`. Older software would lose that. */
-export const TRACKED_FORMAT = 4
+const TRACKED_FORMAT = 4
+/** There are stored modules, or tokens that may call them. Older software would drop the grants. */
+const MODULES_FORMAT = 5
+export const LATEST_FORMAT = MODULES_FORMAT
+
+/** The prefix of all hidden keys that belong to stored modules (`node/codec/modules.ts`). */
+export const MODULE_KEYS = '\0module'
+
+export function isModuleKey(key: string): boolean {
+  return key.charCodeAt(0) === 0 && key.startsWith(MODULE_KEYS)
+}
 
 /** The number of the format of a patch, or of a chunk of a snapshot, with these entries. Software refuses what it does not know. */
 export function formatFor(entries: Iterable<readonly [key: string, traits: Traits]>): number {
   let format = 1
   for (const [key, { expiresMs = 0, created = 0, owner = '' }] of entries) {
-    if (created !== 0 || owner !== '') return TRACKED_FORMAT
-    if (key.startsWith('\0')) format = SECURED_FORMAT
+    if (isModuleKey(key)) return MODULES_FORMAT
+    if (created !== 0 || owner !== '') format = TRACKED_FORMAT
+    else if (key.startsWith('\0')) format = Math.max(format, SECURED_FORMAT)
     else if (expiresMs !== 0) format = Math.max(format, EXPIRING_FORMAT)
   }
   return format
@@ -25,7 +36,7 @@ export function formatFor(entries: Iterable<readonly [key: string, traits: Trait
 
 /** Whether this software reads the format. */
 export function isKnownFormat(format: number): boolean {
-  return format >= 1 && format <= TRACKED_FORMAT
+  return format >= 1 && format <= LATEST_FORMAT
 }
 
 /**

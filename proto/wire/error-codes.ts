@@ -12,6 +12,7 @@ export const CALL_ERROR_CODES = [
   'internal',
   'compacted',
   'future_revision',
+  'unknown_program',
 ] as const
 
 /** One of `CALL_ERROR_CODES`. */

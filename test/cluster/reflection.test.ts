@@ -98,7 +98,23 @@ describe.each(['v1', 'v1alpha'])('reflection %s of a running server', (version) 
   it.each([
     ['decree.v1.Store', ['session', 'execute', 'watch', 'status']],
     ['decree.v1.Near', ['report']],
-    ['decree.v1.Admin', ['handOff', 'changeMembers', 'backup', 'restore', 'addToken', 'revokeToken', 'listTokens']],
+    [
+      'decree.v1.Admin',
+      [
+        'handOff',
+        'changeMembers',
+        'backup',
+        'restore',
+        'addToken',
+        'revokeToken',
+        'listTokens',
+        'addTokenWithGrants',
+        'deployModule',
+        'removeModule',
+        'getModule',
+        'listModules',
+      ],
+    ],
     ['client.KV', ['execute']],
     ['grpc.health.v1.Health', ['check', 'watch', 'list']],
   ])('describes %s', async (name, methods) => {

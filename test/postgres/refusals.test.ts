@@ -140,7 +140,9 @@ describe('connectPostgres refuses', () => {
     server.query('UPDATE decree.meta SET format = 99', 'newer')
     expect(await refusal(server.url('newer'))).toMatchObject({
       code: 'version_mismatch',
-      message: expect.stringMatching(/have the format 99, and this version knows 1\. Use a newer version\.$/),
+      message: expect.stringMatching(
+        /have the format 99, and this version knows formats up to 2\. Use a newer version\.$/,
+      ),
     })
   })
 })

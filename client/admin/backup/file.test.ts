@@ -18,6 +18,7 @@ import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { BackupEntry, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
 import { encodeValue, float, type Input } from '../../value.ts'
 import { writeBackup } from './backup.ts'
+import { formatHead, parseHead } from './format.ts'
 import { openBackup } from './reader.ts'
 import { writeWholeFile } from './whole-file.ts'
 
@@ -111,6 +112,21 @@ describe('a backup file', () => {
     expect(trailer.entries).toBe(written.length)
   })
 
+  test('has format 5 if there are modules', () => {
+    const head = {
+      cluster: 'c',
+      slot: 1,
+      revision: 1,
+      timeMs: 1,
+      expires: true,
+      tokens: true,
+      tracked: true,
+      modules: true,
+    }
+    expect(formatHead(head)).toContain('"format":5')
+    expect(parseHead(formatHead(head))).toEqual(head)
+  })
+
   test('may have no entries', async () => {
     await write({})
     expect(await read()).toEqual([])
@@ -160,8 +176,8 @@ describe('a backup file', () => {
   test.each([
     [
       'another format',
-      [HEAD.replace('"format":1', '"format":5')],
-      'is a backup in format 5, which this version cannot',
+      [HEAD.replace('"format":1', '"format":6')],
+      'is a backup in format 6, which this version cannot',
     ],
     ['other lines', ['{"key":"a"}'], 'is no backup'],
     ['no JSON', [HEAD, 'a,b'], 'line 2 is no entry'],

@@ -15,6 +15,8 @@ const EXPIRING_FORMAT = 2
 const SECURED_FORMAT = 3
 /** The format if entries may have `created` or `owner`. Older software would lose that. */
 const TRACKED_FORMAT = 4
+/** The format if there may be stored modules or call grants. Older software does not know their keys. */
+const MODULES_FORMAT = 5
 
 /** The state that a backup contains. */
 export type BackupHead = Omit<BackupState, 'entries'>
@@ -31,9 +33,17 @@ export class LineError extends Error {
   override readonly name = 'LineError'
 }
 
-export function formatHead({ cluster, slot, revision, timeMs, expires, tokens, tracked }: BackupHead): string {
+function formatOf({ expires, tokens, tracked, modules }: BackupHead): number {
+  if (modules) return MODULES_FORMAT
+  if (tracked) return TRACKED_FORMAT
+  if (tokens) return SECURED_FORMAT
+  return expires ? EXPIRING_FORMAT : FORMAT
+}
+
+export function formatHead(head: BackupHead): string {
+  const { cluster, slot, revision, timeMs } = head
   const time = new Date(timeMs).toISOString()
-  const format = tracked ? TRACKED_FORMAT : tokens ? SECURED_FORMAT : expires ? EXPIRING_FORMAT : FORMAT
+  const format = formatOf(head)
   return `${JSON.stringify({ decree: 'backup', format, cluster, slot, revision, time })}\n`
 }
 
@@ -52,7 +62,7 @@ export function formatTrailer({ entries, sha256 }: BackupTrailer): string {
 export function parseHead(line: string): BackupHead | number | null {
   const head = parsedObject(line)
   if (head?.decree !== 'backup' || typeof head.format !== 'number') return null
-  if (head.format < FORMAT || head.format > TRACKED_FORMAT) return head.format
+  if (head.format < FORMAT || head.format > MODULES_FORMAT) return head.format
   const { cluster, slot, revision, time } = head
   const timeMs = Date.parse(String(time))
   if (typeof cluster !== 'string' || !isCount(slot) || !isCount(revision) || !isCount(timeMs)) return null
@@ -63,7 +73,8 @@ export function parseHead(line: string): BackupHead | number | null {
     timeMs,
     expires: head.format >= EXPIRING_FORMAT,
     tokens: head.format >= SECURED_FORMAT,
-    tracked: head.format === TRACKED_FORMAT,
+    tracked: head.format >= TRACKED_FORMAT,
+    ...(head.format >= MODULES_FORMAT && { modules: true }),
   }
 }
 

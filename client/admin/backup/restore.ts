@@ -1,7 +1,7 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import { Patch, type PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { RestoreRequest, RestoreResponse } from '../../../proto/gen/decree/v1/store.ts'
-import { formatFor } from '../../../proto/wire/entries-format.ts'
+import { formatFor, isModuleKey } from '../../../proto/wire/entries-format.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { countedBytes } from '../../wire/size.ts'
@@ -71,8 +71,8 @@ export async function restoreBackup(
   for await (const entries of backup.read()) {
     for (const entry of entries) {
       read += 1
-      // The cluster's own records are the access tokens.
-      hasTokens ||= entry.key.startsWith('\0')
+      // The cluster's own records are the access tokens and the modules.
+      hasTokens ||= entry.key.startsWith('\0') && !isModuleKey(entry.key)
       if (read <= restored) continue
       next.push(shiftedEntry(entry, aheadMs))
       bytes += entry.key.length + countedBytes(entry.value)

@@ -4,6 +4,7 @@ import { openMemoryStore, type ReadView } from '../../store/index.ts'
 import { Executor } from '../executor.ts'
 import type { ExecutorHost } from '../host.ts'
 import type { ExecutorOptions } from '../options.ts'
+import type { RedactedFailure } from '../redaction.ts'
 import type { Response } from '../requests.ts'
 
 const CONFIG: Config = { cluster: 'c0ffee', version: 1, members: [{ id: '00000000000000aa', address: '127.0.0.1:1' }] }
@@ -17,6 +18,8 @@ export interface Lead {
   outdatedBelow: number
   /** Jobs given to the parser and not finished. */
   readonly jobs: ParseJob[]
+  /** The failures that were logged instead of returned. */
+  readonly redacted: RedactedFailure[]
   /** Submits a program, in a session of its own unless one is given. The returned list receives the responses. */
   submit(text: string, session?: string): readonly Response[]
   /** Chooses and merges the batch that has been built; if there is none, confirms the waiting reads. `inFlight` runs before the choice. */
@@ -42,6 +45,7 @@ export async function lead(options: Partial<ExecutorOptions> = {}): Promise<Lead
     servedMs: () => Number.POSITIVE_INFINITY,
     workClock: () => ++workMs,
     uuid: () => `uuid ${++uuids}`,
+    logRedacted: (failure) => void leader.redacted.push(failure),
     parse: (job) => void jobs.push(job),
   }
   const executor = new Executor(store.view, host, { turnMsMax: Number.POSITIVE_INFINITY, ...options })
@@ -51,6 +55,7 @@ export async function lead(options: Partial<ExecutorOptions> = {}): Promise<Lead
     wallClockMs: 1_700_000_000_000,
     outdatedBelow: Number.POSITIVE_INFINITY,
     jobs,
+    redacted: [],
     submit(text, session = `lown${++sessions}`) {
       const responses: Response[] = []
       const kind = { type: 'program', text, parameters: new Map() } as const

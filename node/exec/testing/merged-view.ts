@@ -1,5 +1,6 @@
 import { compareKeys, type ScanRange } from '../../../lang/index.ts'
 import { ownedBy, scanned } from '../../../lang/testing/scanned.ts'
+import { isModuleKey } from '../../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../../access/index.ts'
 import { decodePatch, type Entry, type Held, type ReadView, type Session } from '../../store/index.ts'
 
@@ -33,6 +34,10 @@ export class MergedView implements ReadView {
 
   get expires(): boolean {
     return [...this.entries.values()].some(({ expiresMs, owner }) => expiresMs !== undefined || owner !== undefined)
+  }
+
+  get hasModules(): boolean {
+    return [...this.entries.keys()].some(isModuleKey)
   }
 
   get isSecured(): boolean {

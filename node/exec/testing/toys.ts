@@ -56,6 +56,7 @@ export function compileToy(text: string): Program {
     parameters: names,
     notes: [],
     knownKeys: () => [],
+    checkArguments: () => undefined,
     checkNames(given) {
       if (![...names].every((name) => given.has(name))) throw new LanguageError('missing_parameter', 'one is missing')
       if (given.size > names.size) throw new LanguageError('unknown_parameter', 'one is too many')

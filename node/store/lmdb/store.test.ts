@@ -149,10 +149,10 @@ describe('a data directory', () => {
 
   it('is refused with both formats when newer software wrote it', async () => {
     await fill()
-    await tamper('state', Buffer.from('state'), State.encode({ ...State.decode(new Uint8Array()), format: 8 }).finish())
+    await tamper('state', Buffer.from('state'), State.encode({ ...State.decode(new Uint8Array()), format: 9 }).finish())
     const error = await refusal()
     expect(error.code).toBe('newer_format')
-    expect(error.message).toMatch(/format 8.* formats up to 7/)
+    expect(error.message).toMatch(/format 9.* formats up to 8/)
   })
 
   it.each([['state', Buffer.from('state')] as const, ['journal', Buffer.from([0, 0, 0, 0, 0, 0, 0, 1])] as const])(

@@ -21,7 +21,7 @@ import type { LmdbStoreOptions } from '../lmdb/store.ts'
 export const NODE = '0123456789abcdef'
 export const CONFIG: Config = { cluster: 'c0ffee', version: 1, members: [{ id: NODE, address: '127.0.0.1:50051' }] }
 /** For `Entries`: the store has never had anything special. */
-export const NOTHING_USED = { expires: false, isSecured: false, isTracked: false }
+export const NOTHING_USED = { expires: false, isSecured: false, isTracked: false, hasModules: false }
 export const LATER: Config = { ...CONFIG, version: 2 }
 
 export interface PatchParts {

@@ -1,0 +1,44 @@
+import type { Value } from '../../lang/value.ts'
+import { StoredModule } from '../../proto/gen/decree/v1/store.ts'
+import { MODULE_KEYS } from '../../proto/wire/entries-format.ts'
+
+// A module is stored as two entries, which change in the same transaction. Calls and listings read the small summary. The whole
+// module is only read to compile a program, or to show the source.
+
+export const SUMMARY_PREFIX = `${MODULE_KEYS}/`
+/** Sorts after the summaries, so an unfinished restore has the summary of every module that it has written. */
+export const WHOLE_PREFIX = `${MODULE_KEYS}:`
+
+/**
+ * Written together with a token that has call grants. It gives decrees, snapshots and backups a format that older nodes reject.
+ * An older leader would otherwise drop the grants when it rewrites the tokens.
+ */
+export const GRANTS_KEY = `${MODULE_KEYS} grants`
+
+export function keysOfModule(name: string): readonly [summary: string, whole: string] {
+  return [SUMMARY_PREFIX + name, WHOLE_PREFIX + name]
+}
+
+export function summaryOf(module: StoredModule): StoredModule {
+  const programs = module.programs.map((program) => ({ ...program, text: '' }))
+  return { ...module, programs, source: '', description: '' }
+}
+
+export function encodeModule(module: StoredModule): Uint8Array {
+  return StoredModule.encode(module).finish()
+}
+
+/** Decodes the value of either entry. Throws an Error if it is malformed. */
+export function decodeModule(value: Value): StoredModule {
+  if (!(value instanceof Uint8Array)) throw new Error('the entry of a module does not contain bytes')
+  return StoredModule.decode(value)
+}
+
+/** Whether an entry of a backup is one of those described here, and can be decoded. */
+export function isValidModuleEntry(key: string, value: Value): boolean {
+  try {
+    return key === GRANTS_KEY || keysOfModule(decodeModule(value).name).includes(key)
+  } catch {
+    return false
+  }
+}

@@ -1,0 +1,145 @@
+import { hash } from 'node:crypto'
+import { limits, type Value } from '../../lang/index.ts'
+import type { DeployModuleRequest, RemoveModuleRequest, StoredModule } from '../../proto/gen/decree/v1/store.ts'
+import { MODULE_LIMITS, type ModuleRequest } from '../../proto/wire/modules.ts'
+import { type Caller, isName } from '../access/index.ts'
+import { decodeModule, encodeModule, keysOfModule, SUMMARY_PREFIX, summaryOf, WHOLE_PREFIX } from '../codec/modules.ts'
+import { refusalOfAdministration } from './access.ts'
+import { FEATURES, refusalOfFeature } from './features.ts'
+import type { ChangeContext } from './host.ts'
+import type { Layers } from './layers.ts'
+import { overloaded } from './refusals.ts'
+import { type Failure, failed, type Respond, type Result } from './requests.ts'
+import { refusalByRestore } from './restore.ts'
+import { entryBytes } from './size.ts'
+import type { Term } from './term.ts'
+
+/** The new values of a module's entries. Null deletes them. */
+interface Change {
+  readonly type: 'change'
+  readonly name: string
+  readonly summary: Value
+  readonly whole: Value
+}
+
+/**
+ * Lists, returns, deploys or removes modules. A change applies to all calls that are executed after it. The response is a committed
+ * result whose value is a list of encoded modules, as described for `ModulesResponse`.
+ */
+export function manageModules(
+  term: Term,
+  request: ModuleRequest,
+  caller: Caller | undefined,
+  respond: Respond,
+  context: ChangeContext,
+): void {
+  const { layers, tokens, reads } = term
+  const decision =
+    refusalOfAdministration(tokens, caller, context) ?? refusalByRestore(term) ?? decide(layers, request, context)
+  if (decision.type !== 'change') return reads.add(respond, decision, layers.unsettled)
+  const { name, summary, whole } = decision
+  const [summaryKey, wholeKey] = keysOfModule(name)
+  const bytes = entryBytes(summaryKey, summary) + entryBytes(wholeKey, whole)
+  const { building } = layers
+  if (building.bytes + bytes > context.batchBytesMax) return reads.add(respond, BATCH_FULL, layers.unsettled)
+  building.revision += 1
+  building.bytes += bytes
+  building.count += 1
+  layers.put(summaryKey, { revision: building.revision, version: 0, value: summary })
+  layers.put(wholeKey, { revision: building.revision, version: 0, value: whole })
+  term.modules.delete(name)
+  building.answers.push({ respond, response: listing(layers, [summary]) })
+}
+
+function decide(layers: Layers, request: ModuleRequest, context: ChangeContext): Result | Change {
+  switch (request.type) {
+    case 'list':
+      return listing(layers, summaries(layers))
+    case 'get':
+      return checkName(request.name) ?? listing(layers, [layers.get(WHOLE_PREFIX + request.name)?.value ?? null])
+    case 'deploy':
+      return deploy(layers, request, context)
+    case 'remove':
+      return checkName(request.name) ?? remove(layers, request)
+    default:
+      return request satisfies never
+  }
+}
+
+function deploy(
+  layers: Layers,
+  { module, expectedHash }: DeployModuleRequest,
+  context: ChangeContext,
+): Result | Change {
+  if (module === undefined) return failed('invalid_argument', 'The request contains no module.')
+  const invalid = checkModule(module)
+  if (invalid !== null) return invalid
+  const { name, source } = module
+  const stored = { ...module, hash: hash('sha256', source, 'hex'), deployedMs: context.timeMs() }
+  const current = currentSummary(layers, name)
+  // This may be a retry after a lost response.
+  if (current?.hash === stored.hash) return listing(layers, [encodeModule(current)])
+  const whole = encodeModule(stored)
+  const count = current === null ? summaries(layers).length + 1 : 0
+  const refusal =
+    checkHash(name, current, expectedHash) ??
+    checkLimit('The size of the compiled module in bytes', whole.byteLength, MODULE_LIMITS.storedBytesMax) ??
+    checkLimit('The number of modules', count, MODULE_LIMITS.modulesMax) ??
+    refusalOfFeature(FEATURES.modules, layers.view, context.memberBelow) ??
+    (context.shortage === null ? null : overloaded(context.shortage, SHORTAGE_RETRY_MS))
+  return refusal ?? { type: 'change', name, summary: encodeModule(summaryOf(stored)), whole }
+}
+
+function remove(layers: Layers, { name, expectedHash }: RemoveModuleRequest): Result | Change {
+  const current = currentSummary(layers, name)
+  if (current === null) return listing(layers, [])
+  return checkHash(name, current, expectedHash) ?? { type: 'change', name, summary: null, whole: null }
+}
+
+function currentSummary(layers: Layers, name: string): StoredModule | null {
+  const value = layers.get(SUMMARY_PREFIX + name)?.value ?? null
+  return value === null ? null : decodeModule(value)
+}
+
+function summaries(layers: Layers): readonly Value[] {
+  return Array.from(layers.scan(SUMMARY_PREFIX, ''), ([, { value }]) => value)
+}
+
+function listing({ revision }: Layers, modules: readonly Value[]): Result {
+  const value = modules.filter((module) => module !== null)
+  return { type: 'committed', revision, reads: new Map(), value, complete: true }
+}
+
+/** The texts are not compiled here, which could take seconds. If one is invalid, its calls fail. */
+function checkModule({ name, source, programs }: StoredModule): Failure | null {
+  return (
+    checkName(name) ??
+    checkLimit('The size of the source in bytes', Buffer.byteLength(source), limits.moduleBytesMax) ??
+    checkLimit('The number of exported programs', programs.length, MODULE_LIMITS.programsMax) ??
+    (programs.every((program) => isName(program.name)) ? null : INVALID_NAME)
+  )
+}
+
+function checkName(name: string): Failure | null {
+  return isName(name) ? null : INVALID_NAME
+}
+
+function checkLimit(what: string, amount: number, max: number): Failure | null {
+  return amount <= max ? null : failed('limit_exceeded', `${what} would be ${amount}, but the limit is ${max}.`)
+}
+
+function checkHash(name: string, current: StoredModule | null, expected: string | undefined): Failure | null {
+  if (expected === undefined || expected === (current?.hash ?? '')) return null
+  const state = current === null ? 'is not deployed' : `has the hash ${current.hash}`
+  return failed('invalid_argument', `The module ${name} ${state}, which is not what the request expected.`)
+}
+
+/** The available storage is measured once a second. */
+const SHORTAGE_RETRY_MS = 1_000
+
+const BATCH_FULL = overloaded('The module does not fit into the next decree', 0)
+
+const INVALID_NAME = failed(
+  'invalid_argument',
+  `The name of a module or program consists of up to ${limits.nameLengthMax} letters, digits and underscores, and does not start with a digit.`,
+)

@@ -1,0 +1,92 @@
+import { Lru, type ParseJob, type Program } from '../../lang/index.ts'
+import type { StoredModule, StoredProgram } from '../../proto/gen/decree/v1/store.ts'
+import { decodeModule, SUMMARY_PREFIX, WHOLE_PREFIX } from '../codec/modules.ts'
+import type { Compiler } from './compiler.ts'
+import type { Layers } from './layers.ts'
+import type { NamedCall } from './named-call.ts'
+import { type Failure, failed } from './requests.ts'
+
+/** The summary of a module, and the revision that deployed it. */
+export interface Deployment extends StoredModule {
+  readonly revision: number
+}
+
+/** The parts of a `Term` that determine which version of a program is current. */
+interface State {
+  readonly layers: Layers
+  readonly modules: Map<string, Deployment>
+}
+
+/** The call has had no effect. It must be executed again when the parser's thread has finished the job. */
+export class NotParsed extends Error {
+  readonly text: string
+  readonly job: ParseJob
+
+  constructor(text: string, job: ParseJob) {
+    super('a stored program must be parsed first')
+    this.text = text
+    this.job = job
+  }
+}
+
+/**
+ * Compiles each stored program when it is first called. The cache outlives terms, so a node that becomes the leader again only
+ * reads the summaries of the modules that are called.
+ */
+export class StoredPrograms {
+  readonly #compiler: Compiler
+  readonly #cache: Lru<{ readonly revision: number; readonly hash: string; readonly program: Program }>
+
+  /** `bytesMax` limits the estimated memory of the cache. */
+  constructor(compiler: Compiler, bytesMax: number) {
+    this.#compiler = compiler
+    this.#cache = new Lru(bytesMax)
+  }
+
+  /** The version that was compiled last. It may be outdated, so use it only to predict which keys a call needs. */
+  latest({ name }: NamedCall): Program | null {
+    return this.#cache.get(name)?.program ?? null
+  }
+
+  /**
+   * Returns the current version of the program, or null if there is none. `parsed`: the program for which this call has waited,
+   * which may have been replaced since. Throws `NotParsed`.
+   */
+  current(state: State, call: NamedCall, parsed: Program | null): Program | Failure | null {
+    const deployment = deploymentOf(state, call.module)
+    if (deployment === undefined) return null
+    const { revision, hash } = deployment
+    const cached = this.#cache.get(call.name)
+    // The revision of a deployment that was never chosen can be assigned again, so the hash must match too.
+    if (cached?.revision === revision && cached.hash === hash) return cached.program
+    if (programIn(deployment, call) === undefined) return null
+    const whole = state.layers.get(WHOLE_PREFIX + call.module)?.value ?? null
+    const text = whole === null ? undefined : programIn(decodeModule(whole), call)?.text
+    if (text === undefined) return failed('internal', `the module ${call.module} is incomplete; remove and deploy it`)
+    const program = parsed?.text === text ? parsed : this.#compiler.prepare(text)
+    if ('shape' in program) throw new NotParsed(text, program)
+    if ('code' in program) return program
+    this.#cache.delete(call.name)
+    this.#cache.add(call.name, { revision, hash, program }, estimateBytes(program))
+    return program
+  }
+}
+
+function deploymentOf({ layers, modules }: State, name: string): Deployment | undefined {
+  const known = modules.get(name)
+  if (known !== undefined) return known
+  const entry = layers.get(SUMMARY_PREFIX + name)
+  if (entry === undefined || entry.value === null) return undefined
+  const deployment = { ...decodeModule(entry.value), revision: entry.revision }
+  modules.set(name, deployment)
+  return deployment
+}
+
+function programIn({ programs }: StoredModule, call: NamedCall): StoredProgram | undefined {
+  return programs.find(({ name }) => `${call.module}.${name}` === call.name)
+}
+
+/** The estimates of `ProgramCache` for a shape and a text. */
+function estimateBytes({ shapeKey, text }: Program): number {
+  return 3_072 + 96 * shapeKey.length + 8 * text.length
+}

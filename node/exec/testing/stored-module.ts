@@ -1,0 +1,9 @@
+import { compileModule } from '../../../lang/index.ts'
+import type { StoredModule } from '../../../proto/gen/decree/v1/store.ts'
+
+/** Compiles a module as an administrator's client does before it deploys the module. */
+export function storedModule(source: string): StoredModule {
+  const module = compileModule(source)
+  const programs = module.programs.map(({ name, canWrite, text }) => ({ name, canWrite, text }))
+  return { name: module.name, hash: '', deployedMs: 0, programs, source, description: '' }
+}
