@@ -68,8 +68,13 @@ const MAY_IMPORT = {
 
   // The library loads no code of the server, of administration or of the command line.
   client: LIBRARY,
-  [IN_PROCESS]: [...LIBRARY, 'node/{runtime/local,server/embedded}.ts', 'node/{conformance,peer,store}/index.ts'],
-  [POSTGRES]: [...LIBRARY, IN_PROCESS, 'node/postgres/index.ts'],
+  [IN_PROCESS]: [
+    ...LIBRARY,
+    'client/admin/modules',
+    'node/{runtime/local,server/embedded}.ts',
+    'node/{conformance,peer,store}/index.ts',
+  ],
+  [POSTGRES]: [...LIBRARY, IN_PROCESS, 'client/admin/modules', 'node/postgres/index.ts'],
   [ADMIN]: [...LIBRARY, 'type node/api/status.ts'],
   [FRONTENDS]: [...LIBRARY, ADMIN],
   [CLI]: [...LIBRARY, ADMIN, FRONTENDS, IN_PROCESS, POSTGRES],

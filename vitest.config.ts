@@ -13,6 +13,7 @@ const SLOW = [
   'test/!(quick|conformance)/**/*.test.ts',
   'test/conformance/node.test.ts',
   'client/{keyv,local,server}.test.ts',
+  'client/cli/modules/openapi.test.ts',
   'client/{admin/prefix,cli/certificates,cli/copy,cli/top}/**/*.test.ts',
   'client/{cli/command,in-process/advance,load/load,transaction/transact}.test.ts',
   'node/conformance/**/*.test.ts',
@@ -44,7 +45,7 @@ const LONG = [
   // This needs kube-apiserver, and downloads it if necessary.
   'test/kubernetes/*.test.ts',
   // These repeat, with many processes, what other tests check in one process.
-  'test/cluster/{following,http,http-admin,optimistic,tls,transfer,watch-client}.test.ts',
+  'test/cluster/{following,http,http-admin,optimistic,stored-programs,tls,transfer,watch-client}.test.ts',
   'test/cluster/wrong-use-{client,disk}.test.ts',
   'test/docs/{kubernetes,shop}.test.ts',
   'test/redis/language.test.ts',

@@ -20,6 +20,15 @@ export type { Finding, FindingCode, Severity } from './admin/doctor/finding.ts'
 export type { HandOff } from './admin/hand-off.ts'
 export type { Member, MemberList } from './admin/member-list.ts'
 export type { ChangeMembersOptions, MembersChange } from './admin/members.ts'
+export type {
+  AdminModules,
+  DeployedModule,
+  DeployedProgram,
+  Deployment,
+  DeployOptions,
+  ModuleSummary,
+  RemoveModuleOptions,
+} from './admin/modules/modules.ts'
 export type { PrefixDifferences, PrefixMode, PrefixRestore, PrefixRestored } from './admin/prefix/restore.ts'
 export type { Readiness } from './admin/ready-to-stop.ts'
 export type { ClusterStatus, NodeStatus } from './admin/status.ts'

@@ -4,14 +4,15 @@ import { join } from 'node:path'
 import { createMemoryNetwork, type DataPlace, type Log, type Network, type Storage } from '../node/runtime/local.ts'
 import { hostOf } from '../proto/transport/address.ts'
 import { checkWaiting, invalid, shownArgument } from './arguments.ts'
-import type { Database } from './database.ts'
 import { ALONE, addressesIn, addressOf, storedMembers } from './in-process/addresses.ts'
-import { openOwned } from './in-process/channel.ts'
+import { type EmbeddedDatabase, openOwned } from './in-process/channel.ts'
 import type { Cluster } from './in-process/cluster.ts'
 import { LocalCluster, NODES_MAX, SILENT, START_MS, startAlone } from './in-process/local-cluster.ts'
 import { checkPart, checkParts } from './in-process/parts.ts'
+import type { NoteWarningsOption } from './program/note-warnings.ts'
 
 export type { Log, Network, NodeStatus, Storage } from '../node/runtime/local.ts'
+export type { EmbeddedDatabase } from './in-process/channel.ts'
 export { type Cluster, ClusterNode } from './in-process/cluster.ts'
 
 /** Options of `startCluster`. */
@@ -41,7 +42,7 @@ export interface ClusterOptions {
 }
 
 /** Options of `openLocal`. */
-export interface LocalOptions extends Pick<ClusterOptions, 'history' | 'log' | 'timeoutMs'> {
+export interface LocalOptions extends Pick<ClusterOptions, 'history' | 'log' | 'timeoutMs'>, NoteWarningsOption {
   /** Directory for the data; created if missing. Only one process at a time can open it. Default: in memory. */
   readonly directory?: string
   /** Keeps the data instead of a directory. */
@@ -102,13 +103,14 @@ function placeIn({ storage, directory }: ClusterOptions, address: string): DataP
  *
  * Throws `DecreeError` as `startCluster` does.
  */
-export async function openLocal(options: LocalOptions = {}): Promise<Database> {
+export async function openLocal(options: LocalOptions = {}): Promise<EmbeddedDatabase> {
   checkWaiting(options, 'the options')
   refuseBoth(options)
   checkParts({ storage: options.storage })
-  const { directory, storage } = options
+  const { directory, storage, noteWarnings } = options
   const cluster = await startAlone(storage ?? directory ?? null, options)
-  return openOwned({ servers: ALONE }, cluster.dial, () => cluster.close())
+  const database = await openOwned({ servers: ALONE, noteWarnings }, cluster.dial, () => cluster.close())
+  return Object.assign(database, { modules: cluster.modules })
 }
 
 function refuseBoth({ directory, storage }: { readonly directory?: string; readonly storage?: unknown }): void {

@@ -1,19 +1,21 @@
 import type { Writable } from 'node:stream'
 import { type AccessOptions, credentialsOf, tokenFrom } from '../access.ts'
-import { checkServers, checkWaiting, invalid, parseAddresses, shownArgument } from '../arguments.ts'
+import { checkServers, invalid, parseAddresses, shownArgument } from '../arguments.ts'
 import { type Given, withServers } from '../environment.ts'
-import { DecreeError } from '../errors.ts'
 import { checkRange } from '../program/scan.ts'
 import type { CallOptions } from '../session/call.ts'
 import type { ClusterAccess } from './ask.ts'
 import { type Backup, backUp, restoreInto } from './backup/backup.ts'
 import type { OnEntries } from './backup/restore.ts'
+import { cancellable } from './cancellable.ts'
 import { type Examination, examine } from './doctor/examine.ts'
 import { type HandOff, handOff } from './hand-off.ts'
 import { askForLeader } from './leader-client.ts'
 import { type MemberList, membersOf } from './member-list.ts'
 import type { Wish } from './member-plan.ts'
 import { type ChangeMembersOptions, changeMembers, type MembersChange } from './members.ts'
+import { type AdminModules, administerModules } from './modules/modules.ts'
+import { sendToLeader } from './modules/transports.ts'
 import { withPrograms } from './prefix/programs.ts'
 import { type PrefixMode, type PrefixRestored, restorePrefixFrom } from './prefix/restore.ts'
 import { type Readiness, readyToStop } from './ready-to-stop.ts'
@@ -82,8 +84,9 @@ export interface Admin {
   readyToStop(address: string, options?: CallOptions): Promise<Readiness>
   readonly members: AdminMembers
   readonly tokens: AdminTokens
+  readonly modules: AdminModules
   /**
-   * Saves all entries, as they are at one moment, and the access tokens. `to`: the path of a file, which exists only when it
+   * Saves all entries, as they are at one moment, with the tokens and modules. `to`: the path of a file, which exists only when it
    * is complete; or a stream, which is ended.
    */
   backup(to: string | Writable, options?: BackupOptions): Promise<Backup>
@@ -163,6 +166,9 @@ export function administer(...args: readonly Given<AdminOptions>[]): Admin {
       add: (token, given) => call(given, (reach) => addToken(reach, token, given?.timeoutMs)),
       revoke: (name, given) => call(given, (reach) => revokeToken(reach, name, given?.timeoutMs)),
     },
+    modules: administerModules((request, given) =>
+      call(given, (reach) => sendToLeader(reach, request, given.timeoutMs)),
+    ),
     backup: (to, given) => call(given, (reach) => backUp(reach, to, given)),
     restore: (file, given) => call(given, async (reach) => ({ entries: await restoreInto(reach, file, given) })),
     restorePrefix: (file, prefix, given) =>
@@ -179,25 +185,4 @@ export function nodeAddress(text: string): string {
   const [address = '', ...more] = parseAddresses([text])
   if (more.length === 0) return address
   throw invalid(`One node is expected, not ${JSON.stringify(text)}.`)
-}
-
-/** Calls `act`, whose requests end when the signal fires. Rejects with `cancelled` then. */
-async function cancellable<T>(
-  options: CallOptions = {},
-  act: (signal: AbortSignal | undefined) => Promise<T>,
-): Promise<T> {
-  checkWaiting(options, 'the options')
-  const { signal } = options
-  const cancelled = (outcome: 'none' | 'unknown') =>
-    new DecreeError('cancelled', 'the call was cancelled', { outcome, cause: signal?.reason })
-  if (signal?.aborted) throw cancelled('none')
-  try {
-    return await act(signal)
-  } catch (error) {
-    if (signal?.aborted && !(error instanceof DecreeError && error.code === 'cancelled')) {
-      // Requests that are interrupted end with a DecreeError.
-      throw cancelled(error instanceof DecreeError ? 'unknown' : 'none')
-    }
-    throw error
-  }
 }

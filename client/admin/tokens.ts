@@ -13,6 +13,8 @@ export interface Token {
   readonly read: readonly string[]
   /** Likewise for writing. */
   readonly write: readonly string[]
+  /** The stored programs that the holder may call, such as `bank.transfer` or `bank.*`. */
+  readonly call: readonly string[]
   /** The holder may do everything, including what `decree/admin` does. */
   readonly admin: boolean
   /** Null: never. */
@@ -20,7 +22,7 @@ export interface Token {
   readonly created: Date
 }
 
-/** What a new token allows: nothing, unless `read`, `write` or `admin` say more. */
+/** What a new token allows: nothing, unless `read`, `write`, `call` or `admin` say more. */
 export interface NewToken extends Partial<Omit<Token, 'name' | 'created'>> {
   /** 1 to 64 letters, digits and characters of `.@:+-_`. */
   readonly name: string
@@ -49,7 +51,7 @@ export async function listTokens(access: ClusterAccess, patienceMs = REFUSALS_MS
 /** Adds a token. The servers only learn the hash of its secret. */
 export async function addToken(
   access: ClusterAccess,
-  { name, read = [], write = [], admin = false, expires = null }: NewToken,
+  { name, read = [], write = [], call = [], admin = false, expires = null }: NewToken,
   patienceMs = REFUSALS_MS_MAX,
 ): Promise<AddedToken> {
   if (expires !== null && !(expires instanceof Date && expires.getTime() > 0)) {
@@ -57,9 +59,11 @@ export async function addToken(
   }
   const secret = newSecret()
   const expiresMs = expires?.getTime() ?? 0
-  const token = { name, read: [...read], write: [...write], admin, expiresMs, createdMs: 0 }
+  const token = { name, read: [...read], write: [...write], call: [...call], admin, expiresMs, createdMs: 0 }
   const request = { token, hash: hashOfSecret(secret) }
-  const add: Call<TokensResponse> = (client, ...rest) => client.addToken(request, ...rest)
+  // An older leader would accept `addToken` and silently drop the grants.
+  const method = call.length === 0 ? 'addToken' : 'addTokenWithGrants'
+  const add: Call<TokensResponse> = (client, ...rest) => client[method](request, ...rest)
   const { tokens } = await askLeader(access, patienceMs, add).catch((error: unknown) => {
     const isLockedOut = error instanceof DecreeError && error.code === 'not_allowed' && !hasToken(access.credentials)
     if (!isLockedOut) throw error

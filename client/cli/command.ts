@@ -21,6 +21,10 @@ import { connecting } from './connect-aloud.ts'
 import { addCopyCommand } from './copy/copy.ts'
 import { tellDone } from './done.ts'
 import { addressOf, clusterOf, commandsOf, type SharedOptions, type Streams, timeoutOf } from './given.ts'
+import { addCallCommand } from './modules/call.ts'
+import { addCheckCommand } from './modules/check.ts'
+import { addDeployCommand, addModuleCommands } from './modules/deploy.ts'
+import { addTypesCommand } from './modules/types.ts'
 import { describeAnswer, describeNotes, tellFailure } from './output.ts'
 import { parseParameters } from './parameters.ts'
 import { historyFile } from './repl/history.ts'
@@ -33,7 +37,7 @@ import { parseArguments, UsageError } from './usage.ts'
 import { addWatchCommand } from './watch/command.ts'
 
 /** Commands that ask no server. They work although the variables for certificates and tokens are wrong where they run. */
-const WITHOUT_SERVER: ReadonlySet<string> = new Set(['cert', 'explain', 'format'])
+const WITHOUT_SERVER: ReadonlySet<string> = new Set(['cert', 'check', 'explain', 'format', 'types'])
 
 /** Options that only make sense for a program that runs. */
 const OF_PROGRAMS = ['param', 'text', 'repl'] as const
@@ -132,6 +136,9 @@ export async function clientCommand(args: readonly string[], streams: Streams): 
   }).argument('[address]', 'ip or ip:port of the member')
   addMemberCommands(group('member', 'lists the members of the cluster, and adds, removes or replaces one'), streams)
   addTokenCommands(group('token', 'adds, lists and revokes access tokens'), streams)
+  addDeployCommand(define, streams)
+  addModuleCommands(group('modules', 'lists, shows and removes stored modules'), streams)
+  addCallCommand(defining(command, 'execute', 'file', 'repl'), streams)
   addBackupCommands(define, streams)
   addDeleteCommand(define, streams)
   addTransferCommands(define, streams)
@@ -150,6 +157,8 @@ export async function clientCommand(args: readonly string[], streams: Streams): 
   })
     .option('--check', 'only name the files that are not formatted, and fail if there are any')
     .option('--write', 'set the files so')
+  addCheckCommand(define, streams)
+  addTypesCommand(define, streams)
   const misspelled = misspelledVariable()
   if (misspelled !== undefined) throw new UsageError(misspelled)
   await parseArguments(command, joinServers(args))

@@ -1,7 +1,7 @@
 import type { Readable, Writable } from 'node:stream'
 import type { WriteStream } from 'node:tty'
 import type { ChannelCredentials } from '@grpc/grpc-js'
-import type { Command } from 'commander'
+import type { Command, CommandOptions } from 'commander'
 import { parseAddresses } from '../../proto/transport/address.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 import type { ClusterAccess } from '../admin/ask.ts'
@@ -44,6 +44,7 @@ export interface Streams {
 /** Rejects options that only make sense for a program that runs. */
 export function refuse(command: string, given: SharedOptions, names: readonly (keyof SharedOptions)[]): void {
   const name = names.find((each) => given[each] !== undefined)
+  if (name !== undefined && command === 'call') throw new UsageError(`--${name} cannot be combined with call.`)
   if (name === 'execute' || name === 'file') throw new UsageError(`${command} runs no program.`)
   if (name === 'serverIp') throw new UsageError(`--server-ip is not for ${command}; its arguments name the clusters.`)
   if (name !== undefined) throw new UsageError(`--${name} is not for ${command}, which runs nothing.`)
@@ -54,6 +55,7 @@ export type Define = <G extends SharedOptions>(
   usage: string,
   description: string,
   run: (given: G, args: readonly string[]) => Promise<number>,
+  options?: CommandOptions,
 ) => Command
 
 /**
@@ -66,9 +68,9 @@ export function commandsOf(
   end: (status: number) => void,
 ): Define {
   const before = group.parent === null ? '' : `${group.name()} `
-  return (usage, description, run) =>
+  return (usage, description, run, options) =>
     group
-      .command(usage)
+      .command(usage, options)
       .description(description)
       .action(async (...all: unknown[]) => {
         const command = all.at(-1) as Command

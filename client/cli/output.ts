@@ -1,3 +1,4 @@
+import { calledName } from '../../lang/module/names.ts'
 import { excerptAt, offsetAt } from '../../lang/source.ts'
 import { quoted } from '../../lang/tools/visible.ts'
 import type { Entry } from '../../proto/gen/decree/v1/store.ts'
@@ -22,8 +23,13 @@ export function describeAnswer(answer: ProgramResult, columns = Number.POSITIVE_
   return isNull(value) ? [result] : [result, after('value: ')]
 }
 
+/** Formats the result of a stored program, which has no reads. */
+export function describeCallResult(answer: ProgramResult, columns?: number): string {
+  return describeAnswer(answer, columns).find((line) => !line.startsWith('result: ')) ?? 'committed'
+}
+
 /** Formats an error for people, and the notes about the program. */
-export function describeError({ message, position, notes = [] }: DecreeError, text: string): string {
+export function describeError({ message, position, notes = [] }: DecreeError, text?: string): string {
   return [`error: ${withExcerpt(message, position, text)}`, ...describeNotes(notes, text)].join('\n')
 }
 
@@ -40,17 +46,19 @@ export function tellFailure(
 ): 1 {
   const error = DecreeError.from(thrown)
   if (json) stdout.write(`${jsonOf(error)}\n`)
-  else stderr.write(`${text === undefined ? `error: ${error.message}` : describeError(error, text)}\n`)
+  else stderr.write(`${describeError(error, text)}\n`)
   return 1
 }
 
 /** Formats the notes about a program for people. */
-export function describeNotes(notes: readonly Note[], text: string): readonly string[] {
+export function describeNotes(notes: readonly Note[], text?: string): readonly string[] {
   return notes.map(({ message, position }) => `note: ${withExcerpt(message, position, text)}`)
 }
 
 /** Adds the line of the program at the position, and a caret. */
-function withExcerpt(message: string, position: Position | undefined, text: string): string {
+function withExcerpt(message: string, position: Position | undefined, text: string | undefined): string {
+  // The positions of a stored program refer to its module, not to the text of the call.
+  if (text === undefined || calledName(text) !== undefined) return message
   const offset = position === undefined ? undefined : offsetAt(text, position)
   // A message with several lines already contains the excerpt.
   return offset === undefined || message.includes('\n') ? message : `${message}\n${excerptAt(text, offset)}`

@@ -58,7 +58,8 @@ export function readValue(name: string, written: string, { from, asString, encod
   }
 }
 
-function split(text: string, option: string): [name: string, value: string] {
+/** Splits `name=value`. Throws a `UsageError` that names `option`. */
+export function split(text: string, option: string): [name: string, value: string] {
   const match = /^\$?([A-Za-z_][A-Za-z0-9_]*)=(.*)$/s.exec(text)
   if (match?.[1] === undefined) throw new UsageError(`${option} takes name=value, not ${JSON.stringify(shown(text))}.`)
   return [match[1], checkArgument(match[2] ?? '', `${option} ${match[1]}`)]

@@ -17,3 +17,8 @@ export function table(columns: readonly string[], rows: readonly Row[]): readonl
     return `${mark.padEnd(1)} ${padded.join('  ')}`.trimEnd()
   })
 }
+
+/** `2026-12-21 03:00` in UTC. */
+export function timeText(time: Date): string {
+  return time.toISOString().slice(0, 16).replace('T', ' ')
+}

@@ -1,4 +1,5 @@
 import type { InProcessServer } from '../../node/runtime/local.ts'
+import type { AdminModules } from '../admin/modules/modules.ts'
 import { type ConnectOptions, connectSession } from '../connect.ts'
 import { Database } from '../database.ts'
 import { DecreeError } from '../errors.ts'
@@ -44,10 +45,15 @@ export function localChannel(address: string, find: () => InProcessServer | stri
   }
 }
 
+/** A database whose store runs in this process, so that it can also deploy modules. */
+export interface EmbeddedDatabase extends Database {
+  readonly modules: AdminModules
+}
+
 /** Opens a store that belongs to the database: it is closed with it, and if there is no connection to it. */
 export async function openOwned(options: ConnectOptions, dial: Dial, close: () => Promise<void>): Promise<Database> {
   try {
-    return new Database(await connectSession(options, undefined, dial), close)
+    return new Database(await connectSession(options, undefined, dial), close, options)
   } catch (error) {
     await close()
     throw error

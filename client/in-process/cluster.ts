@@ -1,4 +1,5 @@
 import { LocalNode, type NodeStatus } from '../../node/runtime/local.ts'
+import type { AdminModules } from '../admin/modules/modules.ts'
 import type { ConnectOptions } from '../connect.ts'
 import type { Database } from '../database.ts'
 
@@ -42,6 +43,8 @@ export const ClusterNode: abstract new (...args: never) => ClusterNode = LocalNo
 export interface Cluster extends AsyncDisposable {
   /** All nodes, running or not, without those that were removed. */
   readonly nodes: readonly ClusterNode[]
+  /** Deploys, lists and removes stored modules, as in `decree/admin`. */
+  readonly modules: AdminModules
   /**
    * Connects to the cluster. Retries, redirects and exactly-once execution work as with `connect` over the network.
    * Throws `DecreeError`: `unreachable` at the deadline, `cancelled`, `closed`.

@@ -7,6 +7,8 @@ import {
   type Log,
   type Network,
 } from '../../node/runtime/local.ts'
+import type { AdminModules } from '../admin/modules/modules.ts'
+import { modulesInProcess } from '../admin/modules/transports.ts'
 import { checkWaiting, invalid, shownArgument } from '../arguments.ts'
 import { type ConnectOptions, connectSession } from '../connect.ts'
 import { Database } from '../database.ts'
@@ -89,9 +91,13 @@ export class LocalCluster implements Cluster {
     if (this.#closing !== null) throw closedError()
     const servers = [...this.#nodes.keys()]
     const session = await connectSession({ ...options, servers }, undefined, this.dial)
-    const database: Database = new Database(session, async () => {
-      this.#databases.delete(database)
-    })
+    const database: Database = new Database(
+      session,
+      async () => {
+        this.#databases.delete(database)
+      },
+      options,
+    )
     this.#databases.add(database)
     // The cluster was closed while this connection was being made.
     if (this.#closing !== null) await database.close()
@@ -261,6 +267,12 @@ export class LocalCluster implements Cluster {
     const failure = [...databases, ...nodes].find((end) => end.status === 'rejected')
     if (failure !== undefined) throw failure.reason
   }
+
+  readonly modules: AdminModules = modulesInProcess(async (request, timeoutMs) => {
+    const { address, running } = await this.leader({ timeoutMs })
+    if (running !== null) return running.administration.manageModules(request)
+    return { leader: '', why: `${address} has stopped`, temporary: true, modules: [] }
+  })
 
   readonly dial: Dial = (address) => localChannel(address, () => this.#nodes.get(address)?.server ?? 'it was removed')
 }

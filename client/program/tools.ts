@@ -38,7 +38,8 @@ function textOf(program: string | Program): string {
   throw invalid('a program must be text or a template')
 }
 
-function compiling<T>(act: () => T): T {
+/** Calls `act`, and converts a `LanguageError` to a `DecreeError`. */
+export function compiling<T>(act: () => T): T {
   try {
     return act()
   } catch (error) {

@@ -1,6 +1,8 @@
 import { readFile } from 'node:fs/promises'
 import { gunzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { administer } from '../../client/admin.ts'
+import { fileIn } from '../docs/blocks.ts'
 import { barriers } from './accessibility.ts'
 import { Stage } from './stage.ts'
 
@@ -32,6 +34,21 @@ describe('the page Admin', () => {
     await stage.leave(page)
   })
 
+  it('shows the stored programs with their signatures and source', async () => {
+    const source = fileIn('docs/operating/stored-programs.md', 'bank.decree')
+    const { hash } = await administer(stage.cluster.addresses).modules.deploy(source)
+    const page = await stage.visit('#/admin/')
+    await page.getByText('deposit, transfer').click()
+    await page
+      .getByRole('row', { name: 'bank.transfer(from: string, to: string, cents: int): int Moves money' })
+      .waitFor()
+    const lines = page.getByRole('list', { name: 'Source of bank' }).locator('li')
+    expect(await lines.allTextContents()).toEqual(source.trimEnd().split('\n'))
+    await page.getByText(hash).waitFor()
+    expect(await barriers(page)).toEqual([])
+    await stage.leave(page)
+  })
+
   it('makes the first access token, after which others are asked for theirs', async () => {
     const page = await stage.visit('#/cluster/')
     await page.getByRole('link', { name: 'Admin', exact: true }).click()
@@ -53,6 +70,13 @@ describe('the page Admin', () => {
     await dialog.getByRole('button', { name: 'I have it' }).click()
     await page.getByRole('link', { name: 'Admin', exact: true }).click()
     await page.getByRole('row', { name: /^ops/ }).waitFor()
+
+    await page.getByRole('button', { name: 'New token' }).click()
+    await dialog.getByRole('textbox', { name: 'Name' }).fill('checkout')
+    await dialog.getByRole('textbox', { name: 'stored programs' }).fill('bank.transfer\nlocks.*\n')
+    await dialog.getByRole('button', { name: 'Add' }).click()
+    await dialog.getByRole('button', { name: 'I have it' }).click()
+    await page.getByRole('row', { name: 'checkout nothing nothing bank.transfer locks.*' }).waitFor()
 
     const other = await stage.visit('#/data/')
     await other.getByLabel('Secret').fill('wrong')

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { compileModule } from '../../lang/module/module.ts'
 import { parseSettings } from '../../node/settings/index.ts'
 import { parseHistory } from '../check/history.ts'
 import { CLIENT, runCommand } from '../support/commands.ts'
@@ -63,6 +64,7 @@ async function show(page: Page, block: Block): Promise<void> {
   }
   switch (block.language) {
     case 'decree':
+      if (isModuleFile(block)) return expect(compileModule(block.text).notes).toEqual([])
       return showProgram(page, block)
     case 'table':
       return showExamples(block)
@@ -81,6 +83,9 @@ async function show(page: Page, block: Block): Promise<void> {
     case 'csv':
       // A file that the commands after it read.
       return expect(block.note).toMatch(/\.csv$/)
+    case 'python':
+      // other-languages.test.ts runs these scripts.
+      return expect(page.path).toBe('docs/other-languages.md')
     case 'text':
       // What `ts` and `decree` give is compared there; the rest is for the reader's eye.
       return
@@ -163,7 +168,13 @@ function settingsFrom(args: readonly string[]): void {
 
 /** Blocks that are files: those with a name behind their language. */
 function named({ blocks }: Page): readonly Block[] {
-  return blocks.filter(({ language, note }) => ['json', 'csv'].includes(language) && note !== '')
+  return blocks.filter(
+    (block) => isModuleFile(block) || (['json', 'csv'].includes(block.language) && block.note !== ''),
+  )
+}
+
+function isModuleFile({ note }: Block): boolean {
+  return note.endsWith('.decree')
 }
 
 function pageOf(path: string): Page {

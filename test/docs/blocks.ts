@@ -40,6 +40,13 @@ export function readPage(path: string): Page {
   return { path: relative(ROOT, join(ROOT, path)), text, blocks: blocksOf(path, text) }
 }
 
+/** Returns the text of the block that a page shows as the file `name`. */
+export function fileIn(path: string, name: string): string {
+  const block = readPage(path).blocks.find(({ note }) => note === name)
+  if (block === undefined) throw new Error(`${path} does not show the file ${name}`)
+  return `${block.text}\n`
+}
+
 /** Of a page's text. */
 export function blocksOf(page: string, text: string): readonly Block[] {
   const blocks: Block[] = []

@@ -3,12 +3,13 @@ import { addToken, listTokens, parseValidity, revokeToken, type Token } from '..
 import type { DecreeError } from '../../errors.ts'
 import { type Done, tellDone } from '../done.ts'
 import { clusterOf, type Define, patienceOf, type SharedOptions, type Streams } from '../given.ts'
-import { table } from '../table.ts'
+import { table, timeText } from '../table.ts'
 import { UsageError } from '../usage.ts'
 
 interface AddGiven extends SharedOptions {
   readonly read?: readonly string[]
   readonly write?: readonly string[]
+  readonly call?: readonly string[]
   readonly admin?: boolean
   readonly expires?: string
 }
@@ -16,11 +17,11 @@ interface AddGiven extends SharedOptions {
 export function addTokenCommands(define: Define, streams: Streams): void {
   const tell = (given: SharedOptions, act: () => Promise<Done>) => tellDone(given, streams, act, refusalJson)
   define<AddGiven>('add <name>', 'adds a token and prints its secret, which cannot be shown again', (given, args) => {
-    const { read = [], write = [], admin = false, expires: time } = given
+    const { read = [], write = [], call = [], admin = false, expires: time } = given
     const [name = ''] = args
     const expires = time === undefined ? null : validUntil(time)
     return tell(given, async () => {
-      const wanted = { name, read, write, admin, expires }
+      const wanted = { name, read, write, call, admin, expires }
       const { secret, isFirst } = await addToken(clusterOf(given), wanted, patienceOf(given))
       if (isFirst && !given.json) {
         streams.stderr.write('From now on, every request to the cluster needs an access token.\n')
@@ -30,6 +31,7 @@ export function addTokenCommands(define: Define, streams: Streams): void {
   })
     .option('--read <prefix...>', 'allow to read the keys that start with one of these; "": all keys')
     .option('--write <prefix...>', 'allow to write the keys that start with one of these; "": all keys')
+    .option('--call <program...>', 'allow calls of these stored programs, such as bank.transfer or "bank.*"')
     .option('--admin', 'allow everything, including the work of operators')
     .option('--expires <time>', 'how long the token is valid, such as 12h or 90d (default: for ever)')
   define('list', 'shows the tokens, without their secrets', (given) =>
@@ -53,21 +55,17 @@ function refusalJson({ message }: DecreeError): string {
 
 function lines(tokens: readonly Token[]): string {
   if (tokens.length === 0) return 'There are no tokens, so everybody may do everything.'
-  const rows = tokens.map(({ name, read, write, admin, expires, created }) => {
+  const rows = tokens.map(({ name, read, write, call, admin, expires, created }) => {
     const [reads, writes] = admin ? ['everything', 'everything'] : [prefixesText(read), prefixesText(write)]
+    const calls = admin ? 'everything' : call.join(' ') || '-'
     const times = [expires === null ? 'never' : timeText(expires), timeText(created)]
-    return { cells: [name, reads, writes, admin ? 'yes' : 'no', ...times] }
+    return { cells: [name, reads, writes, calls, admin ? 'yes' : 'no', ...times] }
   })
-  return table(['name', 'reads', 'writes', 'admin', 'expires', 'created'], rows).join('\n')
+  return table(['name', 'reads', 'writes', 'calls', 'admin', 'expires', 'created'], rows).join('\n')
 }
 
 function prefixesText(prefixes: readonly string[]): string {
   return prefixes.length === 0 ? '-' : prefixes.map((prefix) => quoted(prefix)).join(' ')
-}
-
-/** `2026-12-21 03:00` in UTC. */
-function timeText(time: Date): string {
-  return time.toISOString().slice(0, 16).replace('T', ' ')
 }
 
 /** Throws `UsageError`. */

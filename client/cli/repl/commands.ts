@@ -16,8 +16,21 @@ export function commandIn(line: string): TypedCommand | undefined {
   const word = first.replace(/(?:\(\))?;?$/, '')
   const bare = word.replace(/^\./, '').toLowerCase()
   const name = `.${ALIASES.get(bare) ?? bare}`
-  if (NAMES.includes(name) && (word.startsWith('.') || !rest.startsWith('='))) return { name, rest }
+  if (NAMES.includes(name) && (word.startsWith('.') || !/^[-+]?=/.test(rest))) return { name, rest }
   return word.startsWith('.') ? { name: word, rest } : undefined
+}
+
+/** Splits the arguments of `.call` at white space, except inside double quotes and brackets. A final semicolon is ignored. */
+export function splitWords(text: string): readonly string[] {
+  const words = ['']
+  let depth = 0
+  for (const [part] of text.replace(/;$/, '').matchAll(/"(?:\\.|[^"\\])*"|./gs)) {
+    if (part === '[' || part === '{') depth += 1
+    else if (part === ']' || part === '}') depth -= 1
+    if (depth <= 0 && part.trim() === '') words.push('')
+    else words[words.length - 1] += part
+  }
+  return words.filter((word) => word !== '')
 }
 
 export function unknownCommand(name: string): string {

@@ -5,6 +5,7 @@ export const COMMANDS = [
   ['.status', '', 'the servers and how far they are'],
   ['.explain', '[program]', 'what a program (this, or the lines that follow) would read, write, cost'],
   ['.param', '[name value]', 'sets $name for the programs that follow; a value is JSON, or else text'],
+  ['.call', 'name [a=1 …]', 'calls a stored program, such as bank.transfer from=ann to=ben cents=30'],
   ['.keys', '[prefix]', 'keys that are there, the first hundred; Tab completes them from then on'],
   ['.time', '', 'says how long each program took, or stops saying it'],
   ['.quit', '', 'ends, as Ctrl-D does'],
@@ -20,8 +21,11 @@ const CONSTRUCTS: readonly (readonly [form: string, meaning: string])[] = [
   ['if condition { … } else { … }', 'and else if; the condition is a bool'],
   ['for name in list { … }', 'a list, or the keys of a map; for k, v in … takes pairs'],
   ['break;', 'ends the loop around it'],
+  ['continue;', 'skips to the next iteration of the loop'],
   ['return value;', 'ends the program and gives a value back; its writes count'],
   ['abort value;', 'ends the program; nothing is written'],
+  ['[value for x in list if …]', 'maps and filters a list, a map or a scan'],
+  ['x in list', 'whether a list, a map or a string contains x'],
   ['exists key', 'whether the key is there'],
   ['version key', 'puts since the one that created it; null if absent'],
   ['revision key', 'the transaction that wrote it last; 0 if absent'],
@@ -30,9 +34,12 @@ const CONSTRUCTS: readonly (readonly [form: string, meaning: string])[] = [
   ['scan … from x to y', 'of those that go on with x or a later text, and before y'],
   ['scan … after key limit n', 'of those behind a key; of at most so many'],
   ['scan … reverse', 'the last keys first'],
+  ['module name;', 'begins a module of typed programs'],
+  ['export program name(…) { … }', 'declares a program of a module; without export, a helper'],
+  ['call name.name', 'runs a program of a deployed module'],
 ]
 
-const OPERATORS = '??   ||   &&   == != < <= > >=   + -   * / %   ! -   a[i] a.name'
+const OPERATORS = '?:  ??  ||  &&  == != < <= > >= in  + -  * / %  ! -  a[i] a.b a?.b'
 
 export function help(): string {
   return `Type a program, on as many lines as you like; an empty line sends it. For example:
@@ -49,9 +56,9 @@ Tab completes; twice, it shows what there is.
 Statements and keys:
 ${indented(table(CONSTRUCTS))}
 
-A key is a string, a name, a parameter ($name), or anything in parentheses.
+A key is a string, a name, a $parameter, a call such as key("a", 1), or anything in parentheses.
 Operators, the loosest first: ${OPERATORS}
-Values: null, true, false, 1, 1.5, "text", [1, 2], {a: 1}; // and /* */ are comments.
+Values: null, true, false, 1, 1.5, "text", $"{n} items", [1, 2], {a: 1}; // and /* */ are comments.
 
 Functions:
 ${indented([...builtins.keys()].sort().join(' ').replace(LINE, '$1\n').trimEnd())}`

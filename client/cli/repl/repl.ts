@@ -1,7 +1,7 @@
 import type { Readable } from 'node:stream'
 import type { ChannelCredentials } from '@grpc/grpc-js'
 import { keysSpelled } from '../../../lang/tools/completion.ts'
-import { highlight } from '../../../lang/tools/highlight.ts'
+import { parametersIn } from '../../../lang/tools/parameters.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
 import { askStatus } from '../../admin/ask.ts'
@@ -11,18 +11,19 @@ import { formatValue } from '../../json/value.ts'
 import { notesIn } from '../../program/notes.ts'
 import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
 import { explain } from '../../program/tools.ts'
-import type { ProgramResult } from '../../session/call.ts'
+import type { CallOptions, ProgramResult } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
 import { encodeValue, type Input } from '../../value.ts'
 import { asList, asString } from '../../wire/parts.ts'
 import { statusTable } from '../admin/status-table.ts'
 import { describeExplanation } from '../explain-text.ts'
 import type { OutputStream } from '../given.ts'
-import { describeAnswer, describeError, describeNotes } from '../output.ts'
+import { callProgram, parseCallArguments } from '../modules/call.ts'
+import { describeAnswer, describeCallResult, describeError, describeNotes } from '../output.ts'
 import { readValue } from '../parameters.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
-import { type TypedCommand, unknownCommand } from './commands.ts'
+import { splitWords, type TypedCommand, unknownCommand } from './commands.ts'
 import { help, helpOn } from './help.ts'
 import { ReplReader } from './reader.ts'
 
@@ -129,6 +130,8 @@ class Repl {
         return this.#say('type the program to explain; an empty line ends it')
       case '.param':
         return this.#say(setParameter(this.#parameters, rest))
+      case '.call':
+        return this.#call(splitWords(rest))
       case '.keys':
         return this.#showKeys(rest)
       case '.time':
@@ -163,33 +166,45 @@ class Repl {
     this.#know(keysSpelled(text))
     await this.#execute(text, parametersOf(this.#parameters, text), (answer) => {
       this.#know(answer.value.reads.map(({ key }) => key))
-      const { terminal, output } = this.#options
-      // Programs that read the output get each value in one line.
-      return [
-        ...describeAnswer(answer, terminal ? output.columns : undefined),
-        ...describeNotes(notesIn(answer.value), text),
-      ]
+      return [...describeAnswer(answer, this.#columns), ...describeNotes(notesIn(answer.value), text)]
     })
   }
 
-  async #execute(
+  async #call([name, ...words]: readonly string[]): Promise<void> {
+    if (name === undefined) return this.#say(helpOn('.call'))
+    const args = parseCallArguments(words)
+    await this.#request(async (options) => {
+      const answer = await callProgram(this.#options.session, name, args, options)
+      return [describeCallResult(answer, this.#columns), ...describeNotes(notesIn(answer.value))]
+    })
+  }
+
+  /** Undefined without a terminal, so that scripts receive each value on one line. */
+  get #columns(): number | undefined {
+    return this.#options.terminal ? this.#options.output.columns : undefined
+  }
+
+  #execute(
     text: string,
     parameters: Parameters,
     describe: (answer: ProgramResult) => readonly string[],
   ): Promise<void> {
-    const { session, timeoutMs } = this.#options
+    return this.#request(async (options) => {
+      return describe(await this.#options.session.execute(encodeProgram(text, parameters), mayWrite(text), options))
+    }, text)
+  }
+
+  /** Prints the lines that `send` returns, or its error. Ctrl-C cancels the request. `text` is the program, unless it is stored. */
+  async #request(send: (options: CallOptions) => Promise<readonly string[]>, text?: string): Promise<void> {
+    const { timeoutMs } = this.#options
     this.#running = new AbortController()
     const startedMs = performance.now()
     try {
-      const answer = await session.execute(encodeProgram(text, parameters), mayWrite(text), {
-        timeoutMs,
-        signal: this.#running.signal,
-      })
-      for (const line of describe(answer)) this.#say(line)
+      for (const line of await send({ timeoutMs, signal: this.#running.signal })) this.#say(line)
     } catch (thrown) {
       const error = await diagnose(thrown, this.#connection)
       this.#say(describeError(error, text))
-      if (error.code === 'missing_parameter') this.#say('.param sets one: .param name value')
+      if (error.code === 'missing_parameter' && text !== undefined) this.#say('.param sets one: .param name value')
     }
     this.#running = undefined
     if (this.#timing) this.#say(`time: ${(performance.now() - startedMs).toFixed(1)} ms`)
@@ -237,8 +252,6 @@ function setParameter(values: Map<string, Input>, rest: string): string {
 
 /** The parameters that the program uses. The server rejects a program with unused parameters. */
 function parametersOf(values: ReadonlyMap<string, Input>, program: string): Parameters {
-  const named = highlight(program).flatMap(({ start, end, look }) => {
-    return look === 'parameter' ? [program.slice(start + 1, end)] : []
-  })
+  const named = parametersIn(program)
   return Object.fromEntries([...values].filter(([name]) => named.includes(name)))
 }

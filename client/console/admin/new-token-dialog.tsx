@@ -20,13 +20,15 @@ const PREFIXES = { as: 'textarea', isCode: true, rows: 2, hint: 'One prefix a li
 /** Adds a token, and shows its secret once. */
 export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
   // `read` and `write`: prefixes, one a line. `days`: how long it is valid; empty: for ever.
-  const form = useForm('new token', { name: '', isAdmin: isFirst, read: '', write: '', days: '' })
+  const form = useForm('new token', { name: '', isAdmin: isFirst, read: '', write: '', call: '', days: '' })
   const { change } = form
-  const { name, isAdmin, read, write, days } = form.fields
+  const { name, isAdmin, read, write, call, days } = form.fields
 
   const add = async () => {
     const expires = days === '' ? null : new Date(Date.now() + Number(days) * DAY_MS).toISOString()
-    const rights = isAdmin ? { admin: true } : { read: prefixesIn(read), write: prefixesIn(write) }
+    const rights = isAdmin
+      ? { admin: true }
+      : { read: prefixesIn(read), write: prefixesIn(write), call: call.match(/\S+/g) ?? [] }
     const body = JSON.stringify({ name, ...rights, ...(expires !== null && { expires }) })
     const response = await ask('v1/tokens', { method: 'POST', body })
     const { secret } = (await response.json()) as { readonly secret: string }
@@ -64,6 +66,13 @@ export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
             label="It writes keys that start with"
             value={write}
             onText={(write) => change({ write })}
+          />
+          <Field
+            {...PREFIXES}
+            label="It calls these stored programs"
+            hint="One name per line, such as bank.transfer or bank.*"
+            value={call}
+            onText={(call) => change({ call })}
           />
         </>
       )}

@@ -5,15 +5,17 @@ import { Button } from '../ui/button.tsx'
 import { ProblemMessage } from '../ui/message.tsx'
 import { saveFile } from '../ui/save-file.ts'
 import { Members } from './members.tsx'
+import { Modules } from './modules.tsx'
 import { Tokens } from './tokens.tsx'
 import './page.css'
 
-/** The work of operators: members, access tokens and backups. */
+/** The work of operators: members, stored programs, access tokens and backups. */
 export function AdminPage() {
   return (
     <div class="stack admin">
       <h1 class="unseen">Administration</h1>
       <Members />
+      <Modules />
       <Tokens />
       <Backup />
     </div>

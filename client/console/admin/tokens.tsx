@@ -15,7 +15,15 @@ interface AccessToken extends Omit<Token, 'expires' | 'created'> {
   readonly created: string
 }
 
-const COLUMNS = [['Name'], ['Reads'], ['Writes', 'rest'], ['Expires'], ['Created'], ['Actions', 'actions']] as const
+const COLUMNS = [
+  ['Name'],
+  ['Reads'],
+  ['Writes'],
+  ['Calls', 'rest'],
+  ['Expires'],
+  ['Created'],
+  ['Actions', 'actions'],
+] as const
 
 /** Lists, adds and revokes access tokens. */
 export function Tokens() {
@@ -55,14 +63,15 @@ export function Tokens() {
       )}
       {tokens !== null && tokens.length > 0 && (
         <Table caption="Access tokens" columns={COLUMNS}>
-          {tokens.map(({ name, read, write, admin, expires, created }) => (
+          {tokens.map(({ name, read, write, call, admin, expires, created }) => (
             <tr key={name}>
               <th scope="row">
                 {name}
                 {admin && <div class="muted">administrator</div>}
               </th>
               <td>{admin ? 'everything' : prefixesText(read)}</td>
-              <td class="rest">{admin ? 'everything' : prefixesText(write)}</td>
+              <td>{admin ? 'everything' : prefixesText(write)}</td>
+              <td class="rest">{admin ? 'everything' : rightsText(call)}</td>
               <td>{expires === null ? 'never' : dayText(expires)}</td>
               <td>{dayText(created)}</td>
               <td class="actions">
@@ -91,8 +100,11 @@ export function Tokens() {
 }
 
 function prefixesText(prefixes: readonly string[]) {
-  if (prefixes.length === 0) return <span class="muted">nothing</span>
-  return <span class="code">{prefixes.map((prefix) => (prefix === '' ? 'all keys' : `${prefix}…`)).join('  ')}</span>
+  return rightsText(prefixes.map((prefix) => (prefix === '' ? 'all keys' : `${prefix}…`)))
+}
+
+function rightsText(rights: readonly string[]) {
+  return rights.length === 0 ? <span class="muted">nothing</span> : <span class="code">{rights.join('  ')}</span>
 }
 
 function dayText(time: string): string {

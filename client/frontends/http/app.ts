@@ -24,6 +24,7 @@ import { type HttpLimits, LIMITS } from './limits.ts'
 import { addListRoute } from './list.ts'
 import { addMemberRoutes } from './members.ts'
 import { refuseOtherMethods } from './methods.ts'
+import { addModuleRoutes } from './modules.ts'
 import { addOgorodRoutes } from './ogorod.ts'
 import { guardOrigins } from './origins.ts'
 import { HttpError, invalid, type Problem, problemOf, problemOfRepeat } from './problem.ts'
@@ -47,6 +48,7 @@ const ROUTES: readonly AddRoutes[] = [
   addStatusRoute,
   addTopRoute,
   addTokenRoutes,
+  addModuleRoutes,
   addMemberRoutes,
   addHandOffRoute,
   addBackupRoute,

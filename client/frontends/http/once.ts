@@ -8,7 +8,7 @@ import {
   type Response,
   StoreClient,
 } from '../../../proto/gen/decree/v1/store.ts'
-import { DecreeError, type ErrorCode, errorCode } from '../../errors.ts'
+import { DecreeError, type ErrorCode, errorCode, isCompileError } from '../../errors.ts'
 import { CHANNEL_OPTIONS } from '../../limits.ts'
 import { programOf, unexpected } from '../../program/requests.ts'
 import { checkStart, type ProgramResult, programBytes } from '../../session/call.ts'
@@ -106,6 +106,7 @@ export function repeating({ session, credentials }: PooledSession, { timeoutMs, 
   return async (program: Program, requestId: string): Promise<ProgramResult> => {
     let trouble = 'no node leads'
     let hasHopped = false
+    let mayHaveRun = false
     for (;;) {
       const leftMs = untilMs - performance.now()
       if (leftMs <= 0 || signal.aborted) break
@@ -113,7 +114,8 @@ export function repeating({ session, credentials }: PooledSession, { timeoutMs, 
       if (kind?.$case === 'committed' || kind?.$case === 'aborted') return kind
       if (kind?.$case === 'failed') {
         trouble = kind.value.message
-        await waitAfter(kind.value, untilMs)
+        mayHaveRun ||= kind.value.unknown
+        await waitAfter(kind.value, untilMs, mayHaveRun)
       } else if (kind?.$case === 'redirect') {
         const { address: named } = kind.value
         // Two nodes that take each other for the leader would otherwise be asked without a pause.
@@ -136,9 +138,11 @@ export function repeating({ session, credentials }: PooledSession, { timeoutMs, 
 }
 
 /** Waits for as long as the node asks for. Throws if another attempt would fail, too, or come too late. */
-async function waitAfter({ code: name, message, unknown, position, retryAfterMs, readable }: Failed, untilMs: number) {
+async function waitAfter(failed: Failed, untilMs: number, mayHaveRun: boolean) {
+  const { code: name, message, unknown, position, retryAfterMs, readable } = failed
   const code = errorCode(name)
-  const outcome = unknown ? 'unknown' : 'none'
+  // An older leader rejects newer syntax without looking for the result of an earlier attempt.
+  const outcome = unknown || (mayHaveRun && isCompileError(code)) ? 'unknown' : 'none'
   if (!TEMPORARY.has(code)) throw new DecreeError(code, message, { outcome, position, readable: readable?.prefixes })
   if (retryAfterMs > untilMs - performance.now()) throw new DecreeError(code, message, { outcome, retryAfterMs })
   await pause(retryAfterMs)

@@ -60,6 +60,7 @@ export const STATUSES: Readonly<Record<ErrorCode, number>> = {
   invalid_argument: 400,
   missing_parameter: 400,
   unknown_parameter: 400,
+  unknown_program: 404,
   not_allowed: 403,
   timeout: 504,
   // Only a client that has gone away cancels a call.

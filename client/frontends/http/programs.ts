@@ -1,4 +1,5 @@
 import { answerJson } from '../../json/answer.ts'
+import { callText } from '../../program/named.ts'
 import { withoutReads } from '../../program/result.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { runCall } from './calls.ts'
@@ -37,5 +38,17 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
     const name = reads ? text : `without reads: ${text}`
     const answer = await runCall(sessions, request, reply, { name, text, parameters, reads, isOfClient: true })
     return reply.type('application/json').send(answerJson(reads ? answer : withoutReads(answer)))
+  })
+
+  const calling = {
+    ...schema,
+    operationId: 'call',
+    summary: 'Call a stored program as one transaction',
+    params: object({ name: text('The module and the program, separated by a dot.') }),
+    body: { ...PARAMETERS, type: ['object', 'null'], description: 'The arguments by name.' },
+  } as const
+  app.post('/v1/call/:name', { schema: calling, config: { valueDepth: 1 } }, async (request, reply) => {
+    const program = { text: callText(request.params.name), parameters: request.body ?? {}, isOfClient: true }
+    return reply.type('application/json').send(answerJson(await runCall(sessions, request, reply, program)))
   })
 }

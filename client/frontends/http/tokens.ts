@@ -10,6 +10,11 @@ const PREFIXES = { type: 'array', items: TEXT } as const
 const RIGHTS = {
   read: { ...PREFIXES, description: 'Allows to read the keys that start with one of these.' },
   write: { ...PREFIXES, description: 'Allows to write the keys that start with one of these.' },
+  call: {
+    type: 'array',
+    items: TEXT,
+    description: 'Allows calls of these stored programs: `bank.transfer` or `bank.*`.',
+  },
   admin: { ...BOOLEAN, description: 'Allows everything, including the work of operators.' },
 } as const
 

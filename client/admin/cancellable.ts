@@ -1,0 +1,25 @@
+import { checkWaiting } from '../arguments.ts'
+import { withCallerStack } from '../caller-stack.ts'
+import { DecreeError } from '../errors.ts'
+import type { CallOptions } from '../session/call.ts'
+
+/** Calls `act`, whose requests end when the signal fires. Rejects with `cancelled` then. */
+export async function cancellable<T>(
+  options: CallOptions | undefined = {},
+  act: (signal: AbortSignal | undefined) => Promise<T>,
+): Promise<T> {
+  checkWaiting(options, 'the options')
+  const { signal } = options
+  const cancelled = (outcome: 'none' | 'unknown') =>
+    new DecreeError('cancelled', 'the call was cancelled', { outcome, cause: signal?.reason })
+  if (signal?.aborted) throw cancelled('none')
+  try {
+    return await withCallerStack(act(signal))
+  } catch (error) {
+    if (signal?.aborted && !(error instanceof DecreeError && error.code === 'cancelled')) {
+      // Requests that are interrupted end with a DecreeError.
+      throw cancelled(error instanceof DecreeError ? 'unknown' : 'none')
+    }
+    throw error
+  }
+}

@@ -1,0 +1,69 @@
+import { createHash } from 'node:crypto'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { type EmbeddedDatabase, openLocal, startCluster } from '../../local.ts'
+
+const version = (n: number) => `module m;\n/// The version.\nexport program f(): int { return ${n}; }\n`
+const hashOf = (n: number) => createHash('sha256').update(version(n)).digest('hex')
+
+let db: EmbeddedDatabase
+
+beforeEach(async () => {
+  db = await openLocal()
+  await db.modules.deploy(version(1), { ifHash: null })
+})
+
+afterEach(() => db.close())
+
+test('a module can be replaced, listed, read and removed', async () => {
+  expect(await db.modules.deploy(version(2))).toEqual({ name: 'm', hash: hashOf(2), previousHash: hashOf(1) })
+  expect((await db.call('m.f')).value).toBe(2)
+  const summary = { name: 'm', hash: hashOf(2), deployed: expect.any(Date), programs: [{ name: 'f', canWrite: false }] }
+  expect(await db.modules.list()).toEqual([summary])
+  const programs = [{ name: 'f', canWrite: false, signature: 'f(): int', doc: 'The version.' }]
+  expect(await db.modules.get('m')).toEqual({ ...summary, programs, source: version(2) })
+  expect([await db.modules.remove('m'), await db.modules.remove('m')]).toEqual([true, false])
+  expect(await db.modules.get('m')).toBeNull()
+})
+
+test('a deployment can be repeated, even from a checkout on Windows', async () => {
+  const again = await db.modules.deploy(`\ufeff${version(1).replaceAll('\n', '\r\n')}`, { ifHash: null })
+  expect(again).toEqual({ name: 'm', hash: hashOf(1), previousHash: hashOf(1) })
+})
+
+test('ifHash makes a change conditional, even with force', async () => {
+  await expect(db.modules.deploy(version(2), { ifHash: null })).rejects.toThrow('already deployed')
+  await expect(db.modules.deploy(version(2), { ifHash: hashOf(3), force: true })).rejects.toThrow(hashOf(1))
+  await expect(db.modules.remove('m', { ifHash: hashOf(3) })).rejects.toThrow(hashOf(1))
+  await db.modules.deploy(version(2), { ifHash: hashOf(1) })
+  await db.modules.remove('m', { ifHash: hashOf(2) })
+  await expect(db.modules.deploy(version(3), { ifHash: hashOf(2) })).rejects.toThrow('not deployed')
+})
+
+test("concurrent deployments cannot remove each other's programs", async () => {
+  const sources = ['a', 'b', 'c'].map((name) => `${version(1)}export program ${name}() {}`)
+  const results = await Promise.allSettled(sources.map((source) => db.modules.deploy(source)))
+  const deployed = sources.filter((_, index) => results[index]?.status === 'fulfilled')
+  expect(deployed).toEqual([(await db.modules.get('m'))?.source])
+})
+
+test.each([
+  ['module m;\nexport program f( {}', { code: 'syntax_error', position: { line: 2 } }],
+  [
+    'module m; export program f() { put "k" 1 ttl 30; }',
+    { code: 'invalid_argument', notes: [{ position: { line: 1 } }] },
+  ],
+  ['module m; program f() {}', { message: expect.stringContaining('export') }],
+  [7, { code: 'invalid_argument' }],
+])('%j is rejected even with force', async (source, error) => {
+  await expect(db.modules.deploy(source as string, { force: true })).rejects.toMatchObject(error)
+  expect((await db.call('m.f')).value).toBe(1)
+})
+
+test('a module survives the replacement of all members', async () => {
+  await using cluster = await startCluster({ nodes: 1 })
+  await cluster.modules.deploy(version(5))
+  const founder = await cluster.leader()
+  await cluster.add()
+  await cluster.remove(founder)
+  expect((await (await cluster.connect()).call('m.f')).value).toBe(5)
+})

@@ -1,0 +1,193 @@
+import { shown } from '../../../lang/diagnostics/shown.ts'
+import type { Module } from '../../../lang/module/module.ts'
+import { formatSignature, type Signature } from '../../../lang/module/signature.ts'
+import type { ModulesResponse, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
+import type { ModuleRequest } from '../../../proto/wire/modules.ts'
+import { checkWaiting, invalid, shownArgument } from '../../arguments.ts'
+import { DecreeError } from '../../errors.ts'
+import { unexpected } from '../../program/requests.ts'
+import { compiling } from '../../program/tools.ts'
+import type { CallOptions } from '../../session/call.ts'
+import { breakingChanges } from './breaking-changes.ts'
+
+/** The stored modules. `timeoutMs` (default 10,000) is how long to wait for a leader. Methods throw `DecreeError`. */
+export interface AdminModules {
+  /**
+   * Compiles the source of a module, and replaces the stored module of the same name in one transaction. Deploying the current
+   * source again changes nothing. Throws the compiler's error, or `invalid_argument` for notes about probable mistakes, for a
+   * breaking change, and if another deployment intervenes.
+   */
+  deploy(source: string, options?: DeployOptions): Promise<Deployment>
+  /** Returns all modules, sorted by name. */
+  list(options?: CallOptions): Promise<readonly ModuleSummary[]>
+  /** Returns a module with its source and signatures, or null if it is not deployed. */
+  get(name: string, options?: CallOptions): Promise<DeployedModule | null>
+  /** Removes a module, and returns whether it was deployed. Tokens keep their grants for its programs. */
+  remove(name: string, options?: RemoveModuleOptions): Promise<boolean>
+}
+
+/** Options of `AdminModules.deploy`. */
+export interface DeployOptions extends CallOptions {
+  /** Deploys only if the stored module has this hash, or with null, only if the module is new. Default: no condition. */
+  readonly ifHash?: string | null | undefined
+  /** Allows changes that could break existing callers. Default false. */
+  readonly force?: boolean | undefined
+}
+
+/** Options of `AdminModules.remove`. */
+export interface RemoveModuleOptions extends CallOptions {
+  /** Removes the module only if it has this hash. Default: no condition. */
+  readonly ifHash?: string | undefined
+}
+
+/** The result of `AdminModules.deploy`. */
+export interface Deployment {
+  readonly name: string
+  readonly hash: string
+  /** Null if the module is new. Equal to `hash` if nothing changed. */
+  readonly previousHash: string | null
+}
+
+/** A stored module, without its source. */
+export interface ModuleSummary {
+  readonly name: string
+  /** The SHA-256 of the source (in UTF-8, with LF line endings), in hexadecimal. */
+  readonly hash: string
+  readonly deployed: Date
+  readonly programs: readonly Pick<DeployedProgram, 'name' | 'canWrite'>[]
+}
+
+/** A stored module. */
+export interface DeployedModule extends ModuleSummary {
+  readonly programs: readonly DeployedProgram[]
+  readonly source: string
+}
+
+/** An exported program of a stored module. */
+export interface DeployedProgram {
+  /** The name within the module. */
+  readonly name: string
+  readonly canWrite: boolean
+  /** For example, `balance(name: string): int`. */
+  readonly signature: string
+  /** The text of the `///` comments before the program. */
+  readonly doc: string
+}
+
+/** Sends a request to the leader. Throws a `DecreeError` if the request is rejected. */
+type Send = (request: ModuleRequest, options: CallOptions) => Promise<ModulesResponse>
+
+/** Implements the operations on modules for any transport. */
+export function administerModules(send: Send): AdminModules {
+  const read = async (name: string, options: CallOptions): Promise<StoredModule | undefined> => {
+    checkString(name, 'the name of a module')
+    return (await send({ type: 'get', name }, options)).modules[0]
+  }
+  return {
+    async deploy(text, options = {}) {
+      checkString(text, 'the source of a module')
+      checkWaiting(options, 'the options')
+      // The platform on which a file was checked out must change neither its hash nor its multi-line strings.
+      const source = text.replace(/^\ufeff/, '').replaceAll('\r\n', '\n')
+      const module = await compile(source)
+      const { name } = module
+      const current = await read(name, options)
+      const previousHash = current?.hash ?? null
+      if (current?.source === source) return { name, hash: current.hash, previousHash }
+      checkHash(name, previousHash, options.ifHash)
+      if (current !== undefined && options.force !== true) checkCompatible(current, module)
+      // The expected hash ensures that the module that is replaced is the one that was checked.
+      const request = { type: 'deploy', module: encode(module, source), expectedHash: previousHash ?? '' } as const
+      const [deployed] = (await send(request, options)).modules
+      if (deployed === undefined) throw unexpected('a deployment')
+      return { name, hash: deployed.hash, previousHash }
+    },
+    async list(options = {}) {
+      return (await send({ type: 'list' }, options)).modules.map(summarize)
+    },
+    async get(name, options = {}) {
+      const stored = await read(name, options)
+      return stored === undefined ? null : decode(stored)
+    },
+    async remove(name, options = {}) {
+      const current = await read(name, options)
+      if (current === undefined) return false
+      checkHash(name, current.hash, options.ifHash)
+      // The expected hash prevents a retry from removing a later version.
+      await send({ type: 'remove', name, expectedHash: current.hash }, options)
+      return true
+    },
+  }
+}
+
+async function compile(source: string): Promise<Module> {
+  // Loading the parser is slow, and no other operation needs it.
+  const { compileModule } = await import('../../../lang/module/module.ts')
+  const module = compiling(() => compileModule(source))
+  const { name, notes, programs } = module
+  if (programs.length === 0)
+    throw invalid(`${name} exports no programs; write "export program" for those that clients call`)
+  if (notes.length === 0) return module
+  throw new DecreeError('invalid_argument', `${name} was not deployed, because it contains probable mistakes`, {
+    notes,
+  })
+}
+
+function checkString(value: string, what: string): void {
+  if (typeof value !== 'string') throw invalid(`${what} must be a string, not ${shownArgument(value)}`)
+}
+
+function checkHash(name: string, actual: string | null, expected: string | null | undefined): void {
+  if (expected === undefined || expected === actual) return
+  if (actual === null) throw invalid(`${name} is not deployed, so it does not have the expected hash`)
+  if (expected === null) throw invalid(`${name} is already deployed, with the hash ${actual}`)
+  throw invalid(`${name} has the hash ${actual}, not ${shown(String(expected), actual.length)}`)
+}
+
+function checkCompatible(current: StoredModule, next: Module): void {
+  const changes = breakingChanges(describedPrograms(current), next.programs)
+  if (changes.length === 0) return
+  const list = changes.map((change) => `  ${change}\n`).join('')
+  throw invalid(
+    `the new version of ${next.name} could break its callers:\n${list}To deploy it anyway, use --force, or the option force.`,
+  )
+}
+
+/** The JSON in `StoredModule.description`. It is stored, so later releases must be able to read it. */
+interface Description {
+  readonly programs: readonly (Signature & Pick<DeployedProgram, 'canWrite' | 'doc'>)[]
+}
+
+function encode({ name, programs }: Module, source: string): StoredModule {
+  const description: Description = { programs: programs.map(({ text, ...described }) => described) }
+  return {
+    name,
+    source,
+    description: JSON.stringify(description),
+    programs: programs.map(({ name, canWrite, text }) => ({ name, canWrite, text })),
+    hash: '',
+    deployedMs: 0,
+  }
+}
+
+function describedPrograms({ description }: StoredModule): Description['programs'] {
+  // A module that was deployed directly over gRPC may have no description.
+  return description === '' ? [] : (JSON.parse(description) as Description).programs
+}
+
+function decode(stored: StoredModule): DeployedModule {
+  const programs = describedPrograms(stored).map((program) => {
+    const { name, canWrite, doc } = program
+    return { name, canWrite, signature: formatSignature(program), doc }
+  })
+  return { ...summarize(stored), programs, source: stored.source }
+}
+
+function summarize({ name, hash, deployedMs, programs }: StoredModule): ModuleSummary {
+  return {
+    name,
+    hash,
+    deployed: new Date(deployedMs),
+    programs: programs.map(({ name, canWrite }) => ({ name, canWrite })),
+  }
+}

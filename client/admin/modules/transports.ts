@@ -1,0 +1,45 @@
+import type { ModulesResponse } from '../../../proto/gen/decree/v1/store.ts'
+import type { ModuleRequest } from '../../../proto/wire/modules.ts'
+import type { ClusterAccess } from '../ask.ts'
+import { cancellable } from '../cancellable.ts'
+import { askLeader, examined, persist, REFUSALS_MS_MAX } from '../leader-client.ts'
+import { type AdminModules, administerModules } from './modules.ts'
+
+/** The modules of a cluster that is reached over gRPC. */
+export function modulesOf(access: ClusterAccess): AdminModules {
+  return administerModules((request, { timeoutMs }) => sendToLeader(access, request, timeoutMs))
+}
+
+/** Sends a request to the leader over gRPC, and retries after temporary failures. Throws a `DecreeError`. */
+export function sendToLeader(
+  access: ClusterAccess,
+  request: ModuleRequest,
+  timeoutMs: number = REFUSALS_MS_MAX,
+): Promise<ModulesResponse> {
+  return askLeader<ModulesResponse>(access, timeoutMs, (client, ...rest) => {
+    switch (request.type) {
+      case 'list':
+        return client.listModules({}, ...rest)
+      case 'get':
+        return client.getModule(request, ...rest)
+      case 'deploy':
+        return client.deployModule(request, ...rest)
+      case 'remove':
+        return client.removeModule(request, ...rest)
+    }
+  })
+}
+
+/** The modules of a store in this process. `attempt` passes one request to the current leader. */
+export function modulesInProcess(
+  attempt: (request: ModuleRequest, timeoutMs: number) => Promise<ModulesResponse>,
+): AdminModules {
+  return administerModules((request, options) =>
+    cancellable(options, (signal) => {
+      const { timeoutMs = REFUSALS_MS_MAX } = options
+      // A leader that fails after proposing a change cannot know whether the change will be chosen.
+      const outcome = request.type === 'deploy' || request.type === 'remove' ? 'unknown' : 'none'
+      return persist(timeoutMs, async () => examined(await attempt(request, timeoutMs), outcome), signal)
+    }),
+  )
+}

@@ -1,0 +1,96 @@
+import { withConnection } from '../../admin/diagnosis.ts'
+import { DecreeError } from '../../errors.ts'
+import { answerJson } from '../../json/answer.ts'
+import { parseValue } from '../../json/value.ts'
+import { callText } from '../../program/named.ts'
+import { notesIn } from '../../program/notes.ts'
+import { encodeProgram } from '../../program/program.ts'
+import type { CallOptions, ProgramResult } from '../../session/call.ts'
+import type { Session } from '../../session/session.ts'
+import { encodeValue, type Input } from '../../value.ts'
+import { connecting } from '../connect-aloud.ts'
+import { type Define, type SharedOptions, type Streams, timeoutOf } from '../given.ts'
+import { describeCallResult, describeNotes, tellFailure } from '../output.ts'
+import { parseParameters, split } from '../parameters.ts'
+import { UsageError } from '../usage.ts'
+
+/** An argument as the user typed it. */
+interface Argument {
+  readonly value: Input
+  /** The text to send instead of `value` if the parameter is a string. */
+  readonly text?: string
+}
+
+type Arguments = ReadonlyMap<string, Argument>
+
+/** Adds `call`. */
+export function addCallCommand(define: Define, streams: Streams): void {
+  const description = 'calls a stored program, as in: call bank.transfer from=ann to=ben cents=30'
+  define('call <program> [name=value...]', description, async (given, [name = '', ...words]) => {
+    const args = parseCallArguments(words, given)
+    const connect = connecting(given, streams)
+    const timeoutMs = timeoutOf(given)
+    try {
+      const answer = await withConnection(await connect(false), (session) =>
+        callProgram(session, name, args, { timeoutMs }),
+      )
+      streams.stdout.write(`${given.json ? answerJson(answer) : describeCallResult(answer)}\n`)
+      if (!given.json) for (const note of describeNotes(notesIn(answer.value))) streams.stderr.write(`${note}\n`)
+      return answer.$case === 'committed' ? 0 : 1
+    } catch (error) {
+      return tellFailure(error, given.json, streams)
+    }
+  })
+}
+
+/** Parses words of the form `name=value`, and adds the values of `--param` and `--text`. Throws `UsageError`. */
+export function parseCallArguments(words: readonly string[], given: SharedOptions = {}): Arguments {
+  const args = new Map<string, Argument>(
+    Object.entries(parseParameters(given)).map(([name, value]) => [name, { value }]),
+  )
+  for (const word of words) {
+    const [name, text] = split(word, 'call')
+    if (args.has(name)) throw new UsageError(`the argument ${name} is given twice.`)
+    args.set(name, { value: jsonOrString(text), text })
+  }
+  return args
+}
+
+/** JSON that is not a valid value, such as an account number with 30 digits, is also a string. */
+function jsonOrString(text: string): Input {
+  try {
+    const value = parseValue(text)
+    encodeValue(value, 'the argument')
+    return value
+  } catch (error) {
+    if (error instanceof SyntaxError || error instanceof DecreeError) return text
+    throw error
+  }
+}
+
+/**
+ * Calls a stored program. Only its signature decides whether `code=123` is a number or a string, and only administrators can read
+ * signatures. So the JSON value is tried first. If the server rejects it before running the program, the text is sent instead.
+ */
+export async function callProgram(
+  session: Session,
+  name: string,
+  args: Arguments,
+  options: CallOptions,
+): Promise<ProgramResult> {
+  const parameters = Object.fromEntries([...args].map(([parameter, { value }]) => [parameter, value]))
+  try {
+    return await session.execute(encodeProgram(callText(name), parameters), true, options)
+  } catch (error) {
+    const parameter = stringParameterIn(error) ?? ''
+    const text = args.get(parameter)?.text
+    if (text === undefined) throw error
+    return callProgram(session, name, new Map(args).set(parameter, { value: text }), options)
+  }
+}
+
+/** Returns the name of the parameter if the error reports that the caller's argument must be a string. */
+function stringParameterIn(error: unknown): string | undefined {
+  if (!(error instanceof DecreeError) || error.code !== 'type_error' || error.outcome !== 'none') return undefined
+  return /^[\w.]+: the argument (\w+) must be string\b/.exec(error.message)?.[1]
+}

@@ -1,0 +1,87 @@
+import { quoted, visible } from '../../../lang/tools/visible.ts'
+import type { ModuleSummary } from '../../admin/modules/modules.ts'
+import { modulesOf } from '../../admin/modules/transports.ts'
+import { invalid } from '../../arguments.ts'
+import type { DecreeError } from '../../errors.ts'
+import { confirm, tellDone } from '../done.ts'
+import { clusterOf, type Define, patienceOf, type SharedOptions, type Streams } from '../given.ts'
+import { tellFailure } from '../output.ts'
+import { table, timeText } from '../table.ts'
+import { readInput, readText } from '../text-input.ts'
+
+interface ChangeGiven extends SharedOptions {
+  readonly ifHash?: string
+  readonly force?: boolean
+  readonly yes?: boolean
+}
+
+/** Adds `deploy`. */
+export function addDeployCommand(define: Define, streams: Streams): void {
+  const description = 'stores a module in the cluster and prints its hash (-: standard input)'
+  define<ChangeGiven>('deploy <file>', description, async (given, [file = '']) => {
+    const { encoding, force, ifHash, json } = given
+    const source = file === '-' ? await readInput(streams.stdin, encoding) : readText(file, encoding).text
+    const modules = modulesOf(clusterOf(given))
+    const options = { force, ifHash: ifHash === 'none' ? null : ifHash, timeoutMs: patienceOf(given) }
+    try {
+      const deployment = await modules.deploy(source, options)
+      const { name, hash, previousHash } = deployment
+      const text = `${name} is ${hash === previousHash ? 'unchanged' : 'deployed'}: ${hash}`
+      streams.stdout.write(`${json ? JSON.stringify({ status: 'done', ...deployment }) : text}\n`)
+      return 0
+    } catch (error) {
+      return tellFailure(error, json, streams, source)
+    }
+  })
+    .option('--if-hash <hash>', 'only if the stored module has this hash; none: only if the module is new')
+    .option('--force', 'allow changes that could break existing callers')
+}
+
+/** Adds the commands of the group `modules`. */
+export function addModuleCommands(define: Define, streams: Streams): void {
+  const list = (given: SharedOptions) =>
+    tellDone(given, streams, async () => {
+      const modules = await modulesOf(clusterOf(given)).list({ timeoutMs: patienceOf(given) })
+      return { text: formatList(modules), fields: { modules } }
+    })
+  define('list', 'lists the modules and their programs (the default)', list, { isDefault: true })
+
+  define('show <name>', 'prints the source of a module', async (given, [name = '']) => {
+    const modules = modulesOf(clusterOf(given))
+    const timeoutMs = patienceOf(given)
+    try {
+      const module = await modules.get(name, { timeoutMs })
+      if (module === null) throw notDeployed(name)
+      // A file receives the exact source, so that it has the same hash.
+      const source = streams.stdout.isTTY ? `${visible(module.source.trimEnd())}\n` : module.source
+      streams.stdout.write(given.json ? `${visible(JSON.stringify({ status: 'done', ...module }))}\n` : source)
+      return 0
+    } catch (error) {
+      return tellFailure(error, given.json, streams)
+    }
+  })
+
+  define<ChangeGiven>('remove <name>', 'removes a module', (given, [name = '']) =>
+    tellDone(given, streams, async () => {
+      const { ifHash, json = false, yes } = given
+      if (!yes) await confirm(`Calls of the programs in ${quoted(name)} will fail.`, 'remove it', json, streams)
+      const existed = await modulesOf(clusterOf(given)).remove(name, { ifHash, timeoutMs: patienceOf(given) })
+      if (!existed) throw notDeployed(name)
+      return { text: `${name} is removed`, fields: { name } }
+    }),
+  )
+    .option('--if-hash <hash>', 'only if the module has this hash')
+    .option('--yes', 'do not ask for confirmation')
+}
+
+function formatList(modules: readonly ModuleSummary[]): string {
+  if (modules.length === 0) return 'No modules are deployed.'
+  const rows = modules.map(({ name, deployed, hash, programs }) => ({
+    cells: [name, timeText(deployed), hash, programs.map((program) => program.name).join(' ')],
+  }))
+  return table(['name', 'deployed', 'hash', 'programs'], rows).join('\n')
+}
+
+function notDeployed(name: string): DecreeError {
+  return invalid(`the module ${quoted(name)} is not deployed`)
+}

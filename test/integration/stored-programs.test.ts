@@ -1,0 +1,159 @@
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { runClient } from '../../client/testing/run-client.ts'
+import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
+
+const SHOP = `module shop;
+export program echo(code: string, label: string?, extra: any?): [any] { return [code, label, extra]; }
+export program add(n: int): int {
+  if n < 0 { abort "negative"; }
+  put "sum" get "sum" + n;
+  return get "sum";
+}
+export program crash() { return int(get "hidden"); }
+export program forward(code: any) { echo(code); }
+export program ping() {}
+`
+
+let node: NodeWithFrontends
+let admin: string
+let caller: string
+
+beforeAll(async () => {
+  node = await startWithFrontends()
+  await node.db.put('hidden', 'swordfish')
+  await node.admin.modules.deploy(SHOP)
+  admin = (await node.admin.tokens.add({ name: 'ops', admin: true })).secret
+  caller = (await client(admin, 'token add till --call shop.*')).stdout.trim()
+})
+
+afterAll(() => node?.stop())
+
+function client(token: string, line: string, input = '') {
+  vi.stubEnv('DECREE_TOKEN', token)
+  return runClient([...line.split(' '), '--server-ip', node.address], input).finally(() => vi.unstubAllEnvs())
+}
+
+async function http(token: string, request: string, payload?: object, key?: string) {
+  const [method, url] = request.split(' ') as ['GET' | 'PUT' | 'POST' | 'DELETE', string]
+  const headers = { authorization: `Bearer ${token}`, ...(key && { 'idempotency-key': key }) }
+  const response = await node.http.inject({ method, url, headers, ...(payload && { payload }) })
+  return { status: response.statusCode, body: response.json() }
+}
+
+describe('the command line', () => {
+  it('deploys, lists, shows and removes a module', async () => {
+    const [first, second] = ['module m; export program f() {}', 'module m; export program g() {}']
+    const { hash } = JSON.parse((await client(admin, 'deploy - --if-hash none --json', first)).stdout)
+    expect((await client(admin, 'deploy -', first)).stdout).toBe(`m is unchanged: ${hash}\n`)
+    expect((await client(admin, 'modules')).stdout).toContain(`${hash}  f\n`)
+    expect(await client(admin, 'deploy -', second)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('f: the program is removed'),
+    })
+    expect((await client(admin, 'deploy - --force --if-hash none', second)).status).toBe(1)
+    expect((await client(admin, `deploy - --force --if-hash ${hash}`, second)).stdout).toMatch(
+      /^m is deployed: \w{64}\n$/,
+    )
+    expect((await client(admin, 'modules show m')).stdout).toBe(second)
+    expect((await client(admin, 'modules remove m')).stderr).toContain('--yes')
+    expect((await client(admin, 'modules remove m --yes')).stdout).toBe('m is removed\n')
+    expect((await client(admin, 'modules show m')).stderr).toContain('not deployed')
+  })
+
+  it.each(['deploy -', 'modules', 'modules show shop', 'modules remove shop --yes'])(
+    '%s needs an administrator',
+    async (line) => {
+      expect(JSON.parse((await client(caller, `${line} --json`, SHOP)).stdout).code).toBe('not_allowed')
+    },
+  )
+
+  it('lists grants', async () => {
+    expect((await client(admin, 'token list')).stdout).toMatch(/till +- +- +shop\.\* +no/)
+  })
+
+  it.each([
+    ['code=123 label=1.10 extra=123', '["123", "1.10", 123]'],
+    ['code=null label=null extra=[1]', '["null", null, [1]]'],
+    ['code=@ann label="x"', '["@ann", "x", null]'],
+    ['code=123456789012345678901234 --text label=null', '["123456789012345678901234", "null", null]'],
+  ])('passes %s according to the signature', async (args, value) => {
+    for (const token of [admin, caller]) {
+      expect(await client(token, `call shop.echo ${args}`)).toEqual({
+        status: 0,
+        stdout: `value: ${value}\n`,
+        stderr: '',
+      })
+    }
+  })
+
+  it('reports aborts and invalid calls', async () => {
+    expect(await client(caller, 'call shop.add n=-1')).toMatchObject({ status: 1, stdout: 'aborted: "negative"\n' })
+    expect((await client(caller, 'call shop.add n=x')).stderr).toContain('n must be int')
+    expect((await client(admin, 'call shop.forward code=1')).stderr).toContain('code must be string')
+    await expect(client(caller, 'call shop.add n=1 n=2')).rejects.toThrow('twice')
+  })
+
+  it('calls programs at the prompt', async () => {
+    const input = 'call shop.echo code=7 label="a [ b" extra={"a": [1, 2]}\n.call shop.ping;\ncall = 3; return call;\n'
+    const { stdout } = await client(caller, '--repl', input)
+    expect(stdout).toContain('> value: ["7", "a [ b", {"a": [1, 2]}]\n> committed\n')
+    expect(stdout).toContain('value: 3')
+  })
+})
+
+describe('HTTP', () => {
+  it('repeats the first result, even after the module is removed', async () => {
+    const add = (n: number, key: string) => http(caller, 'POST /v1/call/shop.add', { n }, key)
+    const first = await add(5, 'a')
+    expect(first).toEqual({
+      status: 200,
+      body: { status: 'committed', revision: expect.any(Number), reads: {}, value: 5 },
+    })
+    expect((await add(6, 'a')).status).toBe(422)
+    await client(admin, 'modules remove shop --yes')
+    expect(await add(5, 'a')).toEqual(first)
+    expect(await add(5, 'b')).toMatchObject({ status: 404, body: { code: 'unknown_program' } })
+    await client(admin, 'deploy -', SHOP)
+    expect((await add(1, 'c')).body.value).toBe(6)
+  })
+
+  it.each([
+    ['POST /v1/call/shop.ping', undefined, 200],
+    ['POST /v1/call/shop.echo', { code: 'a', extra: [{ $bytes: 'AA==' }] }, 200],
+    ['POST /v1/call/shop.echo', { code: 1 }, 400],
+    ['POST /v1/call/shop.ping', [], 400],
+    ['POST /v1/call/shop', {}, 400],
+    ['POST /v1/call/=1', {}, 400],
+    ['POST /v1/call/other.f', {}, 403],
+    ['POST /v1/run', { program: 'module shop; export program ping() { put "sum" 0; }' }, 403],
+    ['GET /v1/kv/sum', undefined, 403],
+    ['PUT /v1/kv/sum', {}, 403],
+    ['GET /v1/kv', undefined, 403],
+    ['GET /v1/modules', undefined, 403],
+    ['GET /v1/modules/shop', undefined, 403],
+  ])('%s with %j and a call-only token gets %i', async (request, body, status) => {
+    expect(await http(caller, request, body)).toMatchObject({ status })
+  })
+
+  it('shows the details of an error only to administrators', async () => {
+    expect((await http(admin, 'POST /v1/call/shop.crash')).body.detail).toContain('swordfish')
+    for (const key of [undefined, 'crash', 'crash']) {
+      const { body } = await http(caller, 'POST /v1/call/shop.crash', {}, key)
+      expect(body.detail).toMatch(/shop\.crash.*line 8/)
+      expect(JSON.stringify(body)).not.toMatch(/swordfish|hidden/)
+    }
+  })
+
+  it('adds a token for one program', async () => {
+    const { secret } = (await http(admin, 'POST /v1/tokens', { name: 'probe', call: ['shop.ping'] })).body
+    expect((await http(secret, 'POST /v1/call/shop.ping', {}, 'key')).status).toBe(200)
+    expect((await http(secret, 'POST /v1/call/shop.add', { n: 1 })).status).toBe(403)
+  })
+
+  it('describes modules to administrators, but not in the public description', async () => {
+    expect((await http(admin, 'GET /v1/modules')).body.modules).toMatchObject([{ name: 'shop' }])
+    expect((await http(admin, 'GET /v1/modules/shop')).body.source).toBe(SHOP)
+    expect((await http(admin, 'GET /v1/modules/absent')).status).toBe(404)
+    expect((await node.http.inject('/v1/openapi.json')).body).not.toContain('shop')
+  })
+})
