@@ -16,43 +16,52 @@ describe('an error of compiling', () => {
   test.each([
     [
       'put "a" "b" get "c"',
-      'expected ";" or an operator, found "get"; the statement before it needs a ; at its end (line 1, column 13)',
+      'expected ";" or an operator, found "get"; the previous statement needs a semicolon (line 1, column 13)',
     ],
-    ['if true { break }', 'break stands in the block of a for only (line 1, column 11)'],
-    ['put "a" "b" "c";', 'expected ";" or an operator, found a string (line 1, column 13)'],
-    ['delete "n".x;', 'expected ";", found "." (line 1, column 11)'],
+    ['if true { break }', 'break is only allowed inside a for loop (line 1, column 11)'],
+    [
+      'put "a" "b" "c";',
+      'expected ";" or an operator, found a string; see docs/tour.md for the syntax (line 1, column 13)',
+    ],
+    ['delete "n".x;', 'expected ";", found "."; a computed key needs parentheses (line 1, column 11)'],
     [
       'delete n.x;',
-      'expected ";", found "."; write n = unset(n, key); or for the key that it names, delete (n.name); (line 1, column 9)',
+      'expected ";", found "."; a computed key needs parentheses; to remove a field from a map, use unset(map, k) (line 1, column 9)',
     ],
     [
       'get "a" + "b";',
-      'expected ";", found "+"; a get statement takes a key only: to go on with its value, write x = get ... (line 1, column 9)',
+      'expected ";", found "+"; a get statement takes only a key; use parentheses for a computed key, and return for a value (line 1, column 9)',
     ],
-    ['get get "a";', 'expected a key, found "get", which is a reserved word (line 1, column 5)'],
-    ['x == "a";', 'expected "=", found "=="; to assign, write = (line 1, column 3)'],
     [
-      'foo',
-      'expected "=", found the end of the program; a statement begins with get, put, delete, if, for, return, abort, or with a variable and = (line 1, column 4)',
+      'get get "a";',
+      'expected a key, found "get", which is a reserved word; see docs/tour.md for the syntax (line 1, column 5)',
     ],
-    ['version = "a";', 'expected a statement or the end, found "version", which is a reserved word (line 1, column 1)'],
+    [
+      'x == "a";',
+      'this statement cannot continue with "=="; the assignment operators are =, += and -= (line 1, column 3)',
+    ],
+    ['foo', '"foo" is not a statement; see docs/tour.md for the syntax (line 1, column 1)'],
+    [
+      'version = "a";',
+      'expected a statement, found "version", which is a reserved word; choose another name (line 1, column 1)',
+    ],
     [
       'scan "a";',
-      'expected a statement or the end, found "scan", which is a reserved word; an expression is no statement: to give a value back, write return scan ... (line 1, column 1)',
+      'expected a statement, found "scan", which is a reserved word; assign or return the value (line 1, column 1)',
     ],
     ['if true { ', 'expected "}" or a statement, found the end of the program (line 1, column 11)'],
     ['if get "a" = "b" { }', 'expected "{" or an operator, found "="; to compare, write == (line 1, column 12)'],
     [
       'x = true == true == true;',
-      'comparisons do not chain; put one in parentheses, or join two by && (line 1, column 18)',
+      'comparisons do not chain; put one in parentheses, or join them with && (line 1, column 18)',
     ],
     ['x = "a', 'this string has no closing quote (line 1, column 5)'],
     ['get "a"; /*', 'this comment has no closing */ (line 1, column 10)'],
-    ['x = “a”;', 'strings are written with " at both ends (line 1, column 5)'],
+    ['x = “a”;', 'strings need straight quotes (line 1, column 5)'],
     ['x = "\\ud83d";', 'this string contains half of a surrogate pair, which is no character (line 1, column 5)'],
     [
       'put "a" b;',
-      'the variable "b" is assigned nowhere in the program; a text stands in quotes, and a parameter begins with $ (line 1, column 9)',
+      'the variable "b" is assigned nowhere in the program; a string needs quotes, and a parameter begins with $ (line 1, column 9)',
     ],
     ['put "" "b";', 'a key must not be empty (line 1, column 5)'],
   ])('says of %j what is wrong', (text, message) => {
@@ -60,18 +69,18 @@ describe('an error of compiling', () => {
   })
 
   test.each([
-    ['exists "a";', 'to give a value back, write return exists ...'],
-    ['if true { version "a"; }', 'to give a value back, write return version ...'],
-    ['null;', 'to give a value back, write return null ...'],
-    ['$key;', 'to give a value back, write return ...'],
+    ['exists "a";', 'assign or return the value'],
+    ['if true { version "a"; }', 'assign or return the value'],
+    ['null;', 'assign or return the value'],
+    ['$key;', 'assign or return the value'],
     ['$key = 1;', 'a parameter cannot be assigned'],
-    ['get user:1;', 'a literal key is written in quotes, such as "user:1"'],
-    ['put user/1 "x";', 'a literal key is written in quotes, such as "user/1"'],
-    ['put name: "x";', 'write put key value; with nothing between them'],
-    ['if get a: { }', 'behind the condition stands { ... }'],
-    ['return {a: 1, b};', 'in a map, write key: value'],
+    ['get user:1;', 'a literal key needs quotes'],
+    ['put user/1 "x";', 'a literal key needs quotes'],
+    ['put name: "x";', 'write put key value, with nothing between them'],
+    ['if get a: { }', 'the body needs braces'],
+    ['return {a: 1, b};', 'a field is written name: value'],
     ['-- a comment', 'a comment begins with //'],
-    ['return 1 }', 'there is no block to be closed here'],
+    ['return 1 }', 'there is no block to close'],
   ])('says of %j what to write', (text, advice) => {
     expect(firstLine(text)).toContain(`${advice} (line 1`)
   })

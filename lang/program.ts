@@ -86,7 +86,7 @@ export class BoundProgram implements Program {
   }
 
   get notes(): readonly Note[] {
-    this.#notes ??= notesOf(this.text, this.#compiled.facts, this.#literals)
+    this.#notes ??= notesOf(this.text, this.#compiled.facts.lints, this.#literals)
     return this.#notes
   }
 

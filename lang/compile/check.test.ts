@@ -20,10 +20,10 @@ describe('names', () => {
       'the variable "len" is assigned nowhere in the program; to call the function, write len(x) (line 1, column 5)',
     ],
     ['x = lenn("a");', 'there is no function lenn; did you mean len? (line 1, column 5)'],
-    ['x = frobnicate("a");', 'there is no function frobnicate (line 1, column 5)'],
+    ['x = frobnicate("a");', 'there is no function frobnicate; see docs/reference/functions.md (line 1, column 5)'],
     [
       `x = ${'y'.repeat(3_000)};`,
-      `the variable "${'y'.repeat(30)}…" is assigned nowhere in the program; a text stands in quotes, and a parameter begins with $ (line 1, column 5)`,
+      `the variable "${'y'.repeat(30)}…" is assigned nowhere in the program; a string needs quotes, and a parameter begins with $ (line 1, column 5)`,
     ],
     [
       'put a "x";',

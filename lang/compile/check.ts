@@ -11,10 +11,12 @@ import type {
   Step,
 } from '../ast.ts'
 import { builtins } from '../builtins/index.ts'
-import { type Doubt, Doubts } from '../diagnostics/doubts.ts'
-import { adviceOnConstant, adviceOnFunction } from '../diagnostics/foreign-names.ts'
+import { lint } from '../diagnostics/lint/lint.ts'
+import type { Check, ModuleScope } from '../diagnostics/lint/rule.ts'
+import { adviceOnConstant, adviceOnFunction } from '../diagnostics/name-hint.ts'
 import { shown } from '../diagnostics/shown.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
+import { statementHint } from '../diagnostics/syntax-hint.ts'
 import { TokenError } from '../errors.ts'
 import { checkedKey, keyProblem } from '../keys.ts'
 import { isKeep } from '../runtime/ttl.ts'
@@ -75,14 +77,8 @@ export interface Facts {
   readonly deletesRanges: boolean
   /** Whether there is a `ttl` or an `expires`, even in a branch that never runs. */
   readonly usesExpiry: boolean
-  /** Places that may do something else than they seem to. */
-  readonly doubts: readonly Doubt[]
-}
-
-/** A program of a module, and all programs of that module by name. */
-export interface ModuleScope {
-  readonly declaration: Declaration
-  readonly programs: ReadonlyMap<string, Declaration>
+  /** The checks that find the notes about a text of this shape. */
+  readonly lints: readonly Check[]
 }
 
 /** Checks all that does not depend on literals: names, numbers of arguments, constants as keys. Throws a TokenError. */
@@ -116,7 +112,6 @@ class Checker {
   readonly #uses = new Map<string, number>()
   /** The tokens of variables that are used as a key or as the prefix of a scan. */
   readonly #keyUses = new Set<number>()
-  readonly #doubts: Doubts
   readonly #module: ModuleScope | undefined
   /** The names of the enclosing comprehensions, innermost last. */
   readonly #locals: { readonly name: string; readonly index: number }[] = []
@@ -125,7 +120,6 @@ class Checker {
 
   constructor(module: ModuleScope | undefined) {
     this.#module = module
-    this.#doubts = new Doubts(module)
     this.#facts.isStrict = module !== undefined
     for (const { name } of module?.declaration.parameters ?? []) this.#assigned(name)
   }
@@ -134,16 +128,14 @@ class Checker {
     this.#block(body)
     const { variables, parameters } = this.#facts
     for (const [name, at] of this.#uses) if (!variables.has(name)) throw this.#unassigned(name, at)
-    return { ...this.#facts, parameterNames: new Set(parameters.keys()), doubts: this.#doubts.all() }
+    return { ...this.#facts, parameterNames: new Set(parameters.keys()), lints: lint(body, this.#module) }
   }
 
   #block(block: Block): void {
-    this.#doubts.block(block)
     for (const statement of block) this.#statement(statement)
   }
 
   #statement(statement: Statement): void {
-    this.#doubts.statement(statement)
     switch (statement.type) {
       case 'getStatement':
         return this.#expression(statement.get)
@@ -194,7 +186,6 @@ class Checker {
   }
 
   #expression(expression: Expression): void {
-    this.#doubts.expression(expression)
     switch (expression.type) {
       case 'constant':
       case 'literal':
@@ -359,7 +350,7 @@ class Checker {
   #unusedCall({ name, at }: Call): TokenError {
     const sentence = builtins.has(name)
       ? `the result of ${name} is not used; functions never change their arguments, so assign or return it`
-      : `there is no statement or program named ${shown(name)}${this.#nearProgram(name)}`
+      : `there is no statement or program named ${shown(name)}${this.#nearProgram(name) || `; ${statementHint(name, this.#facts.isStrict)}`}`
     return new TokenError('syntax_error', sentence, at)
   }
 
@@ -384,7 +375,8 @@ class Checker {
     if (this.#keyUses.has(at)) return `; a literal key is written in quotes: "${shown(name)}"`
     const builtin = builtins.get(name)
     if (builtin !== undefined) return `; to call the function, write ${builtin.signature}`
-    return adviceOnConstant(name) || '; a text stands in quotes, and a parameter begins with $'
+    const rule = this.#facts.isStrict ? 'must be declared' : 'begins with $'
+    return adviceOnConstant(name) || `; a string needs quotes, and a parameter ${rule}`
   }
 }
 

@@ -4,7 +4,7 @@ import { compile } from '../program.ts'
 
 const notesOn = (text: string) => compile(text).notes.map(({ message }) => message.replace(/ \(line .*\)$/, ''))
 
-describe('a program that does something else than it seems to has a note', () => {
+describe('a likely mistake has a note', () => {
   test.each([
     ['return get "user/" + $id;', 'this reads the key "user/" and adds $id to its value; write get ("user/" + $id)'],
     ['users = "user/"; return expires users + $id;', 'write expires (users + $id)'],
@@ -13,33 +13,30 @@ describe('a program that does something else than it seems to has a note', () =>
     ['if get "n" ?? 0 > $most { abort "no"; }', 'write (get "n" ?? 0) > ...'],
     ['return get "flag" ?? false || $all;', 'write (get "flag" ?? false) || ...'],
     // biome-ignore lint/suspicious/noTemplateCurlyInString: the text of a program.
-    ['return get "cart/${user}";', 'this is always the same key; write ("cart/" + $user)'],
-    ['user = $u; put "cart/{user}/n" 1;', 'write ("cart/" + user + "/n")'],
+    ['return get "cart/${user}";', 'write $"cart/{$user}"'],
+    ['user = $u; put "cart/{user}/n" 1;', 'write $"cart/{user}/n"'],
     // biome-ignore lint/suspicious/noTemplateCurlyInString: likewise.
-    ['n = 5; return "total: ${n}";', 'texts have no placeholders; write ("total: " + str(n))'],
-    ['return scan "order/$day" limit len($day);', 'write ("order/" + $day)'],
+    ['n = 5; return "total: ${n}";', 'only templates insert values; write $"total: {n}"'],
+    ['return scan "order/$day" limit len($day);', 'write $"order/{$day}"'],
     ['if revision "a" == null { put "a" 1; }', 'this is always false: a number never equals null; an absent key has'],
     [
       'if scan "a/" != null { put "a" 1; }',
       'this is always true: a list never equals null; write len(scan prefix) == 0',
     ],
     ['return len($x) == "3";', 'this is always false: a number never equals a string'],
-    [
-      'c = get "c"; if !(c ?? false) { abort "no"; } return c.percent;',
-      'fails when c is a map, as it is elsewhere; write c == null',
-    ],
+    ['c = get "c"; if !(c ?? false) { abort "no"; } return c.percent;', 'c is used as a map or list; write c == null'],
     ['s = get "s"; return s == "new" || "open";', '|| takes conditions, not a string; write || s == "open"'],
-    ['put "lock" $me ttl 3600;', 'times are in milliseconds, so this is 3.6 seconds'],
-    ['put "until" now() + 60 * 60 * 24;', 'so this is 86.4 seconds'],
-    ['return now() - get "seen" > 86400;', 'so this is 86.4 seconds'],
-    ['return scan "user:*";', 'write scan "user:"'],
+    ['put "lock" $me ttl 3600;', 'a duration without a unit is in milliseconds; write 3600s'],
+    ['put "until" now() + 60 * 60 * 24;', 'write 86400s'],
+    ['return now() - get "seen" > 86400;', 'write 86400s'],
+    ['return scan "user:*";', 'not a pattern; remove the *'],
     ['return scan "sale/" from ("sale/" + $day);', 'take what comes after the prefix; leave out "sale/" here'],
     ['return $price * (90 / 100);', 'ints are rounded towards zero, so this is 0; write 90.0 / 100'],
-    ['return 1; put "a" 1;', 'this never runs, because return ends the program'],
-    ['n = get "n"; n = n + 1;', 'variables are not stored; write put "n" n;'],
-    ['cart = get "cart"; cart.items.tea += 1;', 'variables are not stored; write put "cart" cart;'],
+    ['return 1; put "a" 1;', 'this never runs, because it comes after return'],
+    ['n = get "n"; n = n + 1;', 'n is a copy; add put "n" n after it'],
+    ['cart = get "cart"; cart.items.tea += 1;', 'add put "cart" cart after it'],
     ['return $n // 2', '// begins a comment; write / to divide'],
-    ['n = 0; for x in $list { n = n + x; }', 'variables are not stored; write return n;'],
+    ['n = 0; for x in $list { n = n + x; }', 'n is not used afterwards'],
   ])('%s', (text, expected) => {
     expect(notesOn(text)).toEqual([expect.stringContaining(expected)])
   })

@@ -1,17 +1,17 @@
 import { shown } from './shown.ts'
 
 /** Suggests a known name in place of an unknown one. Returns the end of a sentence, or an empty string. */
-export function suggestion(name: string, known: Iterable<string>): string {
-  const nearest = nearestName(name, known)
+export function suggestion(name: string, known: Iterable<string>, editsMax = DISTANCE_MAX): string {
+  const nearest = nearestName(name, known, editsMax)
   return nearest === undefined ? '' : `; did you mean ${shown(nearest)}?`
 }
 
 /** The known name that `name` is most likely a misspelling of, ignoring case; undefined if none is similar enough. */
-export function nearestName(name: string, known: Iterable<string>): string | undefined {
+export function nearestName(name: string, known: Iterable<string>, editsMax = DISTANCE_MAX): string | undefined {
   const word = name.toLowerCase()
   let nearest: string | undefined
   // For short names, fewer edits are allowed; otherwise everything would be similar.
-  let least = Math.min(DISTANCE_MAX, name.length - 1) + 1
+  let least = Math.min(editsMax, name.length - 1) + 1
   for (const candidate of known) {
     const distance = editDistance(word, candidate.toLowerCase(), least - 1)
     if (distance >= least) continue

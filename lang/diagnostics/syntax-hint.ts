@@ -1,34 +1,142 @@
-import * as expressions from './expression-hints.ts'
-import * as statements from './statement-hints.ts'
-import type { Rule, SyntaxPlace } from './syntax-place.ts'
+import { reservedWords, scanWords, statementWords } from '../parse/words.ts'
+import { nearestName } from './suggestion.ts'
 
-/** Advice on common mistakes, such as habits from other languages: the end of a sentence, or an empty string. */
-export function syntaxHint(place: SyntaxPlace): string {
-  for (const rule of RULES) {
-    const advice = rule(place)
-    if (advice !== undefined) return `; ${advice}`
+/** Where to look if no correction is certain. */
+export const TOUR = 'see docs/tour.md for the syntax'
+
+/**
+ * Explains a syntax error, or returns undefined. `context` is the tokens around the error, separated by spaces, with
+ * `@` before the unexpected token. Strings appear as `""`, numbers as `0`, and the texts of a template as `"{`, `}{`
+ * and `}"`. `expected` is what the grammar accepts there.
+ */
+export function syntaxHint(context: string, expected: ReadonlySet<string>): string | undefined {
+  for (const [required, pattern, hint] of HINTS) {
+    const match = required === ANYWHERE || expected.has(required) ? pattern.exec(context) : null
+    if (match !== null) return hint.replace(/\$(\d)/g, (_, group) => match[Number(group)] ?? '')
   }
-  return ''
+  return undefined
 }
 
-/** The first rule that applies is used. */
-const RULES: readonly Rule[] = [
-  expressions.placeholders,
-  expressions.choices,
-  expressions.signs,
-  expressions.numbers,
-  statements.parameters,
-  statements.beginnings,
-  statements.unfinished,
-  statements.keys,
-  statements.expiry,
-  statements.loops,
-  statements.blocks,
-  expressions.scans,
-  expressions.maps,
-  expressions.elements,
-  expressions.methods,
-  statements.semicolons,
-  expressions.words,
-  expressions.brackets,
+/** The hint for a statement that begins with an unknown word. */
+export function statementHint(word: string, isInModule: boolean): string {
+  const lower = word.toLowerCase()
+  if (['let', 'const', 'var', 'local'].includes(word)) return 'variables need no declaration: write name = value'
+  if (['elif', 'elsif', 'elseif'].includes(word)) return 'write else if'
+  if (['begin', 'commit'].includes(lower)) return 'every program is already one transaction'
+  if (word === 'throw' || word === 'raise') return 'write abort value'
+  if (word === 'while') return 'the only loop is for x in list { ... }'
+  if (word === 'expires') return UNUSED_VALUE
+  if (word === 'module') return '"module name;" must be the first statement'
+  if (word === 'export' || word === 'program')
+    return isInModule ? 'a closing brace is missing before it' : 'a text with programs begins with "module name;"'
+  if (reservedWords.has(lower)) return `keywords are lower case; ${TOUR}`
+  // Short words are too similar to tell: `set` is not a misspelling of `get`.
+  const nearest = nearestName(word, ['return', 'delete', 'abort', 'break', 'continue'])
+  return nearest !== undefined && nearest[0] === lower[0] ? `did you mean ${nearest}?` : TOUR
+}
+
+// Each kind of position is recognized by something that the grammar accepts only there.
+const ANYWHERE = ''
+const STATEMENT = '"abort"'
+const DECLARATION = '"program"'
+const TYPE = '"bool"'
+const OPERAND = '"null"'
+const OPERATOR = '"??"'
+const ASSIGNMENT = '"="'
+
+const UNUSED_VALUE = 'assign or return the value'
+const CONDITIONAL = 'a conditional is written condition ? a : b'
+const anyOf = (words: Iterable<string>) => `(${[...words].join('|')})`
+
+/** The first match wins. A hint names a replacement only if the tokens leave no doubt about it. */
+const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string])[] = [
+  // Modules.
+  [DECLARATION, /@ (function|def|fn|func) |export @/, 'write program name(parameter: type) { ... }'],
+  [DECLARATION, /@ module /, 'a text can contain only one module'],
+  [DECLARATION, /@ \w/, 'in a module, statements belong inside a program: export program name() { ... }'],
+  [TYPE, /@ number /, 'write int or float'],
+  [TYPE, /\) : @ (void|null) /, 'omit the result type if the program returns nothing'],
+  [TYPE, /@/, 'the types are string, int, float, bool, bytes, any, [T], {field: T}, {[string]: T} and T?'],
+  [ANYWHERE, /: (string|int|float|bool|bytes|any) @ \[ \]/, 'a list type is written [$1]'],
+  [ANYWHERE, /: (\w+) @ \| null /, 'an optional type is written $1?'],
+  ['":"', / (\w+) @ \? :/, 'the question mark follows the type: write $1: type?'],
+  ['":"', /program \w+ \( ([^)]* )?(\w+) @ [,)]/, 'every parameter needs a type, as in $2: string'],
+  ['":"', /program \w+ \( [^)]*\) @ [-\w]/, 'a result type follows a colon'],
+  [
+    '")"',
+    /program \w+ \( [^)]*@ = /,
+    'parameters have no defaults: make the type optional with ?, and use ?? in the body',
+  ],
+  ['a name', /[(,] @ \$\w+ :/, 'parameters of a module have no $'],
+  ['a name', new RegExp(`@ ${anyOf(reservedWords)} [:=] |program @ \\w`), 'choose another name'],
+
+  // Templates and conditionals.
+  [OPERAND, /["}]\{ @ \}["{]/, 'write a value between the braces, or {{ and }} for literal braces'],
+  ['"}"', /["}]\{ [^{}]*@/, 'braces in a template contain one expression; write {{ and }} for literal braces'],
+  [ANYWHERE, / f @ "" /, 'a template is written $"text {value}"'],
+  ['":"', / \? .*@ \? /, 'a conditional between ? and : needs parentheses'],
+  ['":"', / \? [^:{]*@/, CONDITIONAL],
+  [OPERATOR, /@ if [^;{]* else /, CONDITIONAL],
+
+  // Operators.
+  [OPERATOR, /@ (not|!) in /i, 'write !(x in list)'],
+  [OPERATOR, / not @/i, 'write ! instead of not'],
+  [OPERATOR, /@ and /i, 'write &&'],
+  [OPERATOR, /@ or /i, 'write || for conditions, or ?? for a default value'],
+  [OPERATOR, /@ is /i, 'compare with == or !='],
+  [OPERAND, / ([=!]=) @ = /, 'write $1'],
+  [OPERAND, / < @ > /, 'write !='],
+  [ANYWHERE, /\. \w+ @ \( /, 'values have no methods; see docs/reference/functions.md for the functions'],
+  [ASSIGNMENT, /@ ([-+]) \1 /, 'write $1= 1'],
+  [ASSIGNMENT, /@ (==|: =|(\*|\/|%|\?\?|\|\|) =) /, 'the assignment operators are =, += and -='],
+  [ASSIGNMENT, /@ \?\. /, '?. cannot be used in the target of an assignment'],
+  ['"=="', / if [^;{,]*@ = (?!>)/, 'to compare, write =='],
+  [ANYWHERE, /[\w)\]] \[ [^[\]{?]*@ : /, 'write slice(x, from, to)'],
+  [ANYWHERE, / 0 \. @ [;)]|@ \. 0 /, 'a float needs digits on both sides of the point'],
+  [OPERATOR, / 0 @ (ms|[smhd]|(second|minute|hour|day)s?) /, 'a duration is written like 90s, 15m, 24h or 7d'],
+  ['":"', /[{,] \S+ @ [=,}] /, 'a field is written name: value'],
+
+  // Statements.
+  [OPERAND, / put (\S+ @ [=,:] (?="")|\S+ @ [=,])/, 'write put key value, with nothing between them'],
+  [ANYWHERE, /[;{}] (put|get|delete) \w+ @ [:/] /, 'a literal key needs quotes'],
+  [
+    ANYWHERE,
+    /[;{}] delete \w+ @ [.[] /,
+    'a computed key needs parentheses; to remove a field from a map, use unset(map, k)',
+  ],
+  [ANYWHERE, /[;{}] (put|delete) \S+ @ [+.] /, 'a computed key needs parentheses'],
+  [ANYWHERE, / ttl @|@ (, )?ttl | put [^;]*@ (ex|px|expires?) /i, 'an expiring key is written put key value ttl 60s'],
+  [
+    OPERATOR,
+    new RegExp(` scan [^;]*@ ${anyOf(scanWords)} `),
+    'the order of clauses is from, to, after, reverse, limit',
+  ],
+  [OPERATOR, / scan [^;]*@ where /i, 'to filter, write [v for k, v in scan prefix if condition]'],
+  [ANYWHERE, / for (\w+ (, \w+ )?)?@/, 'write for x in list, or for k, v in scan prefix'],
+  ['"]"', / for [^\]]*@ (for|if) /, 'a comprehension has one for and at most one if'],
+  [
+    '"{"',
+    / (if|else|for) ([^;{]* )?@ (:|then|do|put|delete|return|abort|throw|break|continue) /,
+    'the body needs braces',
+  ],
+  [ANYWHERE, new RegExp(`[;{}] ${anyOf(statementWords)} @ = `), '$1 is a reserved word'],
+  [ANYWHERE, /@ \$ /, 'a parameter is written $name'],
+  [STATEMENT, /@ \$\w+ [-+]?= /, 'a parameter cannot be assigned'],
+  [STATEMENT, /@ - - /, 'a comment begins with //'],
+  [STATEMENT, /@ (exists|version|revision|scan|true|false|null|\$\w+|0|""|"\{|\[) /, UNUSED_VALUE],
+  [STATEMENT, /@ \} /, 'there is no block to close'],
+  [
+    ANYWHERE,
+    /[;{}] get \S+ @ [-+*.[?=<>]/,
+    'a get statement takes only a key; use parentheses for a computed key, and return for a value',
+  ],
+  ['";"', /[;{}] \w+ \( [^;]*\) @ \{ /, 'only if, else and for take a block'],
+  [OPERATOR, / put \( \S+ @ , /, 'put is not a function: write put key value'],
+  [OPERAND, / abort @ ; /, 'abort needs a value, such as a reason'],
+  [STATEMENT, /@ ; /, 'remove this semicolon'],
+  [
+    '";"',
+    new RegExp(`@ (${anyOf([...statementWords, 'export', 'program'])}|\\w+ [-+]?=) `),
+    'the previous statement needs a semicolon',
+  ],
 ]

@@ -1,7 +1,6 @@
 import { TextFault } from '../errors.ts'
 import { positionAt } from '../source.ts'
 import { isWellFormed } from '../text.ts'
-import { joined } from './placeholders.ts'
 import { shown } from './shown.ts'
 
 /** The errors in single characters and literals. Offsets are in UTF-16 units. */
@@ -10,19 +9,15 @@ import { shown } from './shown.ts'
 export function strangeCharacter(text: string, at: number): TextFault {
   const character = String.fromCodePoint(text.codePointAt(at) ?? 0)
   if (!isWellFormed(character)) return halfCharacter('the program', at)
-  if (QUOTES.includes(character)) {
-    const [, content = ''] = /^`([^`]*)`/.exec(text.slice(at)) ?? []
-    const written = joined(content)
-    if (written !== undefined) return syntax(`texts have no placeholders; write ${shown(written, LONG)}`, at)
-    return syntax('strings are written with " at both ends', at)
-  }
+  if (character === '`') return syntax('backticks are not quotes; a template is written $"text {value}"', at)
+  if (QUOTES.includes(character)) return syntax('strings need straight quotes', at)
   const code = `U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}`
   const [what, advice] = nameOf(character, code)
-  return syntax(`${what} can stand in strings and comments only${advice}`, at)
+  return syntax(`${what} is allowed only in strings and comments${advice}`, at)
 }
 
 function nameOf(character: string, code: string): readonly [what: string, advice: string] {
-  if (SPACE.test(character)) return [`a space of another kind (${code})`, '; write an ordinary one']
+  if (SPACE.test(character)) return [`a special space (${code})`, '; write an ordinary one']
   if (INVISIBLE.test(character)) return [`the invisible character ${code}`, '; delete it']
   if (character === '#') return [`the character # (${code})`, '; a comment begins with //']
   if (LETTER.test(character)) {
@@ -39,6 +34,9 @@ function nameOf(character: string, code: string): readonly [what: string, advice
  */
 export function unclosedString(text: string, start: number, suspect: number | undefined): TextFault {
   const sentence = 'this string has no closing quote'
+  if (OPEN_TEMPLATE.test(text.slice(Math.max(0, start - 200), start))) {
+    return syntax(`${sentence}, or the template before it lacks a }`, start)
+  }
   if (suspect === undefined) return syntax(sentence, start)
   const { line } = positionAt(text, suspect)
   return syntax(`${sentence}; or the string that begins in line ${line} was meant to end there`, start)
@@ -49,7 +47,7 @@ export function noEscape(text: string, at: number): TextFault {
   const character = String.fromCodePoint(text.codePointAt(at + 1) ?? 0)
   if (character === 'u') return syntax('\\u needs four hexadecimal digits', at)
   const written = VISIBLE.test(character) ? `\\${character}` : 'this'
-  return syntax(`${written} is no escape; for a backslash write \\\\ (there are ${ESCAPES})`, at)
+  return syntax(`${written} is not a valid escape; for a backslash write \\\\ (the escapes are ${ESCAPES})`, at)
 }
 
 /** `written` is the invalid text in place of a number. */
@@ -59,7 +57,7 @@ export function noNumber(written: string, at: number): TextFault {
     : TIME.test(written)
       ? 'a time is a whole number with ms, s, m, h or d, such as 90m'
       : 'a number is digits, and for a float a point or an exponent'
-  return syntax(`${shown(written)} is no number: ${reason}`, at)
+  return syntax(`${shown(written)} is not a valid number: ${reason}`, at)
 }
 
 export function unclosedComment(at: number): TextFault {
@@ -75,9 +73,8 @@ function syntax(message: string, at: number): TextFault {
   return new TextFault({ code: 'syntax_error', message }, at)
 }
 
-/** The maximum length of an expression to write instead. */
-const LONG = 100
-const QUOTES = "'`‘’“”«»"
+const QUOTES = '‘’“”«»'
+const OPEN_TEMPLATE = /\$["'][^"']*\{[^{}"']*$/
 const SPACE = /\p{Z}/u
 const INVISIBLE = /\p{Cf}/u
 const LETTER = /[\p{L}\p{M}\p{N}]/u
@@ -85,4 +82,4 @@ const MARK = /\p{M}/u
 const VISIBLE = /[\p{L}\p{N}\p{P}\p{S}]/u
 const PADDED = /^0\d/
 const TIME = /^[\d.]+(ms|[smhdwy])/i
-const ESCAPES = '\\" \\\\ \\/ \\b \\f \\n \\r \\t and \\u with four digits'
+const ESCAPES = '\\" \\\' \\\\ \\/ \\b \\f \\n \\r \\t and \\u with four digits'

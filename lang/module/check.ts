@@ -68,7 +68,7 @@ export function transactionFacts(entry: CheckedProgram): Facts {
     mapKeys: all.flatMap((facts) => facts.mapKeys),
     canWrite: all.some((facts) => facts.canWrite),
     usesExpiry: all.some((facts) => facts.usesExpiry),
-    doubts: all.flatMap((facts) => facts.doubts),
+    lints: all.flatMap((facts) => facts.lints),
   }
 }
 

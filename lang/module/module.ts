@@ -45,7 +45,11 @@ export function compileModule(text: string): Module {
     return {
       name: tree.name,
       doc: source.docBefore(tree.at),
-      notes: programs.flatMap(({ facts }) => notesOf(text, facts, literals)),
+      notes: notesOf(
+        text,
+        programs.flatMap(({ facts }) => facts.lints),
+        literals,
+      ),
       programs: exported.map((program) => extract(program, source)),
     }
   })

@@ -4,7 +4,7 @@ export const statementWords: ReadonlySet<string> = new Set(['get', 'put', 'delet
 export const constantWords: ReadonlySet<string> = new Set(['true', 'false', 'null'])
 
 /** The reserved words that begin an expression and no statement. */
-export const expressionWords: ReadonlySet<string> = new Set([...constantWords, 'exists', 'version', 'revision', 'scan'])
+const expressionWords: ReadonlySet<string> = new Set([...constantWords, 'exists', 'version', 'revision', 'scan'])
 
 /**
  * The reserved words. They cannot be names anywhere, even where a name would be unambiguous, so that programs keep

@@ -59,8 +59,13 @@ const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed'>, true> = {
   unknown_parameter: true,
 }
 
-/** The error about a key that is too long has a code of its own. */
-const ELSEWHERE: Partial<Record<Limit, true>> = { keyBytesMax: true }
+/** The error about a key that is too long has its own code. The other limits apply only to the source file of a module. */
+const ELSEWHERE: Partial<Record<Limit, true>> = {
+  keyBytesMax: true,
+  moduleBytesMax: true,
+  moduleTokensMax: true,
+  exportsMax: true,
+}
 
 /** What the REPL shows. */
 function tellMistake(mistake: Mistake): string {

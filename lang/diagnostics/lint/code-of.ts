@@ -1,12 +1,18 @@
-import type { Expression } from '../ast.ts'
-import { formatFloat } from '../builtins/number-text.ts'
-import type { Value } from '../value.ts'
-import { shown } from './shown.ts'
+import type { Expression } from '../../ast.ts'
+import { formatFloat } from '../../builtins/number-text.ts'
+import type { Value } from '../../value.ts'
+import { shown } from '../shown.ts'
 
 /** Writes a short expression as in the program, for a message; `...` in place of a longer one. */
 export function codeOf(expression: Expression, literals: readonly Value[]): string {
   const code = written(expression, literals)
   return code.length > CODE_MAX ? '...' : code
+}
+
+/** Like `codeOf`, with parentheses if the expression needs them as a key. */
+export function keyCodeOf(key: Expression, literals: readonly Value[]): string {
+  const code = codeOf(key, literals)
+  return ['literal', 'template', 'variable', 'parameter', 'call'].includes(key.type) ? code : `(${code})`
 }
 
 const CODE_MAX = 40
@@ -32,18 +38,20 @@ function written(expression: Expression, literals: readonly Value[]): string {
     case 'exists':
     case 'version':
     case 'revision':
-    case 'expires': {
-      const key = codeOf(expression.key, literals)
-      return `${expression.type} ${key === '...' ? '(...)' : key}`
-    }
+    case 'expires':
+      return `${expression.type} ${keyCodeOf(expression.key, literals)}`
+    case 'template':
+      return '$"..."'
     case 'call':
       return `${expression.name}(${expression.args.map((argument) => codeOf(argument, literals)).join(', ')})`
     case 'path': {
       const target = codeOf(expression.target, literals)
       const steps = expression.steps.map((step) =>
-        step.type === 'member' ? `.${shown(step.name)}` : `[${codeOf(step.index, literals)}]`,
+        step.type === 'member'
+          ? `${step.isOptional ? '?' : ''}.${shown(step.name)}`
+          : `${step.isOptional ? '?.' : ''}[${codeOf(step.index, literals)}]`,
       )
-      return target + steps.join('')
+      return ('key' in expression.target ? `(${target})` : target) + steps.join('')
     }
     default:
       return '...'

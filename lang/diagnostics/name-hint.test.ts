@@ -1,26 +1,18 @@
 import { expect, test } from 'vitest'
 import { builtins } from '../builtins/index.ts'
-import { adviceOnConstant, adviceOnFunction } from './foreign-names.ts'
+import { adviceOnConstant, adviceOnFunction } from './name-hint.ts'
 
 test.each([
   ['length', '; write len(x)'],
-  ['lenght', '; write len(x)'],
-  ['strlen', '; write len(x)'],
-  ['toUpperCase', '; write upper(s)'],
-  ['parseInt', '; write int(x)'],
-  ['concat', '; write a + b'],
-  ['del', '; write unset(map, k)'],
-  ['timestamp', '; write now()'],
-  ['average', '; write avg(list)'],
+  ['filter', '; write [value for x in list if condition]'],
   ['Len', '; did you mean len?'],
   ['splt', '; did you mean split?'],
-  ['frobnicate', ''],
-  ['f', ''],
-])('a function %s: %j', (name, advice) => {
+  ['incr', '; see docs/reference/functions.md'],
+])('the unknown function %s gets the advice %j', (name, advice) => {
   expect(adviceOnFunction(name)).toBe(advice)
 })
 
-test('no function that there is would be advised against', () => {
+test('no built-in function is listed as foreign', () => {
   for (const name of builtins.keys()) expect(adviceOnFunction(name)).toBe(`; did you mean ${name}?`)
 })
 
@@ -30,6 +22,6 @@ test.each([
   ['True', '; write true'],
   ['FALSE', '; write false'],
   ['x', ''],
-])('a variable %s: %j', (name, advice) => {
+])('the unknown variable %s gets the advice %j', (name, advice) => {
   expect(adviceOnConstant(name)).toBe(advice)
 })

@@ -1,16 +1,21 @@
-import type { Expression } from '../ast.ts'
-import { all } from '../parse/words.ts'
-import type { Value } from '../value.ts'
-import { type TypeName, typeName } from '../values.ts'
+import type { Expression } from '../../ast.ts'
+import { all } from '../../parse/words.ts'
+import type { Value } from '../../value.ts'
+import { type TypeName, typeName } from '../../values.ts'
+import type { ModuleScope } from './rule.ts'
 
 /** A type whose values equal no value of another one. Ints and floats can be equal, so they are one. */
 export type Kind = Exclude<TypeName, 'int' | 'float'> | 'number'
 
 /**
- * What an expression gives whenever it succeeds, as far as the text alone tells: undefined if that depends on the data.
+ * The type of an expression's value, or undefined if it depends on the data.
  * `literals` are those of the text.
  */
-export function kindOf(expression: Expression, literals: readonly Value[]): Kind | undefined {
+export function kindOf(
+  expression: Expression,
+  literals: readonly Value[],
+  scope: ModuleScope | undefined,
+): Kind | undefined {
   switch (expression.type) {
     case 'constant':
       return kindOfValue(expression.value)
@@ -19,6 +24,9 @@ export function kindOf(expression: Expression, literals: readonly Value[]): Kind
     case 'list':
     case 'map':
       return expression.type
+    case 'template':
+      return 'string'
+    case 'comprehension':
     case 'scan':
       return 'list'
     case 'exists':
@@ -32,18 +40,22 @@ export function kindOf(expression: Expression, literals: readonly Value[]): Kind
     case 'logic':
       return expression.operator === '??' ? undefined : 'bool'
     case 'sum':
-      return kindOfSum([expression.first, ...expression.terms.map(({ operand }) => operand)], literals)
+      return kindOfSum([expression.first, ...expression.terms.map(({ operand }) => operand)], literals, scope)
     case 'call':
-      return KINDS.get(expression.name)
+      return scope?.programs.has(expression.name) ? undefined : KINDS.get(expression.name)
     default:
       return undefined
   }
 }
 
 /** A sum has the type of each of its operands that is not null. */
-function kindOfSum(operands: readonly Expression[], literals: readonly Value[]): Kind | undefined {
+function kindOfSum(
+  operands: readonly Expression[],
+  literals: readonly Value[],
+  scope: ModuleScope | undefined,
+): Kind | undefined {
   for (const operand of operands) {
-    const kind = kindOf(operand, literals)
+    const kind = kindOf(operand, literals, scope)
     if (kind !== undefined && kind !== 'null') return kind
   }
   return undefined
@@ -54,11 +66,12 @@ function kindOfValue(value: Value): Kind {
   return type === 'int' || type === 'float' ? 'number' : type
 }
 
-/** What functions give, whatever their arguments are. */
+/** The result types of built-in functions that do not depend on the arguments. */
 const KINDS: ReadonlyMap<string, Kind> = new Map([
   ...all('number', ['len', 'int', 'float', 'floor', 'ceil', 'round', 'abs', 'sum', 'avg', 'now', 'time']),
   ...all('string', ['str', 'text', 'upper', 'lower', 'trim', 'join', 'replace', 'uuid', 'date']),
-  ...all('list', ['append', 'keys', 'values', 'sort', 'split', 'range', 'remove', 'reverse']),
+  ...all('string', ['key', 'keyPrefix', 'type', 'sha256']),
+  ...all('list', ['append', 'keys', 'values', 'sort', 'split', 'range', 'remove', 'reverse', 'unique']),
   ...all('map', ['merge', 'unset']),
   ...all('bool', ['contains', 'starts', 'ends']),
 ])

@@ -1,0 +1,66 @@
+import type { Grammar, MatchResult } from 'ohm-js'
+import { grammar } from '../parse/grammar.ts'
+
+/** Where a match failed, and what the grammar accepts there. Literal tokens are in double quotes. */
+export function failureOf(match: MatchResult): { readonly offset: number; readonly expected: ReadonlySet<string> } {
+  const failed = match as unknown as Failed
+  const expected = new Set(failed.getRightmostFailures().map(String))
+  const offset = failed.getRightmostFailurePosition()
+  if (expected.has('not a wordPart')) {
+    // Ohm stopped inside a word that begins with a keyword, as `boolean` does, which hides all other alternatives.
+    const masked = `${failed.input.slice(0, offset - 1)}_${failed.input.slice(offset)}`
+    return failureOf(failed.matcher.grammar.match(masked, failed.startExpr.factors[0].ruleName))
+  }
+  for (const what of SPACES) expected.delete(what)
+  // The end of a block or program can replace a semicolon, which is not worth mentioning.
+  if (expected.has('";"')) for (const what of ['"}"', END]) expected.delete(what)
+  return { offset, expected }
+}
+
+/** Lists what is expected, with names such as `an expression` for groups of tokens. */
+export function describeExpected(expected: ReadonlySet<string>): string {
+  if (expected.has('"program"')) return expected.has('"export"') ? 'a program declaration' : '"program"'
+  const left = new Set(expected)
+  const names: string[] = []
+  groups ??= GROUPS.map(([name, rule, text]) => {
+    return { name, members: [...failureOf(grammar.match(text, rule)).expected].filter((what) => what !== END) }
+  })
+  for (const { name, members } of groups) {
+    if (!members.every((what) => left.has(what))) continue
+    names.push(name)
+    for (const what of members) left.delete(what)
+  }
+  const required = [...left].filter((what) => !OPTIONAL.has(what))
+  const parts = required.length + names.length > 0 ? [...required, ...names] : [...left]
+  const last = parts.pop() ?? 'something else'
+  return parts.length === 0 ? last : `${parts.join(', ')} or ${last}`
+}
+
+/** Members of Ohm's match results that its types do not declare. */
+interface Failed {
+  readonly input: string
+  readonly matcher: { readonly grammar: Grammar }
+  readonly startExpr: { readonly factors: readonly [{ readonly ruleName: string }] }
+  getRightmostFailurePosition(): number
+  getRightmostFailures(): readonly unknown[]
+}
+
+/** A group is what a rule expects where it fails on the text. Larger groups come first. */
+const GROUPS = [
+  ['an expression', 'Expression', ''],
+  ['a value', 'Postfix', ''],
+  ['a key', 'Key', ''],
+  ['a key', 'MapKey', ''],
+  ['a type', 'Type', ''],
+  ['a statement', 'Statement', ''],
+  ['an operator', 'Coalesce', 'null ;'],
+  // Comparisons do not chain.
+  ['an operator', 'Coalesce', 'null < null ;'],
+] as const
+
+let groups: readonly { readonly name: string; readonly members: readonly string[] }[] | undefined
+
+const END = 'end of input'
+const SPACES = ['a space', 'a comment', '" "', '"\\t"', '"\\n"', '"\\r"', '"\\u0001"']
+/** Tokens that could continue what is already complete. They are listed only if nothing else is expected. */
+const OPTIONAL = new Set([END, ...'( ? for ttl from to after reverse limit'.split(' ').map((token) => `"${token}"`)])

@@ -1,0 +1,99 @@
+import type { Block, Declaration, Expression, Step } from '../../ast.ts'
+import type { Value } from '../../value.ts'
+import { shown } from '../shown.ts'
+import { keyCodeOf } from './code-of.ts'
+import { type Change, DataFlow, type Use } from './data-flow.ts'
+import type { Context, ModuleScope } from './rule.ts'
+import { flatten } from './walk.ts'
+
+/** Finds changes to a variable whose author expected them to reach the store, or the value that was copied. */
+export function lostChanges(body: Block, { scope, variables, suspect }: Context): void {
+  if (variables.size === 0) return
+  const flow = new DataFlow(body, scope)
+  const reported = new Set<string>()
+  for (const change of flow.changes.toReversed()) {
+    const { name, steps, at } = change.assignment
+    if (reported.has(name)) continue
+    const uses = flow.uses.get(name) ?? []
+    // A local counter may be advanced once more than necessary.
+    if (steps.length === 0 && uses.length > 0 && sourceOf(change)?.type === 'literal') continue
+    const observes = ({ from, to }: Use) => from < at && at <= to
+    if (!uses.some(observes)) {
+      suspect(at, (literals) => `this change is lost, because ${explainLoss(change, scope, literals)}`)
+      reported.add(name)
+    } else if (isUpdateOfStoredField(change) && uses.every((use) => !observes(use) || isReturned(use))) {
+      if (scope !== undefined && isHelper(scope)) continue
+      suspect(
+        at,
+        (literals) =>
+          `this change is returned but not stored, because ${explainLoss(change, scope, literals)}, or return merge(${shown(name)}, {...}) to change only the result`,
+      )
+      reported.add(name)
+    }
+  }
+}
+
+function explainLoss(change: Change, scope: ModuleScope | undefined, literals: readonly Value[]): string {
+  const { origin, assignment } = change
+  const name = shown(assignment.name)
+  const source = sourceOf(change)
+  if (origin?.type === 'for') {
+    const isEntry = origin.each.type === 'scan' && origin.names[1] === assignment.name
+    const advice = isEntry
+      ? `add put ${shown(origin.names[0])} ${name} after it`
+      : 'collect the changed elements in a new list or map'
+    return `the loop variable ${name} is a copy; ${advice}`
+  }
+  if (source?.type === 'get') return `${name} is a copy; add put ${keyCodeOf(source.key, literals)} ${name} after it`
+  if (source?.type === 'path' || source?.type === 'variable')
+    return `${name} is a copy; change the original, or assign ${name} back to it`
+  if (origin === undefined && scope?.declaration.parameters.some((parameter) => parameter.name === assignment.name)) {
+    return `the parameter ${name} is a copy of the argument; store or return it`
+  }
+  return `${name} is not used afterwards; store or return it`
+}
+
+/** The expression from which the variable was copied, without a default after `??`. */
+function sourceOf({ origin }: Change): Expression | undefined {
+  if (origin?.type !== 'assignment') return undefined
+  return origin.value.type === 'logic' ? origin.value.operands[0] : origin.value
+}
+
+/** `u = get k; u.n += 1`. Setting a field, or adding up in a loop, is an ordinary way to build a result. */
+function isUpdateOfStoredField(change: Change): boolean {
+  const { name, steps, operator, value } = change.assignment
+  if (steps.length === 0 || change.isRepeated || sourceOf(change)?.type !== 'get') return false
+  if (operator !== '=') return true
+  // `u.n = u.n + 1`
+  const first = value.type === 'sum' ? value.first : undefined
+  if (first?.type !== 'path' || first.target.type !== 'variable' || first.target.name !== name) return false
+  return fieldOf(steps) !== undefined && fieldOf(steps) === fieldOf(first.steps)
+}
+
+/** `a.b` for the steps of `u.a.b`; undefined if one of them is an index. */
+function fieldOf(steps: readonly Step[]): string | undefined {
+  return steps.every((step) => step.type === 'member') ? steps.map(({ name }) => name).join('.') : undefined
+}
+
+/** `return u` or `return u.n` */
+function isReturned({ statement }: Use): boolean {
+  if (statement.type !== 'return') return false
+  const { value } = statement
+  const isField = value?.type === 'path' && fieldOf(value.steps) !== undefined
+  return (isField ? value.target : value)?.type === 'variable'
+}
+
+/** Whether another program can receive the result, and store it. */
+function isHelper({ declaration, programs }: ModuleScope): boolean {
+  if (!declaration.isExported) return true
+  let called = calledNames.get(programs)
+  if (called === undefined) {
+    const nodes = flatten([...programs.values()].flatMap(({ body }) => body))
+    called = new Set(nodes.filter((node) => node.type === 'call').map(({ name }) => name))
+    calledNames.set(programs, called)
+  }
+  return called.has(declaration.name)
+}
+
+/** Avoids walking a module once for each of its programs. */
+const calledNames = new WeakMap<ReadonlyMap<string, Declaration>, ReadonlySet<string>>()

@@ -1,0 +1,105 @@
+import type { Assignment, Block, For, Statement } from '../../ast.ts'
+import type { ModuleScope } from './rule.ts'
+import { childrenOf, type TreeNode } from './walk.ts'
+
+/** An assignment that builds on the variable's value, such as `x.a = 1`, `x += 1` or `x = append(x, 1)`. */
+export interface Change {
+  readonly assignment: Assignment
+  /** The last statement that certainly gave the variable a new value before. Undefined for a parameter, or if unknown. */
+  readonly origin: Assignment | For | undefined
+  /** Whether a loop repeats the change without repeating its origin. */
+  readonly isRepeated: boolean
+}
+
+/** A use of a variable. It can observe only the changes in statements that begin between the tokens `from` and `to`. */
+export interface Use {
+  readonly statement: Statement
+  readonly from: number
+  to: number
+}
+
+/** Finds the changes and uses of variables. It may overestimate what a use observes, but never underestimates it. */
+export class DataFlow {
+  readonly changes: Change[] = []
+  /** The uses of each variable, except those that only compute its next value. */
+  readonly uses = new Map<string, Use[]>()
+  readonly #scope: ModuleScope | undefined
+  /** The origins of variables in each enclosing block, outermost first. */
+  readonly #blocks: Map<string, Assignment | For>[] = []
+  /** The enclosing loops, each with the uses that can observe changes from its previous iteration. */
+  readonly #loops: { readonly at: number; readonly uses: Use[] }[] = []
+  /** The token of the most recently visited statement. */
+  #position = 0
+
+  constructor(body: Block, scope: ModuleScope | undefined) {
+    this.#scope = scope
+    this.#block(body)
+  }
+
+  #block(block: Block, loop?: For): void {
+    this.#blocks.push(new Map(loop?.names.map((name) => [name, loop])))
+    for (const statement of block) this.#statement(statement)
+    this.#blocks.pop()
+  }
+
+  #statement(statement: Statement): void {
+    this.#position = statement.at
+    if (statement.type === 'assignment') this.#assignment(statement)
+    else if (statement.type === 'if') {
+      for (const { condition } of statement.branches) this.#use(condition, statement)
+      for (const { body } of statement.branches) this.#block(body)
+      this.#block(statement.otherwise)
+    } else if (statement.type === 'for') {
+      this.#use(statement.each, statement)
+      this.#loops.push({ at: statement.at, uses: [] })
+      this.#block(statement.body, statement)
+      for (const use of this.#loops.pop()?.uses ?? []) use.to = this.#position
+    } else this.#use(statement, statement)
+  }
+
+  #assignment(assignment: Assignment): void {
+    const { name, operator, steps } = assignment
+    const ignored = this.#hasEffect(assignment) ? undefined : name
+    const readsItself = this.#use(assignment, assignment, ignored)
+    if (readsItself || operator !== '=' || steps.length > 0) {
+      const origin = this.#originOf(name)
+      this.changes.push({ assignment, origin, isRepeated: this.#loops.some(({ at }) => at > (origin?.at ?? -1)) })
+    } else this.#blocks.at(-1)?.set(name, assignment)
+  }
+
+  /** Records the variables that a node reads, except `ignored`. Returns whether it reads `ignored`. */
+  #use(node: TreeNode, statement: Statement, ignored?: string): boolean {
+    const names = freeVariables(node)
+    const readsIgnored = ignored !== undefined && names.delete(ignored)
+    for (const name of names) {
+      const use = { statement, from: this.#originOf(name)?.at ?? -1, to: statement.at }
+      this.#loops.find(({ at }) => at > use.from)?.uses.push(use)
+      const uses = this.uses.get(name) ?? []
+      uses.push(use)
+      this.uses.set(name, uses)
+    }
+    return readsIgnored
+  }
+
+  #originOf(name: string): Change['origin'] {
+    return this.#blocks.findLast((origins) => origins.has(name))?.get(name)
+  }
+
+  /** Whether a node calls a program of the module, which could store its arguments. */
+  #hasEffect(node: TreeNode | null): boolean {
+    if (node === null || this.#scope === undefined) return false
+    if (node.type === 'call' && this.#scope.programs.has(node.name)) return true
+    return childrenOf(node).some((child) => this.#hasEffect(child))
+  }
+}
+
+/** The variables that a node reads, without the local names of its comprehensions. */
+function freeVariables(node: TreeNode | null, locals: readonly string[] = [], into = new Set<string>()): Set<string> {
+  if (node === null) return into
+  if (node.type === 'variable' && !locals.includes(node.name)) into.add(node.name)
+  for (const child of childrenOf(node)) {
+    const isInside = node.type === 'comprehension' && child !== node.each
+    freeVariables(child, isInside ? [...locals, ...node.names] : locals, into)
+  }
+  return into
+}

@@ -1,0 +1,55 @@
+import type { Expression, Literal } from '../../ast.ts'
+import { type Context, calledBuiltin } from './rule.ts'
+import { childrenOf, type TreeNode } from './walk.ts'
+
+/** Finds durations without a unit that were probably meant as seconds. */
+export function durations(node: TreeNode, context: Context): void {
+  if (node.type === 'put' && node.ttl !== null) {
+    const needsUnit = context.scope === undefined ? isOddTtl : () => true
+    for (const ttl of alternativesOf(node.ttl)) missingUnit(ttl, needsUnit, context)
+  } else if (node.type === 'sum' && isNow(node.first, context)) {
+    for (const { operand } of node.terms) missingUnit(operand, looksLikeSeconds, context)
+  } else if (node.type === 'product' && isNow(node.first, context)) {
+    const [next] = node.terms
+    if (next !== undefined && next.operator !== '*') missingUnit(next.operand, looksLikeSeconds, context)
+  } else if (node.type === 'comparison' && node.left.type === 'sum' && isNow(node.left.first, context)) {
+    if (node.left.terms[0]?.operator === '-') missingUnit(node.right, looksLikeSeconds, context)
+  }
+}
+
+function missingUnit(duration: Expression, needsUnit: (ms: bigint) => boolean, context: Context): void {
+  const isProduct = duration.type === 'product' && duration.terms.every(({ operator }) => operator === '*')
+  const factors = isProduct ? childrenOf(duration) : [duration]
+  if (!factors.every((factor): factor is Literal => factor?.type === 'literal')) return
+  context.suspect(duration.at, (literals, source) => {
+    let ms = 1n
+    for (const { slot } of factors) {
+      const factor = literals[slot]
+      if (typeof factor !== 'bigint') return undefined
+      ms *= factor
+      if (ms === 0n || ms > Number.MAX_SAFE_INTEGER) return undefined
+    }
+    if (!needsUnit(ms) || factors.some(({ at }) => /^\d+[a-z]/.test(source.token(at)))) return undefined
+    const advice = isOddTtl(ms) ? `${ms}s for seconds, or ${ms}ms` : `${ms / 1_000n}s`
+    return `a duration without a unit is in milliseconds; write ${advice}`
+  })
+}
+
+/** The values among which `?:` or `??` chooses. */
+function alternativesOf(value: Expression): readonly Expression[] {
+  if (value.type === 'conditional') return [...value.choices.map((choice) => choice.value), value.otherwise]
+  return value.type === 'logic' ? value.operands : [value]
+}
+
+function isNow(expression: Expression, { scope }: Context): boolean {
+  return calledBuiltin(expression, scope) === 'now'
+}
+
+function isOddTtl(ms: bigint): boolean {
+  return ms % 1_000n !== 0n || looksLikeSeconds(ms)
+}
+
+/** Whether the number is whole hours or days when read as seconds, but not a round duration in milliseconds. */
+function looksLikeSeconds(count: bigint): boolean {
+  return (count % 3_600n === 0n && count % 1_000n !== 0n) || (count % 86_400n === 0n && count % 60_000n !== 0n)
+}

@@ -1,0 +1,76 @@
+import type { Expression, Literal, Put, Scan, Sum } from '../../ast.ts'
+import { builtins } from '../../builtins/index.ts'
+import { shown } from '../shown.ts'
+import { codeOf } from './code-of.ts'
+import type { Context } from './rule.ts'
+import type { TreeNode } from './walk.ts'
+
+/** Finds keys and scans that select something other than intended. */
+export function keys(node: TreeNode, context: Context): void {
+  if (node.type === 'sum') partialKey(node, context)
+  if (node.type === 'put') ambiguousCall(node, context)
+  if (node.type !== 'scan') return
+  wildcard(node, context)
+  if (node.prefix.type !== 'literal') return
+  for (const bound of [node.from, node.to]) repeatedPrefix(node.prefix, bound, context)
+  if (node.after?.type === 'literal') missingPrefix(node.prefix, node.after, context)
+}
+
+/** `get "user/" + $id` */
+function partialKey({ first: read, terms: [next] }: Sum, context: Context): void {
+  if (next?.operator !== '+' || (read.type !== 'get' && read.type !== 'version' && read.type !== 'expires')) return
+  const values = read.key.type === 'variable' ? context.variables.get(read.key.name) : [read.key]
+  const key = values?.length === 1 ? values[0] : undefined
+  if (key?.type !== 'literal') return
+  context.suspect(read.at, (literals) => {
+    const name = String(literals[key.slot])
+    if (!ENDS_WITH_SEPARATOR.test(name)) return undefined
+    const [prefix, rest] = [codeOf(read.key, literals), codeOf(next.operand, literals)]
+    return `this reads the key "${shown(name)}" and adds ${rest} to its value; write ${read.type} (${prefix} + ${rest})`
+  })
+}
+
+/** `put key(id) -1` and `put key(id) [1]`. With a space, as in `put key (n) - 1`, the variable is intended. */
+function ambiguousCall({ key, value }: Put, context: Context): void {
+  if (key.type !== 'variable' || (value.type !== 'sum' && value.type !== 'path')) return
+  const { name, at } = key
+  if (!builtins.has(name) && !context.scope?.programs.has(name)) return
+  const call = `${name}(`
+  context.suspect(at, (_, source) => {
+    if (!source.text.includes(call) || source.token(at) !== name || !source.token(at + 1).startsWith('('))
+      return undefined
+    return `this writes to the key in the variable ${shown(name)}; to call the function, write put (${shown(name)}(...)) value, or else add a space before "("`
+  })
+}
+
+/** `scan "user/*"` */
+function wildcard({ prefix }: Scan, context: Context): void {
+  const last = prefix.type === 'template' ? prefix.texts.at(-1) : prefix
+  if (last?.type !== 'literal') return
+  context.suspect(prefix.at, (literals) => {
+    const text = String(literals[last.slot])
+    return /[^*%][*%]$/.test(text) ? `scan takes a prefix, not a pattern; remove the ${text.slice(-1)}` : undefined
+  })
+}
+
+/** `scan "sale/" from "sale/02"` */
+function repeatedPrefix(prefix: Literal, bound: Expression | null, context: Context): void {
+  const first = bound?.type === 'sum' ? bound.first : bound?.type === 'template' ? bound.texts[0] : bound
+  if (first?.type !== 'literal') return
+  context.suspect(first.at, (literals) => {
+    const start = String(literals[prefix.slot])
+    if (!ENDS_WITH_SEPARATOR.test(start) || !String(literals[first.slot]).startsWith(start)) return undefined
+    return `from and to take what comes after the prefix; leave out "${shown(start)}" here`
+  })
+}
+
+/** `scan "event/" after "2026-03-01"`. An empty string means no bound. */
+function missingPrefix(prefix: Literal, after: Literal, context: Context): void {
+  context.suspect(after.at, (literals) => {
+    const [start, key] = [String(literals[prefix.slot]), literals[after.slot]]
+    if (typeof key !== 'string' || key === '' || key.startsWith(start)) return undefined
+    return `after takes a whole key, unlike from and to, but this key does not begin with the prefix ${codeOf(prefix, literals)}`
+  })
+}
+
+const ENDS_WITH_SEPARATOR = /[/:]$/

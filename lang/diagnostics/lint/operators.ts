@@ -1,0 +1,131 @@
+import type { Comparison, Expression, Logic, Product } from '../../ast.ts'
+import { shown } from '../shown.ts'
+import { codeOf } from './code-of.ts'
+import { type Kind, kindOf } from './kinds.ts'
+import type { Context } from './rule.ts'
+import type { TreeNode } from './walk.ts'
+
+/** Finds mistakes about the precedence of operators and the types of their operands. */
+export function operators(node: TreeNode, context: Context): void {
+  switch (node.type) {
+    case 'if':
+    case 'conditional':
+      for (const { condition } of node.type === 'if' ? node.branches : node.choices)
+        truthiness(condition, '!=', context)
+      return
+    case 'comprehension':
+      return truthiness(node.condition, '!=', context)
+    case 'unary':
+      if (node.operator === '!') truthiness(node.operand, '==', context)
+      return
+    case 'logic':
+      return node.operator === '??' ? misplacedDefault(node, context) : incompleteCondition(node, context)
+    case 'comparison':
+      return constantComparison(node, context)
+    case 'product':
+      return integerDivision(node, context)
+    default:
+  }
+}
+
+/** `get "n" ?? 0 + 1` and `x in get "list" ?? []` */
+function misplacedDefault({ operands: [left, right] }: Logic, context: Context): void {
+  if (left === undefined || right === undefined) return
+  if (left.type === 'comparison') {
+    return context.suspect(left.at, (literals) => {
+      const operand = `${codeOf(left.right, literals)} ?? ${codeOf(right, literals)}`
+      return `?? is applied after ${left.operator}, whose result is never null; write ... ${left.operator} (${operand})`
+    })
+  }
+  const operation = leftmostOperation(right)
+  if (operation === undefined) return
+  const { first, operator, at } = operation
+  context.suspect(at, (literals) => {
+    const value = first.type === 'literal' ? literals[first.slot] : first.type === 'constant' ? first.value : undefined
+    const isPlain = value !== undefined || (first.type === 'list' && first.items.length === 0)
+    // `name ?? "user " + id` and `isAdmin ?? "admin" in roles` make sense as they are.
+    const isPlausible = ['+', '-', 'in'].includes(operator) && Boolean(value)
+    if (!isPlain || isPlausible) return undefined
+    const [a, b] = [codeOf(left, literals), codeOf(first, literals)]
+    return `?? is applied after ${operator}, as in ${a} ?? (${b} ${operator} ...); write (${a} ?? ${b}) ${operator} ...`
+  })
+}
+
+interface Operation {
+  readonly first: Expression
+  readonly operator: string
+  readonly at: number
+}
+
+/** The innermost operation that begins with the first operand of the expression. */
+function leftmostOperation(node: Expression): Operation | undefined {
+  const descend = (first: Expression | undefined, operator = '+') =>
+    first && (leftmostOperation(first) ?? { first, operator, at: node.at })
+  if (node.type === 'sum') return descend(node.first, node.terms[0]?.operator)
+  if (node.type === 'comparison') return descend(node.left, node.operator)
+  return node.type === 'logic' ? descend(node.operands[0], node.operator) : undefined
+}
+
+/** `if coupon ?? false`, with `coupon.percent` elsewhere. */
+function truthiness(condition: Expression | null, operator: '==' | '!=', context: Context): void {
+  if (condition?.type !== 'logic' || condition.operator !== '??') return
+  const [value, fallback] = condition.operands
+  if (value?.type !== 'variable' || fallback?.type !== 'constant') return
+  // A name that is assigned twice can be a bool here and a map elsewhere.
+  if (!context.containers.has(value.name) || context.variables.get(value.name)?.length !== 1) return
+  const name = shown(value.name)
+  context.suspect(
+    value.at,
+    () => `a condition must be a bool, but ${name} is used as a map or list; write ${name} ${operator} null`,
+  )
+}
+
+/** `state == "new" || "open"` */
+function incompleteCondition({ operands, operator }: Logic, context: Context): void {
+  operands.forEach((operand, index) => {
+    const previous = operands[index - 1]
+    if (previous?.type !== 'comparison' || operand.type === 'comparison') return
+    context.suspect(operand.at, (literals) => {
+      const kind = kindOf(operand, literals, context.scope)
+      if (kind === undefined || kind === 'bool') return undefined
+      const comparison = `${codeOf(previous.left, literals)} ${previous.operator} ${codeOf(operand, literals)}`
+      return `${operator} takes conditions, not ${withArticle(kind)}; write ${operator} ${comparison}`
+    })
+  })
+}
+
+/** `revision "a" == null` */
+function constantComparison({ left, operator, right, at }: Comparison, { scope, suspect }: Context): void {
+  if (operator !== '==' && operator !== '!=') return
+  if (kindOf(left, [], scope) === undefined || kindOf(right, [], scope) === undefined) return
+  suspect(at, (literals) => {
+    const [a, b] = [kindOf(left, literals, scope), kindOf(right, literals, scope)]
+    if (a === undefined || b === undefined || a === b) return undefined
+    // In bare statements, null equals the empty string.
+    if (scope === undefined && [a, b].every((kind) => kind === 'null' || kind === 'string')) return undefined
+    const advice = b === 'null' ? (ABSENCE_TESTS.get(left.type) ?? '') : ''
+    return `this is always ${operator === '!='}: ${withArticle(a)} never equals ${withArticle(b)}${advice}`
+  })
+}
+
+/** `price * (90 / 100)` */
+function integerDivision({ first, terms: [next] }: Product, context: Context): void {
+  if (next?.operator !== '/' || first.type !== 'literal' || next.operand.type !== 'literal') return
+  const { slot } = next.operand
+  context.suspect(next.at, (literals) => {
+    const [a, b] = [literals[first.slot], literals[slot]]
+    if (typeof a !== 'bigint' || typeof b !== 'bigint' || b === 0n || a % b === 0n) return undefined
+    return `ints are rounded towards zero, so this is ${a / b}; write ${a}.0 / ${b}`
+  })
+}
+
+function withArticle(kind: Kind): string {
+  return kind === 'null' ? kind : `a ${kind}`
+}
+
+/** How to test for absence with the reads that never return null. */
+const ABSENCE_TESTS: ReadonlyMap<Expression['type'], string> = new Map([
+  ['exists', '; write !exists key'],
+  ['revision', '; an absent key has the revision 0'],
+  ['scan', '; write len(scan prefix) == 0'],
+])

@@ -1,0 +1,70 @@
+import type { Template } from '../../ast.ts'
+import { shown } from '../shown.ts'
+import type { Check, Context } from './rule.ts'
+import type { TreeNode } from './walk.ts'
+
+/** Finds strings that were meant as templates, and templates with JavaScript's `${…}`. */
+export function placeholders(nodes: readonly TreeNode[], { variables, scope }: Context): readonly Check[] {
+  const keys = new Set<TreeNode>()
+  const names = new Set(variables.keys())
+  let mayFillIn = false
+  for (const node of nodes) {
+    if ('key' in node) keys.add(node.key)
+    else if (node.type === 'scan') keys.add(node.prefix)
+    else if (node.type === 'parameter') names.add(`$${node.name}`)
+    else if (node.type === 'call') mayFillIn ||= node.name === 'replace' || node.name === 'split'
+  }
+  const checks = nodes.filter((node) => node.type === 'template').map((node) => strayDollar(node, keys.has(node)))
+  // A program with `replace(text, "{name}", name)` has placeholders in its values on purpose.
+  const checksValues = names.size > 0 && !mayFillIn
+  const candidates = nodes.filter((node) => node.type === 'literal').filter((node) => checksValues || keys.has(node))
+  if (candidates.length === 0) return checks
+  const missingDollar: Check = (source) => {
+    for (const literal of candidates) {
+      const text = source.literals[literal.slot]
+      if (typeof text !== 'string' || !(text.includes('{') || text.includes('$'))) continue
+      const template = intendedTemplate(text, names, keys.has(literal), scope === undefined ? '$' : '')
+      if (template === undefined || source.token(literal.at).startsWith('$')) continue
+      const code = `$${JSON.stringify(shown(template, TEMPLATE_SHOWN_MAX))}`
+      source.report(
+        literal.at,
+        `only templates insert values; write ${code} (in a template, {{ and }} are literal braces)`,
+      )
+    }
+  }
+  return [...checks, missingDollar]
+}
+
+/** `$"user/${id}"`. Outside keys, the dollar sign is often a currency, as in `$"costs ${price}"`. */
+function strayDollar({ texts, at }: Template, isKey: boolean): Check {
+  const beforeValues = texts.slice(0, -1)
+  const pattern = isKey ? /\$$/ : /^[\w/:.-]*[/:]\$$/
+  return (source) => {
+    if (!beforeValues.some(({ slot }) => pattern.test(String(source.literals[slot])))) return
+    source.report(at, 'the $ before { becomes part of the string; remove it, or write {"$"} if it is intended')
+  }
+}
+
+/**
+ * Rewrites the placeholders of a string as those of a template. Returns undefined if there are none, or if one does not
+ * name anything in the program: such a string may be a template for other software.
+ */
+function intendedTemplate(text: string, names: ReadonlySet<string>, isKey: boolean, sigil: string): string | undefined {
+  let count = 0
+  let isCertain = true
+  const template = text.replace(isKey ? IN_KEY : IN_VALUE, (placeholder) => {
+    const path = placeholder.replace(/[${}]/g, '')
+    const [name = ''] = path.split(/\W/)
+    count += 1
+    isCertain &&= names.has(name) || names.has(`$${name}`) || (isKey && /\$\{|\{\$/.test(placeholder))
+    return `{${names.has(name) ? '' : sigil}${path}}`
+  })
+  return count > 0 && isCertain ? template : undefined
+}
+
+/** `{user}`, `{$user}` and `${user.id}`, but not `{{user}}`. */
+const IN_VALUE = /\$?(?<!\{)\{\$?[A-Za-z_][\w.?[\]]*\}/g
+/** Also `$user`, and any expression in `${…}`. */
+const IN_KEY = new RegExp(String.raw`${IN_VALUE.source}|\$\{[^{}]+\}|\$[A-Za-z_]\w*`, 'g')
+
+const TEMPLATE_SHOWN_MAX = 60

@@ -1,0 +1,32 @@
+import type { Declaration, Expression } from '../../ast.ts'
+import type { Value } from '../../value.ts'
+import type { Source } from './source.ts'
+
+/**
+ * Reports likely mistakes in one text. Rules see only the tree, which all texts of a shape share, so they defer whatever
+ * depends on literals to a check. Checks run for every new text and must be fast when there is nothing to report.
+ */
+export type Check = (source: Source) => void
+
+/** A program of a module, and the programs that it can call. */
+export interface ModuleScope {
+  readonly declaration: Declaration
+  readonly programs: ReadonlyMap<string, Declaration>
+}
+
+/** What a rule knows about the program. */
+export interface Context {
+  /** Undefined for bare statements. */
+  readonly scope: ModuleScope | undefined
+  /** The values assigned to each variable. Null stands for an argument, an element in a loop, or a partial change. */
+  readonly variables: ReadonlyMap<string, readonly (Expression | null)[]>
+  /** The variables that are indexed or iterated over. */
+  readonly containers: ReadonlySet<string>
+  /** Adds a check for the token `at`. `describe` returns the note, or undefined if the text is fine. */
+  suspect(at: number, describe: (literals: readonly Value[], source: Source) => string | undefined): void
+}
+
+/** The name of the built-in function that the expression calls, unless a program of the module shadows it. */
+export function calledBuiltin(expression: Expression, scope: ModuleScope | undefined): string | undefined {
+  return expression.type === 'call' && !scope?.programs.has(expression.name) ? expression.name : undefined
+}

@@ -1,0 +1,29 @@
+import { scan } from '../../parse/scan.ts'
+import type { Value } from '../../value.ts'
+
+/** The text that checks examine, and what they have found in it. */
+export class Source {
+  readonly text: string
+  readonly literals: readonly Value[]
+  readonly findings: { readonly at: number; readonly sentence: string }[] = []
+  #tokens: string[] | undefined
+
+  constructor(text: string, literals: readonly Value[]) {
+    this.text = text
+    this.literals = literals
+  }
+
+  report(at: number, sentence: string | undefined): void {
+    if (sentence !== undefined) this.findings.push({ at, sentence })
+  }
+
+  /** A token as written, with any spacing and comments after it. The first call scans the text, so test literals first. */
+  token(at: number): string {
+    if (this.#tokens === undefined) {
+      const starts: number[] = []
+      scan(this.text, { token: (start) => starts.push(start) })
+      this.#tokens = starts.map((start, index) => this.text.slice(start, starts[index + 1]))
+    }
+    return this.#tokens[at] ?? ''
+  }
+}

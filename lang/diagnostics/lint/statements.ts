@@ -1,0 +1,30 @@
+import type { Block } from '../../ast.ts'
+import type { Context } from './rule.ts'
+import type { TreeNode } from './walk.ts'
+
+/** Finds statements that never run, have no effect, or always fail. */
+export function statements(node: TreeNode, context: Context): void {
+  if (node.type === 'for') unreachable(node.body, context)
+  if (node.type === 'if') {
+    for (const { body } of node.branches) unreachable(body, context)
+    unreachable(node.otherwise, context)
+  }
+  if (context.scope === undefined) return
+  if (node.type === 'getStatement') {
+    context.suspect(node.at, () => 'a get statement has no effect in a module; assign or return the value')
+  }
+  if (node.type === 'put' && node.value.type === 'constant' && node.value.value === null) {
+    context.suspect(node.at, () => 'storing null always fails in a module; use delete to remove the key')
+  }
+}
+
+/** Finds the first statement after one that leaves the block. */
+export function unreachable(block: Block, context: Context): void {
+  const index = block.findIndex(({ type }) => JUMPS.has(type))
+  const [jump, next] = [block[index], block[index + 1]]
+  // A `get` adds its key to the result even if it never runs.
+  if (jump === undefined || next === undefined || next.type === 'getStatement') return
+  context.suspect(next.at, () => `this never runs, because it comes after ${jump.type}`)
+}
+
+const JUMPS: ReadonlySet<string> = new Set(['return', 'abort', 'break', 'continue'])

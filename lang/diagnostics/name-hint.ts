@@ -1,0 +1,33 @@
+import { builtins } from '../builtins/index.ts'
+import { all } from '../parse/words.ts'
+import { suggestion } from './suggestion.ts'
+
+/** The end of the message about an unknown function. */
+export function adviceOnFunction(name: string): string {
+  const equivalent = FUNCTIONS.get(name.toLowerCase())
+  if (equivalent !== undefined) return `; write ${builtins.get(equivalent)?.signature ?? equivalent}`
+  // Two edits can turn a short name into an unrelated one, such as `incr` into `int`.
+  return suggestion(name, builtins.keys(), name.length < 6 ? 1 : 2) || '; see docs/reference/functions.md'
+}
+
+/** The end of the message about an unknown variable that is a constant in other languages, or an empty string. */
+export function adviceOnConstant(name: string): string {
+  const lower = name.toLowerCase()
+  if (['null', 'undefined', 'none', 'nil'].includes(lower)) return '; write null'
+  return lower === 'true' || lower === 'false' ? `; write ${lower}` : ''
+}
+
+/** Common names of functions that have an equivalent. */
+const FUNCTIONS: ReadonlyMap<string, string> = new Map([
+  ...all('len', ['length', 'size', 'count']),
+  ...all('slice', ['substr', 'substring']),
+  ...all('str', ['string', 'tostring']),
+  ...all('append', ['push']),
+  ...all('starts', ['startswith']),
+  ...all('ends', ['endswith']),
+  ...all('unique', ['distinct']),
+  ...all('x in list', ['has', 'includes']),
+  ...all('a ?? b', ['coalesce', 'ifnull']),
+  ...all('$"{a} and {b}"', ['format', 'sprintf']),
+  ...all('[value for x in list if condition]', ['map', 'filter']),
+])
