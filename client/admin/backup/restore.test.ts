@@ -55,6 +55,6 @@ it('other refusals say nothing about the backup', async () => {
   // The cluster had tokens before.
   const first = refusal(NO_TOKEN, 'none')
   await expect(restore(2, 0, first)).rejects.toBe(first)
-  const certificate = refusal('a:1: Nodes need a certificate.', 'unknown')
-  await expect(restore(MANY, 1_000, certificate)).rejects.toBe(certificate)
+  const invalid = new DecreeError('invalid_argument', 'the access tokens are damaged')
+  await expect(restore(MANY, 1_000, invalid)).rejects.toBe(invalid)
 })

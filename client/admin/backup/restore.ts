@@ -88,9 +88,8 @@ export async function restoreBackup(
  * command may have undone the restore and added some. `restored`: how many entries the cluster had taken until then.
  */
 function perhapsDone(error: unknown, restored: number): unknown {
-  const isAboutToken =
-    error instanceof DecreeError && error.code === 'not_allowed' && /access token/.test(error.message)
-  if (!isAboutToken || (restored === 0 && error.outcome === 'none')) return error
+  const isDenied = error instanceof DecreeError && error.code === 'not_allowed'
+  if (!isDenied || (restored === 0 && error.outcome === 'none')) return error
   const guess = 'If it needed none before, the backup has probably been restored, and its access tokens apply'
   const message = `${error.message} ${guess}: repeat the command with one of them to make sure.`
   return new DecreeError(error.code, message, { outcome: 'unknown', cause: error })
