@@ -71,6 +71,13 @@ describe('a module', () => {
     )
   })
 
+  test('is limited in bytes, tokens and exports', () => {
+    expect(() => compileModule(`module m; ${' '.repeat(limits.moduleBytesMax)}`)).toThrow('moduleBytesMax')
+    expect(() => compileModule(`module m; ${';'.repeat(limits.moduleTokensMax)}`)).toThrow('moduleTokensMax')
+    const programs = Array.from({ length: limits.exportsMax + 1 }, (_, n) => `export program p${n}() {}`)
+    expect(() => compileModule(`module m; ${programs.join('')}`)).toThrow('exportsMax')
+  })
+
   test('knows the keys that follow from the arguments', () => {
     expect(compile(transfer).knownKeys(new Map(Object.entries(PAYMENT)))).toEqual(['account/ann', 'account/ben'])
     const loop = compile('module m; export program f(ids: [int]) { for id in ids { k = $"a/{id}"; delete (get k); } }')
