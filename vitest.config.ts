@@ -16,6 +16,7 @@ const SLOW = [
   'client/cli/modules/openapi.test.ts',
   'client/{admin/prefix,cli/certificates,cli/copy,cli/top}/**/*.test.ts',
   'client/{cli/command,in-process/advance,load/load,transaction/transact}.test.ts',
+  'client/cli/modules/typescript.test.ts',
   'node/conformance/**/*.test.ts',
   'node/store/crash.test.ts',
   'bench/**/*.test.ts',

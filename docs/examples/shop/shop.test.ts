@@ -57,7 +57,7 @@ test('no customer notices that a node fails', { timeout: 60_000 }, async () => {
   }
   await db.put('stock/apples', 200)
 
-  const confirmed = new Set<number>()
+  const confirmed = new Set<Job['number']>()
   const end = new AbortController()
   const confirm = async ({ number }: Job) => void confirmed.add(number)
   const workers = [shop.work(confirm, end.signal), shop.work(confirm, end.signal)]

@@ -1,0 +1,77 @@
+import { LanguageError } from '../../../lang/errors.ts'
+import type { Module } from '../../../lang/module/module.ts'
+import { isModule } from '../../../lang/parse/header.ts'
+import { excerptAt, offsetAt, type Position } from '../../../lang/source.ts'
+import { visible } from '../../../lang/tools/visible.ts'
+import type { Streams } from '../given.ts'
+import { readText } from '../text-input.ts'
+
+/** An error or a note about a file. */
+export interface Problem extends Position {
+  readonly file: string
+  readonly severity: 'error' | 'note'
+  readonly message: string
+  /** The line of the file, and a caret below the column. */
+  readonly excerpt?: string
+}
+
+export interface CompiledFile {
+  /** Present if the file contains a module that has neither errors nor notes. */
+  readonly module?: Module
+  readonly problems: readonly Problem[]
+}
+
+/** Reads a file with CRLF converted to LF, so that the result is the same in every checkout. Throws `UsageError`. */
+export function readSource(file: string, encoding?: string): string {
+  return readText(file, encoding).text.replaceAll('\r\n', '\n')
+}
+
+/** Compiles a module or bare statements. In a module, notes are errors. Throws `UsageError` if the file cannot be read. */
+export async function compileFile(file: string, encoding?: string): Promise<CompiledFile> {
+  const text = readSource(file, encoding)
+  // Loading the parser is slow, and most commands do not need it.
+  const { compile, compileModule } = await import('../../../lang/index.ts')
+  try {
+    if (!isModule(text)) return { problems: compile(text).notes.map((note) => locate(file, text, 'note', note)) }
+    const module = compileModule(text)
+    const problems = module.notes.map((note) => locate(file, text, 'error', note))
+    return problems.length === 0 ? { module, problems } : { problems }
+  } catch (error) {
+    if (!(error instanceof LanguageError)) throw error
+    return { problems: [locate(file, text, 'error', error)] }
+  }
+}
+
+/** An error about a file as a whole. */
+export function fileError(file: string, message: string): Problem {
+  return { file, line: 1, column: 1, severity: 'error', message }
+}
+
+/** Prints problems as `file:line:column: …`, or as JSON together with `fields`. Returns the exit status: 1 if any is an error. */
+export function reportProblems(
+  problems: readonly Problem[],
+  json: boolean | undefined,
+  { stdout, stderr }: Pick<Streams, 'stdout' | 'stderr'>,
+  fields: object = {},
+): 0 | 1 {
+  const hasErrors = problems.some(({ severity }) => severity === 'error')
+  if (json) stdout.write(`${visible(JSON.stringify({ status: hasErrors ? 'error' : 'ok', problems, ...fields }))}\n`)
+  else for (const problem of problems) stderr.write(`${visible(formatProblem(problem))}\n`)
+  return hasErrors ? 1 : 0
+}
+
+function formatProblem({ file, line, column, severity, message, excerpt }: Problem): string {
+  return `${file}:${line}:${column}: ${severity}: ${message}${excerpt === undefined ? '' : `\n${excerpt}`}`
+}
+
+function locate(
+  file: string,
+  text: string,
+  severity: Problem['severity'],
+  { message, position }: Pick<LanguageError, 'message' | 'position'>,
+): Problem {
+  if (position === undefined) return fileError(file, message)
+  // The message ends with the position, and possibly an excerpt.
+  const [sentence = message] = message.split(` (line ${position.line}, column ${position.column})`)
+  return { file, ...position, severity, message: sentence, excerpt: excerptAt(text, offsetAt(text, position) ?? 0) }
+}

@@ -1,0 +1,70 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { runClient } from '../../testing/run-client.ts'
+
+const BANK = 'module bank;\n\n/// Grüße\nexport program greet(): string {\n  return "two\nlines";\n}\n'
+const PASSED = { status: 0, stdout: '', stderr: '' }
+let directory: string
+
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'decree-check-'))
+})
+
+afterEach(() => rmSync(directory, { recursive: true }))
+
+function save(name: string, content: string | Uint8Array): string {
+  writeFileSync(join(directory, name), content)
+  return join(directory, name)
+}
+
+const asOnWindows = (text: string) => `\ufeff${text.replaceAll('\n', '\r\n')}`
+
+test('check reports the errors of all files as file:line:column', async () => {
+  const module = save('a.decree', asOnWindows('module a;\nexport program f() {\n  return 1 +;\n}\n'))
+  const bare = save('b.decree', asOnWindows('return nothing;'))
+  const { status, stderr } = await runClient(['check', module, save('c.decree', BANK), bare])
+  expect(status).toBe(1)
+  expect(stderr.replace(/error: .*/g, 'error')).toBe(
+    `${module}:3:13: error\n  return 1 +;\n            ^\n${bare}:1:8: error\nreturn nothing;\n       ^\n`,
+  )
+})
+
+test.each([
+  ['put "k" 1 ttl 30;', 'note', 0],
+  ['module a; export program f() { put "k" 1 ttl 30; }', 'error', 1],
+])('the note about %s has the severity %s', async (text, severity, expected) => {
+  const file = save('a.decree', text)
+  const { status, stdout } = await runClient(['check', '--json', file])
+  expect(JSON.parse(stdout).problems).toMatchObject([{ file, line: 1, severity }])
+  expect(status).toBe(expected)
+})
+
+test.each([
+  ['.ts', []],
+  ['.openapi.json', ['--openapi']],
+])('check fails if the generated %s file is out of date, regardless of line ends', async (suffix, flags) => {
+  const file = save('bank.decree', BANK)
+  expect(await runClient(['types', ...flags, file])).toEqual({ ...PASSED, stdout: `wrote ${file}${suffix}\n` })
+  save('bank.decree', Buffer.from(asOnWindows(BANK), 'utf16le'))
+  save(`bank.decree${suffix}`, asOnWindows(readFileSync(file + suffix, 'utf8')))
+  expect(await runClient(['check', file])).toEqual(PASSED)
+  save('bank.decree', BANK.replace('greet', 'welcome'))
+  const stderr = expect.stringContaining(`${file}${suffix}:1:1: error: this file is out of date`)
+  expect(await runClient(['check', file])).toEqual({ status: 1, stdout: '', stderr })
+})
+
+test.each(['', 'return 1;', 'module a;', 'module a; export', 'module a; export program f() { put "k" 1 ttl 30; }'])(
+  'types writes nothing for %j',
+  async (text) => {
+    expect((await runClient(['types', save('a.decree', text)])).status).toBe(1)
+    expect(readdirSync(directory)).toEqual(['a.decree'])
+  },
+)
+
+test("the shop example's generated code is up to date", async () => {
+  const shop = fileURLToPath(new URL('../../../docs/examples/shop/shop.decree', import.meta.url))
+  expect(await runClient(['check', shop])).toEqual(PASSED)
+})
