@@ -34,6 +34,12 @@ export function checkTimeout(timeoutMs: unknown): void {
   throw invalid(`timeoutMs is ${given}; it must be a number of milliseconds above 0`)
 }
 
+/** Checks an option that is true, false or undefined. */
+export function checkFlag(value: unknown, name: string): void {
+  if (value === undefined || typeof value === 'boolean') return
+  throw invalid(`${name} is ${shownArgument(value)}; it must be true or false`)
+}
+
 /** Checks the addresses of servers, and returns them as a list. */
 export function checkServers(servers: unknown): readonly string[] {
   const list: unknown = typeof servers === 'string' ? [servers] : servers

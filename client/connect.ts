@@ -1,9 +1,11 @@
 import { type AccessOptions, credentialsOf, type TokenSource, tokenFrom } from './access.ts'
-import { checkServers, checkWaiting, parseAddresses } from './arguments.ts'
+import { checkFlag, checkServers, checkWaiting, parseAddresses } from './arguments.ts'
+import { addCallerStack, withCallerStack } from './caller-stack.ts'
 import { Database } from './database.ts'
 import { type Given, withServers } from './environment.ts'
 import { DecreeError } from './errors.ts'
 import { LIMITS } from './limits.ts'
+import type { NoteWarningsOption } from './program/note-warnings.ts'
 import type { CallOptions } from './session/call.ts'
 import type { Dial } from './session/channel.ts'
 import { Deadline } from './session/deadline.ts'
@@ -13,7 +15,7 @@ import { newsFor, type ServerEvent, type ServerNews } from './session/server-new
 import { Session } from './session/session.ts'
 
 /** Which servers to connect to, how, and how long to try. */
-export interface ConnectOptions extends AccessOptions {
+export interface ConnectOptions extends AccessOptions, NoteWarningsOption {
   /**
    * `ip`, `host` or `ip:port` (default port 50051) of one or more servers. Name several, so that one of them may be
    * down; the client learns the addresses of the other nodes. If the servers run with `--forward`, calls go to the
@@ -44,7 +46,8 @@ export function connect(
 export async function connect(...args: readonly Given<ConnectOptions>[]): Promise<Database> {
   const options = withServers<ConnectOptions>(args, WHAT)
   const { token } = options
-  return new Database(await (typeof token === 'function' ? connectRenewably(options, token) : connectSession(options)))
+  const session = await (typeof token === 'function' ? connectRenewably(options, token) : connectSession(options))
+  return new Database(session, undefined, options)
 }
 
 /** Connects with the token that `source` returns, and again with each later one. */
@@ -53,7 +56,7 @@ async function connectRenewably(options: ConnectOptions, source: TokenSource): P
   const news = newsFor(options)
   const join = (given: ConnectOptions) => connectSession(given, undefined, undefined, undefined, news)
   const ask = (waiting: CallOptions) => new Deadline(waiting).wait(() => tokenFrom(source))
-  let token = await ask(options)
+  let token = await withCallerStack(ask(options))
   const session = await join({ ...options, token })
   return new RenewableSession(session, async (known, signal) => {
     const waiting = { timeoutMs: LIMITS.timeoutMs, signal }
@@ -86,6 +89,7 @@ export async function connectSession(
 ): Promise<Session> {
   const given = withServers<ConnectOptions>([options], WHAT)
   checkWaiting(given, WHAT)
+  checkFlag(given.noteWarnings, 'noteWarnings')
   const { servers, timeoutMs = LIMITS.timeoutMs, signal } = given
   const addresses = parseAddresses(checkServers(servers))
   if (signal?.aborted) throw new DecreeError('cancelled', 'the call was cancelled', { cause: signal.reason })
@@ -106,6 +110,6 @@ export async function connectSession(
     return session
   } catch (error) {
     session.close()
-    throw error
+    throw await addCallerStack(error)
   }
 }

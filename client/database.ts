@@ -1,4 +1,4 @@
-import { checkWaiting, invalid, shownArgument } from './arguments.ts'
+import { checkFlag, checkWaiting, invalid } from './arguments.ts'
 import { type Change, type ChangeOf, Changes } from './change/queue.ts'
 import { Collection } from './collection/collection.ts'
 import type { Schema } from './collection/schema.ts'
@@ -13,6 +13,8 @@ import { type Lock, lock, tryLock } from './lock/lock.ts'
 import type { LockOptions } from './lock/options.ts'
 import type { LockStore } from './lock/place.ts'
 import { checkKeys, Entries } from './program/entries.ts'
+import { callText, definedArguments, type ModuleProgram, withProgramName } from './program/named.ts'
+import { NoteWarnings, type NoteWarningsOption } from './program/note-warnings.ts'
 import {
   encodeProgram,
   explainUnused,
@@ -22,7 +24,14 @@ import {
   type RunOptions,
 } from './program/program.ts'
 import { asking, programOf, type Request, stateOf } from './program/requests.ts'
-import { decodeAnswer, decodeConclusion, type Ended, type Result, withoutReads } from './program/result.ts'
+import {
+  type CallResult,
+  decodeAnswer,
+  decodeConclusion,
+  type Ended,
+  type Result,
+  withoutReads,
+} from './program/result.ts'
 import {
   type CountOptions,
   checkRange,
@@ -48,6 +57,9 @@ import { Watches } from './watch/watches.ts'
 
 const OPTIONS = 'the options'
 
+/** Shared by all connections, so that an application which connects repeatedly gets each warning once. */
+const NOTE_WARNINGS = new NoteWarnings()
+
 /** A connection to a cluster, made by `connect`. One `Database` serves all concurrent calls of a process. */
 export class Database implements AsyncDisposable {
   readonly #session: Connection
@@ -57,9 +69,10 @@ export class Database implements AsyncDisposable {
   readonly #inProgress = new InProgress()
   readonly #untracked = new UntrackedUse()
   readonly #watches: Watches
+  readonly #noteWarnings: boolean
   /** Locks use the store without spans, because they renew themselves long after the call that acquired them. */
   readonly #store: LockStore = {
-    run: (text, parameters, options) => this.#run(text, parameters, { reads: false, ...options }),
+    run: (text, parameters, options) => this.#run(text, parameters, { reads: false, noteWarnings: false, ...options }),
     outcome: (requestId, options) => this.#outcome(requestId, options),
     watch: (prefix, options) => this.watch(prefix, options),
   }
@@ -68,7 +81,8 @@ export class Database implements AsyncDisposable {
   readonly #afterwards: () => Promise<void>
 
   /** @internal */
-  constructor(session: Connection, afterwards = async () => {}) {
+  constructor(session: Connection, afterwards = async () => {}, { noteWarnings = true }: NoteWarningsOption = {}) {
+    this.#noteWarnings = noteWarnings
     this.#session = session
     this.#afterwards = afterwards
     this.#watches = new Watches(session)
@@ -105,6 +119,27 @@ export class Database implements AsyncDisposable {
     const parameters = isText ? (second as Parameters | undefined) : program.parameters
     const options = isText ? third : (second as RunOptions | undefined)
     return this.#call('run', () => this.#run(text, parameters, options), text)
+  }
+
+  /**
+   * Calls a stored program by its name, such as `bank.transfer`, as one transaction. It runs exactly once, even if the request
+   * is sent several times. Code that `client types` generates can pass the program itself instead, which needs no deployment.
+   *
+   * `args` contains the arguments by parameter name. An undefined argument counts as omitted.
+   *
+   * `call<string>(…)` types the returned value as `string` without checking it. Throws `DecreeError`. An `abort` in the program
+   * is a result with the status `aborted`, not an error.
+   */
+  call<Returned = Value>(
+    program: string | ModuleProgram,
+    args?: object,
+    options?: CallOptions & NoteWarningsOption,
+  ): Promise<CallResult<Returned>>
+  async call(program: string | ModuleProgram, args: object = {}, options?: CallOptions): Promise<CallResult | Result> {
+    const text = callText(program)
+    const parameters = definedArguments(args)
+    rejectAt(options, 'call')
+    return await this.#call('call', () => this.#run(text, parameters, options), text)
   }
 
   /**
@@ -412,14 +447,16 @@ export class Database implements AsyncDisposable {
   async #run(text: string, parameters?: Parameters, options?: RunOptions): Promise<Result> {
     checkWaiting(options, OPTIONS)
     rejectAt(options, 'run')
-    const { reads = true } = options ?? {}
-    if (typeof reads !== 'boolean') throw invalid(`reads is ${shownArgument(reads)}; it must be true or false`)
-    const program = encodeProgram(text, parameters, !reads)
+    const { reads = true, noteWarnings = this.#noteWarnings } = options ?? {}
+    checkFlag(reads, 'reads')
+    checkFlag(noteWarnings, 'noteWarnings')
     try {
-      const answer = await this.#session.execute(program, mayWrite(text), options)
-      return decodeAnswer(reads ? answer : withoutReads(answer))
+      const answer = await this.#session.execute(encodeProgram(text, parameters, !reads), mayWrite(text), options)
+      const result = decodeAnswer(reads ? answer : withoutReads(answer))
+      if (noteWarnings && result.notes !== undefined) NOTE_WARNINGS.emit(text, result.notes)
+      return result
     } catch (error) {
-      throw explainUnused(error, text)
+      throw withProgramName(explainUnused(error, text), text)
     }
   }
 }

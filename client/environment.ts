@@ -43,7 +43,7 @@ export function misspelledVariable(): string | undefined {
 }
 
 /** What may be given without `servers`. Others are refused then, because one of them may be meant to name the servers. */
-const OTHERS: ReadonlySet<string> = new Set(['timeoutMs', 'signal', 'tls', 'token', 'onServer'])
+const OTHERS: ReadonlySet<string> = new Set(['timeoutMs', 'signal', 'tls', 'token', 'onServer', 'noteWarnings'])
 
 /** The addresses of servers, or an object with more options. */
 export type Given<T extends { readonly servers: unknown }> = T | T['servers'] | Omit<T, 'servers'>

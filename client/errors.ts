@@ -11,7 +11,7 @@ export type { Note, Position }
  * All error codes of a call.
  *
  * - Program: `syntax_error`, `unknown_name`, `type_error`, `overflow`, `division_by_zero`, `limit_exceeded`,
- *   `invalid_key`, `missing_parameter`, `unknown_parameter`.
+ *   `invalid_key`, `missing_parameter`, `unknown_parameter`, `unknown_program`.
  * - Arguments: `invalid_argument`.
  * - Connection and cluster: `timeout`, `cancelled`, `unreachable`, `overloaded`, `session_expired`, `settled`,
  *   `closed`.
@@ -31,6 +31,7 @@ export type Outcome = 'none' | 'unknown'
 export interface DecreeErrorDetails {
   /** Default `none`. */
   readonly outcome?: Outcome
+  readonly program?: string | undefined
   readonly position?: Position | undefined
   readonly requestId?: string | undefined
   readonly retryAfterMs?: number | undefined
@@ -58,6 +59,8 @@ export class DecreeError extends Error {
    * effect (`Database.outcome`): a repeated call is a new transaction.
    */
   readonly retryable: boolean
+  /** The program that was called, such as `bank.transfer`. Absent unless it is a program of a module. */
+  declare readonly program?: string
   /** Where the error is in the program; undefined if the error has no position there. */
   readonly position: Position | undefined
   /** Names the request for `Database.outcome`. Set if `outcome` is `unknown` and the call was sent. */
@@ -78,6 +81,7 @@ export class DecreeError extends Error {
     this.position = details.position
     this.requestId = details.requestId
     this.retryAfterMs = details.retryAfterMs
+    if (details.program !== undefined) this.program = details.program
     if (details.notes !== undefined && details.notes.length > 0) this.notes = details.notes
     if (details.readable !== undefined) this.readable = details.readable
   }
@@ -96,6 +100,11 @@ export class DecreeError extends Error {
   }
 }
 
+/** Returns a copy of the error with a new stack trace, and with `changes` applied. */
+export function copyError(error: DecreeError, changes: DecreeErrorDetails = {}): DecreeError {
+  return new DecreeError(error.code, error.message, { ...error, cause: error.cause, ...changes })
+}
+
 /** The error code in a server's response; `internal` if this version does not know it. */
 export function errorCode(code: string): ErrorCode {
   return ERROR_CODES.find((known) => known === code) ?? 'internal'
@@ -103,7 +112,12 @@ export function errorCode(code: string): ErrorCode {
 
 /** Whether the program or its parameters cause the error, so that every further attempt fails the same way. */
 export function isAboutTheProgram(code: ErrorCode): boolean {
-  return LANGUAGE_ERROR_CODES.some((known) => known === code)
+  return code === 'unknown_program' || LANGUAGE_ERROR_CODES.some((known) => known === code)
+}
+
+/** Whether a server could not compile the program. A server of another version may accept the same text. */
+export function isCompileError(code: ErrorCode): boolean {
+  return code === 'syntax_error' || code === 'unknown_name'
 }
 
 /** The error for a value whose type this version does not know. */

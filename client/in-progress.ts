@@ -1,3 +1,4 @@
+import { addCallerStack } from './caller-stack.ts'
 import { DecreeError } from './errors.ts'
 import { TIMER_MS_MAX, within } from './session/deadline.ts'
 
@@ -7,17 +8,19 @@ export class InProgress {
   #isEnding = false
   /** Called when no call is in progress any more. */
   readonly #idle: (() => void)[] = []
-  readonly #ended = () => {
-    this.#count -= 1
-    if (this.#count === 0) for (const idle of this.#idle.splice(0)) idle()
-  }
 
-  make<T>(call: () => Promise<T>): Promise<T> {
-    if (this.#isEnding) return Promise.reject(new DecreeError('closed', 'the connection is closing'))
+  /** Makes a call. If it fails, the error's stack trace includes the caller. */
+  async make<T>(call: () => Promise<T>): Promise<T> {
+    if (this.#isEnding) throw new DecreeError('closed', 'the connection is closing')
     this.#count += 1
-    const result = call()
-    result.then(this.#ended, this.#ended)
-    return result
+    try {
+      return await call()
+    } catch (error) {
+      throw await addCallerStack(error)
+    } finally {
+      this.#count -= 1
+      if (this.#count === 0) for (const idle of this.#idle.splice(0)) idle()
+    }
   }
 
   /** Refuses further calls, and waits for those in progress, but not longer than `timeoutMs`. */

@@ -18,8 +18,10 @@ export type { LoadEntries, LoadEntry, LoadOptions, LoadProgress } from './load/o
 export type { Leader, LeaderOptions } from './lock/election.ts'
 export type { Lock } from './lock/lock.ts'
 export type { LockOptions } from './lock/options.ts'
+export type { ModuleOptions, ModuleProgram } from './program/named.ts'
+export type { NoteWarningsOption } from './program/note-warnings.ts'
 export { type Parameters, type Program, program, type RunOptions } from './program/program.ts'
-export type { Ended, Result } from './program/result.ts'
+export type { CallResult, Ended, Result } from './program/result.ts'
 export type {
   CountOptions,
   KeysOptions,

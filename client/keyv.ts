@@ -26,7 +26,7 @@ type Store = Pick<Database, 'run' | 'getMany' | 'scan'>
 /** How many entries one transaction touches at most, so that it does not delay others. */
 const PART = 500
 
-const NO_READS = { reads: false }
+const RUN_OPTIONS = { reads: false, noteWarnings: false }
 
 const SET = 'for key, item in $items { put key item[0] ttl item[1]; }'
 /** `$items` adds three levels of nesting, which the deepest values cannot afford. `inParts` then ends up with this program. */
@@ -106,15 +106,15 @@ export class KeyvDecree {
     })
     await inParts(rows, async (part) => {
       const [key, [value, ttl] = []] = part[0] ?? []
-      if (part.length === 1) await this.#db.run(SET_ONE, { key, value, ttl } as never, NO_READS)
-      else await this.#db.run(SET, { items: part as never }, NO_READS)
+      if (part.length === 1) await this.#db.run(SET_ONE, { key, value, ttl } as never, RUN_OPTIONS)
+      else await this.#db.run(SET, { items: part as never }, RUN_OPTIONS)
       return []
     })
     return items.map(() => true)
   }
 
   async has(key: string): Promise<boolean> {
-    return (await this.#db.run<boolean>(HAS, { key: this.#stored(key) }, NO_READS)).value
+    return (await this.#db.run<boolean>(HAS, { key: this.#stored(key) }, RUN_OPTIONS)).value
   }
 
   /** Resolves with whether the key existed. */
@@ -134,7 +134,7 @@ export class KeyvDecree {
     const start = this.#start
     for (let limit = PART, deleted = limit; deleted === limit; ) {
       try {
-        deleted = Number((await this.#db.run(CLEAR, { start, limit }, NO_READS)).value)
+        deleted = Number((await this.#db.run(CLEAR, { start, limit }, RUN_OPTIONS)).value)
       } catch (error) {
         if (!isTooMuch(error) || limit === 1) throw error
         limit = deleted = Math.ceil(limit / 2)
@@ -151,7 +151,8 @@ export class KeyvDecree {
   }
 
   #delete(keys: readonly string[]): Promise<boolean[]> {
-    const deletePart = async (part: string[]) => (await this.#db.run<boolean[]>(DELETE, { keys: part }, NO_READS)).value
+    const deletePart = async (part: string[]) =>
+      (await this.#db.run<boolean[]>(DELETE, { keys: part }, RUN_OPTIONS)).value
     return inParts(keys.map(this.#stored), deletePart)
   }
 

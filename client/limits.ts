@@ -136,6 +136,10 @@ export const LIMITS = {
   watchPartBytes: 4 * KiB,
   /** Maximum backoff between two servers that do not serve watches. The first one is `retryFirstMs`. */
   watchRetryLastMs: 1_000,
+  /** Maximum number of different notes that a process emits as warnings. It remembers each one, so as not to repeat it. */
+  noteWarningsMax: 100,
+  /** How many stored programs a connection remembers as writing. Forgetting one costs a round trip. */
+  knownWritersMax: 10_000,
 } as const
 
 /** Options of every channel of grpc-js to a server. */

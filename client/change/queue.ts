@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
-import { DecreeError, isAboutTheProgram } from '../errors.ts'
+import { copyError, DecreeError, isAboutTheProgram } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { type Ask, programOf, type Request, readKey } from '../program/requests.ts'
 import { type ChangeOptions, keepingExpiry, keepingPuts, needingTtl, nextTtl, type Ttl } from '../program/ttl.ts'
@@ -156,7 +156,7 @@ class ChangeQueue {
       const { value = NULL_VALUE, revision } = await readKey(this.#requestOf(wishes), this.#key)
       state = { value, revision }
     } catch (error) {
-      for (const { reject } of wishes) reject(error)
+      for (const { reject } of wishes) reject(copyError(DecreeError.from(error)))
       return
     }
     const { made, late, left } = await applyInTurn(wishes, state.value)
@@ -184,8 +184,8 @@ class ChangeQueue {
       if (error.code === 'limit_exceeded' && recreates(made, state.revision)) this.#enqueue(last.wish)
       else last.wish.reject(error)
       // Only the last value is at fault, so the values before it are written.
-      if (isAboutTheProgram(error.code)) return this.#write(others, state)
-      for (const { wish } of others) wish.reject(error)
+      if (isAboutTheProgram(error.code) && error.outcome === 'none') return this.#write(others, state)
+      for (const { wish } of others) wish.reject(copyError(error))
       return null
     }
   }

@@ -1,4 +1,5 @@
 import { checkWaiting } from '../arguments.ts'
+import { withCallerStack } from '../caller-stack.ts'
 import { DecreeError } from '../errors.ts'
 import type { Input, Value } from '../value.ts'
 import type { WatchOptions } from '../watch/options.ts'
@@ -38,7 +39,8 @@ export async function* leaders(
   checkWaiting(options, 'the options')
   const leader = prefixOf(options) + keyOf(name)
   const { signal } = options
-  const found = await store.run('return get $leader;', { leader }, { timeoutMs: Number.POSITIVE_INFINITY, signal })
+  const waiting = { timeoutMs: Number.POSITIVE_INFINITY, signal }
+  const found = await withCallerStack(store.run('return get $leader;', { leader }, waiting))
   let current = leaderOf(leader, found.value)
   yield current
   const after = found.status === 'committed' ? found.revision : undefined

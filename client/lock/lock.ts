@@ -1,3 +1,4 @@
+import { withCallerStack } from '../caller-stack.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { TIMER_MS_MAX } from '../session/deadline.ts'
@@ -79,7 +80,7 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     checkClock()
     if (leaving === undefined) expiry = setTimeout(watchClock, Math.min(place.leftMs, TIMER_MS_MAX)).unref()
   }
-  const release = (): Promise<void> => stop(new DecreeError('closed', `${what} was released`))
+  const release = (): Promise<void> => withCallerStack(stop(new DecreeError('closed', `${what} was released`)))
 
   renewLater()
   watchClock()

@@ -45,6 +45,8 @@ describe('program', () => {
     'if true{put "a" 1;}',
     'if true {}delete "a";',
     '/**/put "a" 1;',
+    'put$"a{1}"1;',
+    'module m;export program f(){g();}program g(){delete key("a");}',
     '// a\nput "a" 1;',
   ])('a text with put or delete as a statement may write: %j', (text) => {
     expect(mayWrite(text)).toBe(true)
@@ -56,6 +58,19 @@ describe('program', () => {
       expect(mayWrite(text)).toBe(false)
     },
   )
+})
+
+test('a call by name may write', () => {
+  expect(mayWrite('/* any program */ call bank.balance;')).toBe(true)
+  expect(mayWrite('call = 1;')).toBe(false)
+})
+
+test('a value of a template works inside the braces of a template string, and is reported outside them', async () => {
+  await using db = await openLocal()
+  expect((await db.run(program`return $"user/{${7}}";`)).value).toBe('user/7')
+  for (const wrong of [program`return $"{str("a")}/${7}";`, program`return 'user/${7}';`]) {
+    expect((await failure(db.run(wrong))).message).toContain('inside a string')
+  }
 })
 
 test('a parameter inside a string is told as that, with a form that works', async () => {

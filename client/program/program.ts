@@ -1,10 +1,12 @@
 import { shown } from '../../lang/diagnostics/shown.ts'
+import { calledName } from '../../lang/module/names.ts'
 import type { Program as WireProgram } from '../../proto/gen/decree/v1/store.ts'
 import { checkObject, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import type { CallOptions } from '../session/call.ts'
 import { checkText, encodeValue, type Input, type Storable } from '../value.ts'
 import type { EncodedValue } from '../wire/encoded-value.ts'
+import type { NoteWarningsOption } from './note-warnings.ts'
 
 /** The values of a program's parameters, by name: `$name` in the text refers to `name`. */
 export type Parameters = { readonly [name: string]: Input }
@@ -16,7 +18,7 @@ export interface Program {
 }
 
 /** Options of `Database.run`. */
-export interface RunOptions extends CallOptions {
+export interface RunOptions extends CallOptions, NoteWarningsOption {
   /**
    * False: the result's `reads` is empty. The values that the program reads are then neither sent nor recorded, and do not
    * count toward the size limit of results. Default true.
@@ -82,9 +84,12 @@ export function encodeProgram(
   }
 }
 
-/** False only if the program certainly writes nothing: no `put` or `delete` is where a statement can begin. */
+/**
+ * False only if the program certainly writes nothing: no `put` or `delete` is where a statement can begin. A call by name may
+ * always write, because a deployment can replace the program at any time.
+ */
 export function mayWrite(text: string): boolean {
-  return WRITES.test(text)
+  return WRITES.test(text) || calledName(text) !== undefined
 }
 
 /** A statement follows white space, the end of a comment, or one of `;{}`. */
@@ -93,7 +98,7 @@ const WRITES = /(?:^|[\s;{}]|\*\/)(?:put|delete)\b/
 /** Explains why the program does not use a parameter that it has: it stands in a string. Returns other errors as they are. */
 export function explainUnused(error: unknown, text: string): unknown {
   if (!(error instanceof DecreeError) || error.code !== 'unknown_parameter') return error
-  const [, name] = /names no parameter \$(\w+)/.exec(error.message) ?? []
+  const [, name] = /parameter \$(\w+)/.exec(error.message) ?? []
   const strings = text.match(COMMENT_OR_STRING)?.filter((part) => !part.startsWith('/')) ?? []
   if (name === undefined || !strings.some((part) => new RegExp(`\\$${name}(?!\\w)`).test(part))) return error
   const placeholder = /^p(\d+)$/.exec(name)

@@ -97,7 +97,11 @@ export async function needing<T>(feature: string, call: Promise<T>): Promise<T> 
   } catch (error) {
     if (!(error instanceof DecreeError) || error.code !== 'syntax_error') throw error
     const message = `the servers are too old for ${feature}; update them`
-    throw new DecreeError('version_mismatch', message, { cause: error })
+    throw new DecreeError('version_mismatch', message, {
+      outcome: error.outcome,
+      requestId: error.requestId,
+      cause: error,
+    })
   }
 }
 

@@ -37,6 +37,18 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
       readonly notes?: readonly Note[]
     }
 
+/**
+ * The result of a module's program. `value` has the program's result type only if `complete` is true, so one test of
+ * `complete` rules out both an abort and a lost value.
+ */
+export type CallResult<Returned = Value> = { readonly notes?: readonly Note[] } & (
+  | { readonly status: 'committed'; readonly revision: bigint; readonly complete: true; readonly value: Returned }
+  /** The transaction committed, but the cluster no longer held its large result when a retry asked for it. */
+  | { readonly status: 'committed'; readonly revision: bigint; readonly complete: false; readonly value: null }
+  /** A signature does not declare the type of abort values. */
+  | { readonly status: 'aborted'; readonly complete?: undefined; readonly value: Value }
+)
+
 /** How an earlier call ended, from `Database.outcome`. */
 export type Ended<Returned extends Value = Value, Aborted extends Value = Returned> =
   | Result<Returned, Aborted>

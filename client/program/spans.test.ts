@@ -49,6 +49,19 @@ describe('a call', () => {
     expect(call?.instrumentationScope.name).toBe('decree')
   })
 
+  it('has the name of its program instead of the text, if there is one', async () => {
+    const text = 'module bank; export program audit() { return 1; }'
+    expect(await spansOf(() => db.call({ text }))).toEqual(['call bank.audit'])
+    const attributes = { ...COMMON, 'db.operation.name': 'call', 'db.stored_procedure.name': 'bank.audit' }
+    expect(exporter.getFinishedSpans()[0]?.attributes).toEqual(attributes)
+    expect(await spansOf(() => expect(db.call('bank.absent')).rejects.toThrow())).toEqual(['call bank.absent'])
+  })
+
+  it('shows no text of single-quoted strings and template strings', async () => {
+    await db.run(`return $'secret {1} secret {"secret"} secret' + 'secret';`)
+    expect(exporter.getFinishedSpans()[0]?.attributes['db.query.text']).toMatch(/^return [^a-z]+$/)
+  })
+
   it('is one span, whatever it takes', async () => {
     expect(await spansOf(() => db.put('a', 1))).toEqual(['put'])
     expect(await spansOf(() => db.get('a'))).toEqual(['get'])

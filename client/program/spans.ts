@@ -1,4 +1,5 @@
 import type { Attributes, Tracer, TracerProvider } from '@opentelemetry/api'
+import { programName } from '../../lang/module/names.ts'
 import { withoutLiterals } from '../../lang/parse/without-literals.ts'
 import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { DecreeError } from '../errors.ts'
@@ -46,9 +47,12 @@ export function traced<T>(
     'server.address': hostOf(address),
     'server.port': portOf(address),
   }
-  const shown = text === undefined ? undefined : shownText(text)
+  const name = text === undefined ? undefined : programName(text)
+  if (name !== undefined) attributes['db.stored_procedure.name'] = name
+  const shown = text === undefined || name !== undefined ? undefined : shownText(text)
   if (shown !== undefined) attributes['db.query.text'] = shown
-  return tracer.startActiveSpan(operation, { kind: CLIENT, attributes }, async (span) => {
+  const spanName = name === undefined ? operation : `${operation} ${name}`
+  return tracer.startActiveSpan(spanName, { kind: CLIENT, attributes }, async (span) => {
     try {
       return await act()
     } catch (error) {

@@ -1,6 +1,6 @@
 import type { Aborted, Committed, Failed, Program, Request } from '../../proto/gen/decree/v1/store.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
-import { DecreeError, type ErrorCode, isAboutTheProgram, type Outcome } from '../errors.ts'
+import { DecreeError, type ErrorCode, isAboutTheProgram, isCompileError, type Outcome } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { notesIn } from '../program/notes.ts'
 import type { Stream } from './stream.ts'
@@ -188,10 +188,13 @@ export function endOf(
   code: ErrorCode,
   { message, position, unknown, notes, readable }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
-  // The cluster records how a program itself fails. Any other failure concerns this copy only.
+  // The cluster records how a program itself fails. Any other failure concerns this copy only. That includes compile
+  // errors: an older leader rejects newer syntax without looking for the result of a copy that a newer leader has executed.
   const isRecord =
     !unknown &&
-    (call.kind.$case === 'outcome' ? code !== 'protocol_error' && code !== 'internal' : isAboutTheProgram(code))
+    (call.kind.$case === 'outcome'
+      ? code !== 'protocol_error' && code !== 'internal'
+      : isAboutTheProgram(code) && !isCompileError(code))
   const outcome = isRecord ? 'none' : outcomeOf(call)
   const requestId = outcome === 'unknown' ? requestIdOf(call) : undefined
   return {

@@ -75,7 +75,10 @@ export class RenewableSession implements Connection {
     try {
       return await this.#session.execute(program, mayWrite, options)
     } catch (error) {
-      if (!(error instanceof DecreeError) || error.code !== 'not_allowed' || error.outcome !== 'none') throw error
+      if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
+      // A call by name can take two requests, and a retired session closes after the first.
+      const wasRetired = error.code === 'closed' && routes !== this.routes
+      if (error.code !== 'not_allowed' && !wasRetired) throw error
       if (renewals === RENEWALS_MAX) throw error
       const { timeoutMs = LIMITS.timeoutMs, signal } = options
       const leftMs = () => timeoutMs - (performance.now() - beganMs)

@@ -1,3 +1,4 @@
+import { calledName } from '../../lang/module/names.ts'
 import type { Failed, Membership, Program, Redirect, Response } from '../../proto/gen/decree/v1/store.ts'
 import { checkTimeout } from '../arguments.ts'
 import { DecreeError, type ErrorCode, errorCode } from '../errors.ts'
@@ -27,6 +28,7 @@ import { ClusterSession, isOpening } from './cluster-session.ts'
 import { isTooLate, tooMany } from './flow.ts'
 import { Routes } from './routes.ts'
 import type { ServerNews } from './server-news.ts'
+import { StoredCalls } from './stored-calls.ts'
 import type { Stream, StreamOwner } from './stream.ts'
 import { isDoubtful, type RequestName, UnknownOutcomes } from './unknown-outcomes.ts'
 import { Window } from './window.ts'
@@ -57,6 +59,7 @@ export class Session implements StreamOwner {
   )
   readonly #monitor: ReturnType<typeof monitorOf>
   readonly #unknown = new UnknownOutcomes()
+  readonly #stored = new StoredCalls((program, mayWrite, options) => this.#execute(program, mayWrite, options))
   readonly #cluster = new ClusterSession(
     (start) => this.#ask(start),
     (call, error) => this.#fail(call, error),
@@ -90,6 +93,11 @@ export class Session implements StreamOwner {
 
   /** Runs a program. Rejects with a `DecreeError`. An abort is a result, not an error. */
   execute(program: Program, mayWrite: boolean, options: CallOptions = {}): Promise<ProgramResult> {
+    const name = calledName(program.text)
+    return name === undefined ? this.#execute(program, mayWrite, options) : this.#stored.execute(name, program, options)
+  }
+
+  #execute(program: Program, mayWrite: boolean, options: CallOptions): Promise<ProgramResult> {
     return new Promise((resolve, reject) => {
       const kind = { $case: 'program', value: program } as const
       // Only questions about earlier requests end with something else than a `ProgramResult`.

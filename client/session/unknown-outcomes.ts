@@ -1,6 +1,6 @@
 import { unshared } from '../../proto/wire/encode.ts'
 import { invalid } from '../arguments.ts'
-import { DecreeError, type ErrorCode } from '../errors.ts'
+import { DecreeError, type ErrorCode, isCompileError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { NULL_VALUE } from '../wire/parts.ts'
 import {
@@ -79,7 +79,8 @@ const DOUBTFUL: ReadonlySet<ErrorCode> = new Set(['timeout', 'cancelled', 'inter
 
 /** Whether the call ends with an unknown outcome that the cluster can be asked for. */
 export function isDoubtful({ kind, session }: Call, { code, outcome }: DecreeError): boolean {
-  return outcome === 'unknown' && DOUBTFUL.has(code) && kind.$case === 'program' && session !== undefined
+  const canAsk = DOUBTFUL.has(code) || isCompileError(code)
+  return outcome === 'unknown' && canAsk && kind.$case === 'program' && session !== undefined
 }
 
 function withoutMuch(answer: Conclusion): Conclusion {

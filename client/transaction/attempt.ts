@@ -1,6 +1,7 @@
 import { compareKeys } from '../../lang/values.ts'
 import { unshared } from '../../proto/wire/encode.ts'
 import { checkWaiting, invalid } from '../arguments.ts'
+import { addCallerStack, withCallerStack } from '../caller-stack.ts'
 import { Codec } from '../collection/codec.ts'
 import type { Collection } from '../collection/collection.ts'
 import { TransactionCollection } from '../collection/in-transaction.ts'
@@ -56,9 +57,11 @@ export class Attempt implements Transaction {
   }
 
   get(key: string, options?: unknown): Promise<Value> {
-    const value = this.#get(key, options)
-    // Prevents an unhandled rejection if the caller ignores the promise.
-    value.catch(() => undefined)
+    const value: Promise<Value> = withCallerStack(this.#get(key, options)).catch((error: unknown) => {
+      // Prevents an unhandled rejection if the caller ignores the promise. An earlier listener would hide the caller's stack.
+      value.catch(() => undefined)
+      throw error
+    })
     return value
   }
 
@@ -106,10 +109,14 @@ export class Attempt implements Transaction {
     if (left === 0) return
     const earlier = { own: new Map(own.map((write) => [write.key, write])), deleteCount: this.#writes.deleteCount }
     const found = this.#found(prefix, { ...range, limit: limit + own.length }, earlier)
-    for await (const entry of merged(found, own, compare)) {
-      yield keysOnly ? withoutValue(entry) : entry
-      left -= 1
-      if (left === 0) return
+    try {
+      for await (const entry of merged(found, own, compare)) {
+        yield keysOnly ? withoutValue(entry) : entry
+        left -= 1
+        if (left === 0) return
+      }
+    } catch (error) {
+      throw await addCallerStack(error)
     }
   }
 

@@ -1,3 +1,4 @@
+import { copyError, DecreeError } from '../errors.ts'
 import { decodeBatch } from './decode.ts'
 import { checkWatch, type WatchBatch, type WatchOptions } from './options.ts'
 import type { Watches } from './watches.ts'
@@ -36,7 +37,7 @@ const DROPPED = new FinalizationRegistry<Watching>((watching) => watching.end())
 function iterationOf(watching: Watching): AsyncIterableIterator<WatchBatch, void, undefined> {
   const iteration: AsyncIterableIterator<WatchBatch, void, undefined> = {
     async next() {
-      const batch = await watching.next()
+      const batch = await watching.next().catch(rethrowWithCaller)
       return batch === undefined
         ? { done: true, value: undefined }
         : { done: false, value: decodeBatch(batch, watching.isShared) }
@@ -49,6 +50,11 @@ function iterationOf(watching: Watching): AsyncIterableIterator<WatchBatch, void
   }
   DROPPED.register(iteration, watching)
   return iteration
+}
+
+/** One error can end many watches. Each gets a copy, whose stack trace includes the functions that await it. */
+function rethrowWithCaller(error: unknown): never {
+  throw error instanceof DecreeError ? copyError(error) : error
 }
 
 // biome-ignore lint/correctness/useYield: it fails at the first step.

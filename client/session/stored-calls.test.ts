@@ -1,0 +1,106 @@
+import { afterEach, expect, test, vi } from 'vitest'
+import { connect } from '../connect.ts'
+import { closeAll, failure, join, serve } from '../testing/connections.ts'
+import { type Behaviour, committed, failed, type Met, obey, programs, SESSION, text } from '../testing/fake-server.ts'
+import { encodeValue } from '../value.ts'
+
+afterEach(closeAll)
+
+const textOf = ({ kind }: Met['request']) => (kind?.$case === 'program' ? kind.value.text : '')
+
+/** A server on which every stored program can write. */
+function withWriters(behave: Behaviour): Behaviour {
+  return programs((met) =>
+    textOf(met.request).startsWith('readonly ') ? met.reply(failed('protocol_error', 'it can write')) : behave(met),
+  )
+}
+
+/** The first copy of a write commits without a response, and the retry reaches a leader that fails with `code`. */
+function failingRetry(code: string): Behaviour {
+  let copies = 0
+  return withWriters(({ request, reply, hangUp }) => {
+    if (request.kind?.$case === 'outcome') reply(committed({}, text('done')))
+    else if (copies++ === 0) hangUp()
+    else reply(failed(code, 'rejected'))
+  })
+}
+
+test('a program that only reads is called without a session, and without undefined arguments', async () => {
+  const server = await serve()
+  await (await join(server)).call('bank.balance', { name: 'ann', currency: undefined })
+  expect(server.programs).toMatchObject([
+    { kind: { value: { text: 'readonly call bank.balance', parameters: [{ name: 'name' }] } } },
+  ])
+  expect(server.opened).toBe(0)
+})
+
+test('a program that can write is called in a session, and tried as a read only once', async () => {
+  const server = await serve(withWriters(obey))
+  const db = await join(server)
+  await db.call('bank.pay')
+  await db.call('bank.pay')
+  expect(server.programs.map(textOf)).toEqual(['readonly call bank.pay', 'call bank.pay', 'call bank.pay'])
+  expect(server.frames.at(-1)?.session).toBe(SESSION)
+})
+
+test.each(['', 'pay', 'bank.pay;', 'bank.pay // x', 'a.b; delete "k"', `bank.${'x'.repeat(65)}`, null, 7])(
+  'the invalid name %j is not sent',
+  async (name) => {
+    const server = await serve()
+    expect((await failure((await join(server)).call(name as string))).code).toBe('invalid_argument')
+    expect(server.programs).toEqual([])
+  },
+)
+
+test('a server without stored programs is reported as too old', async () => {
+  const db = await join(await serve(programs(({ reply }) => reply(failed('syntax_error', 'expected "="')))))
+  const error = await failure(db.call('bank.pay'))
+  expect(error).toMatchObject({ code: 'version_mismatch', outcome: 'none', program: 'bank.pay' })
+  expect(await failure(db.run('put "k" 1;'))).toMatchObject({ code: 'syntax_error', outcome: 'none' })
+})
+
+test.each([
+  ['call bank.pay', 'syntax_error'],
+  ['put "k" true ? 1 : 2;', 'syntax_error'],
+  ['put "k" sha256("a");', 'unknown_name'],
+])('the outcome of %s is unknown if an older leader rejects its retry, and can be looked up', async (program, code) => {
+  const db = await join(await serve(failingRetry(code)))
+  const { outcome, requestId = '' } = await failure(db.run(program))
+  expect(outcome).toBe('unknown')
+  expect(await db.outcome(requestId)).toMatchObject({ status: 'committed', value: 'done' })
+})
+
+test("the same holds for the library's own programs", async () => {
+  const db = await join(await serve(failingRetry('syntax_error')))
+  const error = await failure(db.put('k', 1, { ttlMs: 1_000 }))
+  expect(error).toMatchObject({ code: 'version_mismatch', outcome: 'unknown', requestId: expect.any(String) })
+})
+
+test.each(['type_error', 'unknown_program'])('a retry that gets the recorded %s had no effect', async (code) => {
+  const db = await join(await serve(failingRetry(code)))
+  expect(await failure(db.call('bank.pay'))).toMatchObject({ code, outcome: 'none' })
+})
+
+test('changes that share a write are not repeated if its outcome is unknown', async () => {
+  const write = failingRetry('syntax_error')
+  const absent = committed({}, encodeValue(0, 'the revision'))
+  const db = await join(await serve((met) => (textOf(met.request).startsWith('get') ? met.reply(absent) : write(met))))
+  // This change writes nothing. The others queue up after it.
+  const first = db.change('k', () => null)
+  const errors = await Promise.all([1, 2].map((value) => failure(db.change('k', () => value))))
+  await first
+  expect(errors.map(({ outcome }) => outcome)).toEqual(['unknown', 'unknown'])
+})
+
+test('a call continues if the token is replaced between its two requests', async () => {
+  const held: Met[] = []
+  const server = await serve(programs((met) => (held.length === 0 ? held.push(met) : withWriters(obey)(met))))
+  server.token = 'old'
+  await using db = await connect({ servers: server.address, token: () => server.token ?? '' })
+  const paying = db.call('bank.pay')
+  await vi.waitUntil(() => held.length > 0, 10_000)
+  server.token = 'new'
+  await db.run('return 1;')
+  withWriters(obey)(held[0]!)
+  expect(await paying).toMatchObject({ status: 'committed' })
+})
