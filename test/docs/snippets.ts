@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import ts from 'typescript'
 import { type Ended, runCommand } from '../support/commands.ts'
@@ -44,10 +44,21 @@ export function sentences(diagnostics: readonly ts.Diagnostic[], snippets: reado
   })
 }
 
-export function runSnippet({ file, block }: Snippet, page: Page, stage: Stage): Promise<Ended> {
-  const compilerOptions = { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ESNext }
-  const { outputText } = ts.transpileModule(stage.localize(block.text), { compilerOptions })
+export function runSnippet({ file }: Snippet, page: Page, stage: Stage): Promise<Ended> {
+  const cwd = stage.folder(page)
+  // The snippet may import what the page has generated with `client types`.
+  for (const name of readdirSync(cwd)) if (name.endsWith('.decree.ts')) transpile(join(cwd, name))
+  return runCommand([process.execPath, transpile(file)], { cwd })
+}
+
+/** Writes the JavaScript for a TypeScript file, and returns its path. */
+function transpile(file: string): string {
+  const options = {
+    target: ts.ScriptTarget.ES2022,
+    module: ts.ModuleKind.ESNext,
+    rewriteRelativeImportExtensions: true,
+  }
   const compiled = file.replace(/\.ts$/, '.js')
-  writeFileSync(compiled, outputText)
-  return runCommand([process.execPath, compiled], { cwd: stage.folder(page) })
+  writeFileSync(compiled, ts.transpile(readFileSync(file, 'utf8'), options))
+  return compiled
 }
