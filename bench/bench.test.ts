@@ -178,6 +178,13 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(readdirSync(data)).toEqual([])
   })
 
+  test('compares the ways to call a program', async () => {
+    const { status, out } = await start(['modules', ...SHORT, '--callers', '4', '--data-dir', data]).ended
+    expect(out).toMatch(/^generated code +[1-9]/m)
+    expect(out).toMatch(/^100 modules, call by name +[1-9]/m)
+    expect(status).toBe(0)
+  })
+
   test('measures watchers', async () => {
     const args = [...SHORT, '--callers', '4', '--watchers', '5', '--watch-connections', '2', '--data-dir', data]
     const { status, out } = await start(['watch', ...args], { ...process.env, PATH: directory }).ended

@@ -12,6 +12,7 @@ import { compareCosts, costsOf } from './guard.ts'
 import { idle } from './idle.ts'
 import { benchLanguage } from './lang.ts'
 import { large } from './large.ts'
+import { modules } from './modules.ts'
 import { oneShots } from './one-shots.ts'
 import { type Mode, type Options, parseOptions } from './options.ts'
 import { drawPlot } from './plot.ts'
@@ -34,6 +35,7 @@ const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Sa
   http: rounds,
   documents: rounds,
   idle,
+  modules,
 }
 
 const YOUNG =
@@ -124,6 +126,8 @@ function workloadLine(options: Options): string {
       return 'The queue of docs/recipes.md: each job is pushed and popped, and 1,000 wait all the time.'
     case 'oneShots':
       return 'Single requests by Execute, each of which leaves a record for ten minutes, on 10,000 keys of 1,000 bytes.'
+    case 'modules':
+      return `Transfers and reads of two of ${keys} accounts, by ${Math.max(...callers)} callers in one process; ${options.rounds} rounds of ${times}`
     case 'idle':
       return `Three new nodes with default settings, without keys and callers; ${times}`
     case 'watch': {

@@ -41,7 +41,7 @@ const MODES = ['soak', 'overload', 'queue', 'oneShots', 'replace', 'backup', 'lo
 export type Mode = 'rounds' | (typeof NAMED)[number] | (typeof MODES)[number]
 
 /** What is measured in place of workloads, by name. */
-const NAMED = ['watch', 'http', 'idle', 'documents'] as const
+const NAMED = ['watch', 'http', 'idle', 'documents', 'modules'] as const
 
 /** The options that were given. */
 interface Given {
@@ -101,6 +101,7 @@ const HTTP = { callers: [1, 64] }
 /** Long enough for each node to lead twice, and for processor time that Linux counts in steps of 10 ms. */
 const IDLE = { seconds: 30, compare: ['etcd'] as const }
 const DOCUMENTS = { callers: [64], keys: 500, rows: 50, compare: ['strings', 'etcd'] as const }
+const MODULES = { callers: [64], rounds: 12, warmUp: 3, seconds: 1 }
 /** Where a mode has other defaults. */
 const DEFAULTS_OF: Partial<Record<Mode, Given>> = {
   documents: DOCUMENTS,
@@ -108,6 +109,7 @@ const DEFAULTS_OF: Partial<Record<Mode, Given>> = {
   watch: WATCH,
   http: HTTP,
   idle: IDLE,
+  modules: MODULES,
 }
 
 /** The options of a benchmark. */
@@ -130,6 +132,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
         '`npm run bench -- watch` how changes reach watchers, beside etcd;\n' +
         '`npm run bench -- documents` reads, writes and updates 500 JSON documents with 64 callers, beside strings and etcd;\n' +
         '`npm run bench -- http` reads and writes by HTTP, beside the library and an HTTP server that does nothing;\n' +
+        '`npm run bench -- modules` compares db.run, generated code and calls by name, and handoffs with 0 and 100 modules;\n' +
         '`npm run bench -- idle` what nodes without work use in 30 s, beside etcd, and the first runs of programs on new nodes.',
     )
     .argument(
@@ -231,7 +234,7 @@ function shown(mode: Mode): string {
 
 function workloadsOf(mode: Mode, names: readonly string[], hasDocuments: boolean): readonly Workload[] {
   if (mode === 'watch') return ['put']
-  if (mode === 'idle') return []
+  if (mode === 'idle' || mode === 'modules') return []
   if (mode === 'http') return ['read', 'put']
   if (mode === 'documents') return DOCUMENT_WORKLOADS
   if (hasDocuments) return names.length === 0 ? DOCUMENT_WORKLOADS : workloadsNamed(names, DOCUMENT_WORKLOADS)
