@@ -24,7 +24,7 @@ beforeAll(async () => {
 })
 afterAll(() => server.stop())
 
-const connectTo = (schema: string) => connectPostgres(server.url(), { schema })
+const connectTo = (schema: string) => connectPostgres(server.url(), { schema, noteWarnings: false })
 const metaOf = (schema: string, column: string) => server.query(`SELECT ${column} FROM ${schema}.meta`).trim()
 
 async function engineOn(schema: string, options: Partial<EngineOptions> = {}): Promise<PostgresEngine> {

@@ -26,9 +26,13 @@ export class AccessTruth {
     }
     for (const [id, { dropped }] of sessions) {
       const named = [...this.#tokens, ...next].filter(({ hash }) => id.endsWith(`.${hash.slice(0, 10)}`))
-      if (dropped || named.length === 0 || named.some(({ isAdmin, write }) => isAdmin || write.length > 0)) continue
+      if (dropped || named.length === 0 || named.some(mayRecord)) continue
       throw new Failure('access', `slot ${slot} records ${id}, whose token may not write`)
     }
     this.#tokens = next
   }
+}
+
+function mayRecord({ isAdmin, write, call = [] }: Token): boolean {
+  return isAdmin || write.length > 0 || call.length > 0
 }

@@ -3,9 +3,10 @@ import type { Request, Response } from '../../node/exec/index.ts'
 import { inOwnSession } from '../../node/exec/own-session.ts'
 import { decodeResult } from '../../node/exec/results.ts'
 import { decodePatch, type Patch, type PatchEntry, type ReadView } from '../../node/store/index.ts'
-import { MARKED_MS } from '../../proto/wire/entries-format.ts'
+import { isModuleKey, MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { AccessTruth } from './access-truth.ts'
 import { Failure } from './failure.ts'
+import { ModuleTruth } from './module-truth.ts'
 import { canWrite } from './programs.ts'
 import type { RestoreTruth } from './restore.ts'
 import { TrueClock } from './true-clock.ts'
@@ -45,6 +46,7 @@ export class Decrees {
   readonly uptime: TrueUptime
   /** Set if a backup is restored in this run. */
   restore: RestoreTruth | null = null
+  readonly modules = new ModuleTruth()
   readonly #access = new AccessTruth()
   readonly #bounds: DecreeBounds
   readonly #saw: (what: Event) => void
@@ -93,6 +95,7 @@ export class Decrees {
       else this.#addEntry(slot, key, entry, revision)
     }
     this.#access.add(slot, patch)
+    this.modules.add(slot, patch)
     this.#checkExpired(slot, patch)
     this.#checkOwned(slot, patch)
     this.#checkMarked(slot, patch)
@@ -230,8 +233,8 @@ export class Decrees {
     if (revision <= this.#revision || revision > last) fail(`slot ${slot} writes ${key} at revision ${revision}`)
     const before = this.#versions.get(key) ?? -1
     const isNext = version > before && version - before <= last - this.#revision
-    // The version of a deleted key starts again; only some workloads delete keys.
-    const mayBeginAnew = key.startsWith('mixed') || key.startsWith('team')
+    // The version of a deleted key starts again; only some workloads delete keys. Modules always have version 0.
+    const mayBeginAnew = key.startsWith('mixed') || key.startsWith('team') || isModuleKey(key)
     if (value !== null && !isNext && !mayBeginAnew) fail(`version ${version} of ${key} follows ${before}`)
     if (value !== null) this.#versions.set(key, version)
     const written = this.#written.get(key) ?? []

@@ -12,6 +12,7 @@ export type Checker =
   | 'watches'
   | 'history'
   | 'access'
+  | 'modules'
 
 /** Something that must never happen has happened, or something that must happen has not. */
 export class Failure extends Error {

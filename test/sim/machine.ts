@@ -20,6 +20,7 @@ import type { Paused } from '../../node/store/tables.ts'
 import { recordCount } from '../../node/store/wal/frame.ts'
 import { type SegmentLogOptions, SegmentLogPlace } from '../../node/store/wal/segments.ts'
 import type { WatchCall, WatchDetail, WatchOptions } from '../../node/watch/index.ts'
+import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import type { Random } from '../support/random.ts'
 import { SimDisk } from './disk.ts'
 import { Failure } from './failure.ts'
@@ -438,6 +439,16 @@ export class Machine {
     const life = this.#life
     this.#act(() => {
       this.#engine?.changeTokens(request, caller, (response) => {
+        if (life === this.#life) respond(response)
+      })
+    })
+  }
+
+  /** Likewise for stored modules. */
+  manageModules(request: ModuleRequest, caller: Caller, respond: (response: Response) => void): void {
+    const life = this.#life
+    this.#act(() => {
+      this.#engine?.manageModules(request, caller, (response) => {
         if (life === this.#life) respond(response)
       })
     })

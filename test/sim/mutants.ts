@@ -879,8 +879,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'records are left for those who may not write',
     'node/exec/execute.ts',
-    'guard?.canWrite !== false',
-    'guard?.canWrite !== null',
+    'guard?.mayRecord !== false',
+    'guard?.mayRecord !== null',
   ),
   mutant(
     'recorded results are forgotten when a token may not write any more',
@@ -895,12 +895,101 @@ export const MUTANTS: readonly Mutant[] = [
     'layers.view.get(ACCESS_KEY)',
   ),
   {
+    ...mutant('a redeployed module keeps running', 'node/exec/manage-modules.ts', '  term.modules.delete(name)\n', ''),
+    from: 1,
+  },
+  {
+    ...mutant(
+      'a compiled module is never replaced',
+      'node/exec/stored-programs.ts',
+      'cached?.revision === revision && cached.hash === hash',
+      'cached !== undefined',
+    ),
+    from: 1,
+  },
+  {
+    ...mutant(
+      'a module is read from the merged state',
+      'node/exec/stored-programs.ts',
+      'layers.get(SUMMARY_PREFIX + name)',
+      'layers.view.get(SUMMARY_PREFIX + name)',
+    ),
+    from: 1,
+  },
+  {
+    ...mutant(
+      'a module replaced during parsing still runs',
+      'node/exec/stored-programs.ts',
+      'parsed?.text === text',
+      'parsed !== null',
+    ),
+    from: 1,
+  },
+  {
+    ...mutant('module grants are not checked', 'node/exec/execute.ts', 'guard?.mayCall(name) === false', 'false'),
+    from: 1,
+  },
+  {
+    ...mutant(
+      'module grants do not count as writing',
+      'node/access/token.ts',
+      'canWrite || call.length > 0',
+      'canWrite',
+    ),
+    from: 1,
+  },
+  {
+    ...mutant(
+      'a module call skips its record',
+      'node/exec/execute.ts',
+      'if (isAnsweredByRecord(term, session, number,',
+      'if (named === undefined && isAnsweredByRecord(term, session, number,',
+    ),
+    from: 1,
+  },
+  {
+    ...mutant(
+      'a read-only module is called without a record',
+      'node/exec/execute.ts',
+      'const canWrite = !isRead(work)',
+      'const canWrite = !isRead(work) && (named && context.stored.latest(named)?.canWrite) !== false',
+    ),
+    from: 1,
+  },
+  {
+    ...mutant(
+      'module grants are checked before the record',
+      'node/exec/execute.ts',
+      'const canWrite = !isRead(work)',
+      'const canWrite = !isRead(work) && (named && guard?.mayCall(named.name)) !== false',
+    ),
+    from: 1,
+  },
+  {
+    ...mutant(
+      'module errors are not redacted',
+      'node/exec/execute.ts',
+      '  if (guard === undefined) return ran\n',
+      '  return ran\n',
+    ),
+    from: 1,
+  },
+  {
+    ...mutant(
+      'a read-only call runs a module that writes',
+      'node/exec/execute.ts',
+      'named.isReadOnly && program.canWrite',
+      'false',
+    ),
+    from: 1,
+  },
+  {
     name: 'aborted programs write',
     changes: [
       change('lang/program.ts', 'value, writes: NO_WRITES }', 'value, writes }'),
       change(
         'node/exec/run.ts',
-        "return ended({ type: 'aborted', value, reads })",
+        "return ended(noted({ type: 'aborted', value, reads }, ran))",
         "return { result: { type: 'aborted', value, reads }, writes: ran.writes, bytes: 0 }",
       ),
     ],

@@ -7,6 +7,7 @@ import {
   parseShape,
 } from '../../lang/index.ts'
 import type { Programs } from '../../node/exec/index.ts'
+import { parseNamedCall } from '../../node/exec/named-call.ts'
 
 // Compiling is a pure function, so its results are shared by all machines and all runs. Only the cache that a node
 // would have is simulated: it is empty after each start.
@@ -29,6 +30,8 @@ export function outcomeOf(job: ParseJob): ParseOutcome {
 
 /** False if the text is not a valid program. */
 export function canWrite(text: string): boolean {
+  const named = parseNamedCall(text)
+  if (named !== undefined) return !named.isReadOnly
   try {
     const prepared = prepare(text)
     return ('shape' in prepared ? finish(text, prepared, outcomeOf(prepared)) : prepared).canWrite

@@ -10,9 +10,11 @@ import { Failure } from './failure.ts'
 import { HistoryReader } from './history-reader.ts'
 import { type Machine, SERVE_MS } from './machine.ts'
 import { removeLeader } from './member-faults.ts'
+import { ModuleCallers } from './module-callers.ts'
+import { ADMIN } from './operator.ts'
 import { LOST_REVISION, RestoreTruth, restoreInSim, SimBackup } from './restore.ts'
 import { drawSwarm, type Swarm } from './swarm.ts'
-import { ADMIN, Tenants } from './tenants.ts'
+import { Tenants } from './tenants.ts'
 import type { Truth } from './truth.ts'
 import { Watcher } from './watcher.ts'
 import type { WitnessName } from './witness.ts'
@@ -40,6 +42,8 @@ const CALM_MS_MAX = 90_000
 const RESTORE_SHARE = 0.15
 /** Share of the runs in which clients need access tokens. */
 const TENANTS_SHARE = 0.25
+/** Share of the other runs in which a module is deployed and called. */
+const MODULES_SHARE = 0.25
 
 /**
  * Simulates a cluster from its first start. During the storm, faults strike, and nothing may be lost, duplicated or
@@ -62,6 +66,7 @@ class Run {
   readonly #faults = new Map<string, number>()
   readonly #restores: Randomness
   readonly #tenants: Tenants | null
+  readonly #moduleCallers: ModuleCallers | null
   #processes = 0
   #isUndecided = false
 
@@ -70,7 +75,10 @@ class Run {
     this.#seed = seed
     this.#random = random.stream('run')
     this.#restores = random.stream('restore')
-    this.#swarm = drawSwarm(random.stream('swarm'))
+    const [access, modules] = [random.stream('access'), random.stream('stored modules')]
+    const hasTenants = access.chance(TENANTS_SHARE)
+    const hasModules = !hasTenants && modules.chance(MODULES_SHARE)
+    this.#swarm = drawSwarm(random.stream('swarm'), hasModules)
     const { machine, bounds, manners, clients, network, commitMs } = this.#swarm
     this.#world = new World(seed, size, bounds, machine, trace)
     Object.assign(this.#world.network.manners, network)
@@ -106,10 +114,10 @@ class Run {
       oneShot: 0,
       lanes: 1,
     }
-    const access = random.stream('access')
     const isTimely = !this.#swarm.faults.some(({ fault }) => fault.name === 'clock far ahead')
-    this.#tenants = access.chance(TENANTS_SHARE) ? new Tenants(this.#world, access, isTimely) : null
-    if (this.#tenants !== null) this.#world.caller = ADMIN
+    this.#tenants = hasTenants ? new Tenants(this.#world, access, isTimely) : null
+    this.#moduleCallers = hasModules ? new ModuleCallers(this.#world, modules, isTimely) : null
+    if (hasTenants || hasModules) this.#world.caller = ADMIN
     this.#judgeClient = new Client('c0', this.#world, patient, random.stream('c0'))
   }
 
@@ -120,6 +128,7 @@ class Run {
     const begin = (): void => {
       // A backup can only be restored before there are other entries.
       this.#tenants?.begin()
+      this.#moduleCallers?.begin()
       this.#inTurn(setup, () => {
         this.#world.isSetUp = true
         for (const client of this.#clients) client.begin(() => (this.#world.isStorm ? this.#nextCall() : null))

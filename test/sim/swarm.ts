@@ -36,8 +36,8 @@ export interface Swarm {
   readonly commitMs: number
 }
 
-export function drawSwarm(random: Random): Swarm {
-  const swarm = drawAny(random)
+export function drawSwarm(random: Random, hasModules: boolean): Swarm {
+  const swarm = drawAny(random, hasModules)
   const drawn = random.stream('undisturbed').fraction()
   if (drawn < 0.04) return withReturns(swarm)
   if (drawn < 0.08) return withNewWatchers(swarm)
@@ -156,14 +156,15 @@ function withLaggingWatchers(swarm: Swarm): Swarm {
   }
 }
 
-function drawAny(random: Random): Swarm {
+function drawAny(random: Random, hasModules: boolean): Swarm {
   const drifts = random.chance(0.4)
   const rotateTicks = random.pick([0, 20, 60, 300])
   const recentSlotsMax = random.pick([2, 8, 64, 256])
   const syncBytesMax = random.pick([200, 4 * 1024 * 1024])
   const hasOutage = random.stream('outage').chance(0.2)
   const sessionIdleMs = random.pick([3_600_000, 3_600_000, 1_500])
-  const batchBytesMax = random.pick([3.75 * 1024 * 1024, 700])
+  // A module, or the tokens with their grants, must fit into a batch.
+  const batchBytesMax = random.pick([3.75 * 1024 * 1024, hasModules ? 1_200 : 700])
   const workStepMs = random.pick([0, random.stream('steps').pick([5, 5, 25])])
   const turnMs = workStepMs === 0 ? 0 : random.stream('turns').pick([0, 0, 0.5])
   const bounds = {

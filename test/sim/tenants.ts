@@ -1,15 +1,11 @@
 import { type Caller, callerWith } from '../../node/access/index.ts'
-import type { Request, Response, TokenRequest } from '../../node/exec/index.ts'
+import type { Request, Response } from '../../node/exec/index.ts'
 import type { Random } from '../support/random.ts'
 import { TENANT_PREFIX } from './access-truth.ts'
 import { Failure } from './failure.ts'
+import { Operator } from './operator.ts'
 import type { World } from './world.ts'
 
-/** The token that the operator and all other clients of the run use. */
-export const ADMIN = callerWith('the secret of the operator')
-
-/** After this time without a response, the operator asks another node, in ms. */
-const PATIENCE_MS = 400
 const NAME = 'c tenants'
 
 /** What a tenant asks for, and in which states of its token it may do that. */
@@ -44,6 +40,7 @@ type TenantRequest = Omit<Request, 'deadlineMs'>
 export class Tenants {
   readonly #world: World
   readonly #random: Random
+  readonly #operator: Operator
   readonly #tenants: Tenant[] = []
   readonly #mayRepeat: boolean
   #isStorm = true
@@ -53,12 +50,12 @@ export class Tenants {
   constructor(world: World, random: Random, mayRepeat: boolean) {
     this.#world = world
     this.#random = random
+    this.#operator = new Operator(world, random)
     this.#mayRepeat = mayRepeat
   }
 
   begin(): void {
-    const rights = { read: [], write: [], isAdmin: true }
-    this.#change({ type: 'add', token: { name: 'operator', hash: ADMIN.hash, ...rights, expiresMs: null } }, () => {
+    this.#operator.secure(() => {
       this.#admit()
       this.#ask()
     })
@@ -80,7 +77,7 @@ export class Tenants {
     const revoke = (then: () => void): void => {
       this.#world.schedule.after(this.#random.between(50, 1_500), () => {
         tenant.state = 'asked'
-        this.#change({ type: 'revoke', name }, then)
+        this.#operator.changeTokens({ type: 'revoke', name }, then)
       })
     }
     const end = (): void => {
@@ -88,44 +85,15 @@ export class Tenants {
       this.#world.schedule.after(this.#random.between(0, 200), () => this.#admit())
     }
     const narrow = (): void => {
-      this.#change({ type: 'add', token: { ...token, write: [] } }, () => {
+      this.#operator.changeTokens({ type: 'add', token: { ...token, write: [] } }, () => {
         tenant.state = 'reader'
         revoke(end)
       })
     }
-    this.#change({ type: 'add', token }, () => {
+    this.#operator.changeTokens({ type: 'add', token }, () => {
       tenant.state = 'valid'
       revoke(this.#random.chance(0.5) ? narrow : end)
     })
-  }
-
-  /** Repeats the request until it is done. */
-  #change(request: TokenRequest, done: () => void): void {
-    const { world, random } = { world: this.#world, random: this.#random }
-    let turn = 0
-    const attempt = (machine = random.pick(world.machines)): void => {
-      turn += 1
-      const mine = turn
-      const again = (ms: number, next?: typeof machine): void => {
-        world.schedule.after(ms, () => {
-          if (mine === turn) attempt(next)
-        })
-      }
-      machine.changeTokens(request, ADMIN, (response) => {
-        if (mine !== turn) return
-        if (isDone(request, response)) {
-          turn += 1
-          return done()
-        }
-        const leader = response.type === 'redirect' ? response.leader?.address : undefined
-        again(
-          random.between(1, 30),
-          leader !== undefined && world.hasMachineAt(leader) ? world.machineAt(leader) : undefined,
-        )
-      })
-      again(PATIENCE_MS)
-    }
-    attempt()
   }
 
   #ask(): void {
@@ -188,14 +156,6 @@ export class Tenants {
     if (before === 'revoked') witness.saw('program refused with a revoked token')
     if (before === 'valid' && tenant.state === 'valid') witness.saw('program refused without a right')
   }
-}
-
-/** A repeated request to revoke a token finds none. */
-function isDone(request: TokenRequest, response: Response): boolean {
-  if (response.type === 'committed') return true
-  if (response.type !== 'failed' || response.code === 'overloaded') return false
-  if (request.type === 'revoke' && response.message.startsWith('There is no token')) return true
-  throw new Failure('access', `the operator was refused: ${response.message}`)
 }
 
 function keyOf(tenant: string): string {

@@ -83,6 +83,12 @@ export const WITNESSES = [
   'program refused with a revoked token',
   'program without the right to write',
   'recorded result of a token that may not write any more',
+  'read-only call by name',
+  "stored program from the parser's thread",
+  'failure of a stored program redacted',
+  'call retried after its module was removed',
+  'call retried after its program became read-only',
+  'call retried after its grant was revoked',
 ] as const
 
 /** The situations of past bugs. A series may miss them, but each seed in regressions.ts must reach its own. */

@@ -1,0 +1,184 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { Value } from '../../lang/index.ts'
+import { callerWith } from '../../node/access/index.ts'
+import { inOwnSession, type Request, type Response } from '../../node/exec/index.ts'
+import type { StoredModule } from '../../proto/gen/decree/v1/store.ts'
+import { READ_ONLY_PREFIX } from '../../proto/wire/modules.ts'
+import type { Random } from '../support/random.ts'
+import { Failure } from './failure.ts'
+import { CALL_PREFIX, type ModuleTruth, mayCall, type Rules } from './module-truth.ts'
+import { leaderIn, Operator } from './operator.ts'
+import type { World } from './world.ts'
+
+/** Appears in the message of a failed call, unless that is redacted. */
+const SECRET = 'secret'
+
+const VERSIONS = [
+  moduleOf('writes-1', true),
+  moduleOf('writes-2', true),
+  moduleOf('reads-1', false),
+  moduleOf('reads-2', false),
+  // Deep nesting sends a program to the parser's thread.
+  moduleOf('writes-nested', true, 13),
+  moduleOf('reads-nested', false, 13),
+]
+
+const GRANTS = [['app.run'], ['app.run'], ['app.*'], ['app.*'], ['other.*'], []]
+const SERVICE = callerWith('the secret of the service')
+
+/** These failures only concern one copy of a request. `internal` means that the parser has died. */
+const TRANSIENT = ['overloaded', 'timeout', 'internal']
+
+interface Call {
+  readonly id: string
+  readonly request: Request
+  readonly isReadOnly: boolean
+  /** The rules when the operator had last received a confirmation before the call. */
+  readonly confirmed: Rules
+}
+
+/**
+ * An operator who keeps deploying and removing a module and replacing a token, and a service that calls the module with that token.
+ * The service sends further copies of its calls to any node, even after they were answered. `ModuleTruth` checks what the calls
+ * write, and this class checks the responses.
+ */
+export class ModuleCallers {
+  readonly #world: World
+  readonly #random: Random
+  readonly #operator: Operator
+  readonly #truth: ModuleTruth
+  readonly #mayRepeat: boolean
+  readonly #calls: Call[] = []
+  #confirmed: Rules
+
+  /** `mayRepeat`: the clocks are good enough for records to be held for as long as they should be. */
+  constructor(world: World, random: Random, mayRepeat: boolean) {
+    this.#world = world
+    this.#random = random
+    this.#operator = new Operator(world, random)
+    this.#truth = world.truth.decrees.modules
+    this.#mayRepeat = mayRepeat
+    this.#confirmed = this.#truth.current
+  }
+
+  /** Continues until the storm is over. */
+  begin(): void {
+    this.#operator.secure(() =>
+      this.#grant(() => {
+        this.#change()
+        this.#call()
+      }),
+    )
+  }
+
+  #grant(done: () => void): void {
+    const rights = { read: [], write: [], call: this.#random.pick(GRANTS), isAdmin: false }
+    const token = { name: 'service', hash: SERVICE.hash, ...rights, expiresMs: null }
+    this.#operator.changeTokens({ type: 'add', token }, done)
+  }
+
+  #change(): void {
+    if (!this.#world.isStorm) return
+    const next = (): void => {
+      this.#confirmed = this.#truth.current
+      this.#world.schedule.after(this.#random.between(0, 300), () => this.#change())
+    }
+    const choice = this.#random.fraction()
+    if (choice < 0.65) this.#operator.manageModules({ type: 'deploy', module: this.#random.pick(VERSIONS) }, next)
+    else if (choice < 0.8) this.#operator.manageModules({ type: 'remove', name: 'app' }, next)
+    else this.#operator.changeTokens({ type: 'revoke', name: 'service' }, () => this.#grant(next))
+  }
+
+  #call(): void {
+    if (!this.#world.isStorm) return
+    this.#world.schedule.after(this.#random.between(2, 50), () => this.#call())
+    const isCopy = this.#mayRepeat && this.#calls.length > 0 && this.#random.chance(0.4)
+    this.#send(isCopy ? this.#random.pick(this.#calls.slice(-10)) : this.#newCall())
+  }
+
+  #newCall(): Call {
+    const id = String(this.#calls.length)
+    const isReadOnly = this.#random.chance(0.3)
+    const parameters = new Map<string, Value>([
+      ['id', id],
+      ['who', SERVICE.hash],
+      ['fails', this.#random.chance(0.1)],
+    ])
+    const kind = { type: 'program', text: `${isReadOnly ? READ_ONLY_PREFIX : ''}call app.run`, parameters } as const
+    const request = { session: `xcall ${id}`, number: 1, acked: 1, deadlineMs: 0, caller: SERVICE, kind }
+    const call = { id, request, isReadOnly, confirmed: this.#confirmed }
+    this.#calls.push(call)
+    return call
+  }
+
+  #send(call: Call, machine = this.#random.pick(this.#world.machines), mayFollow = this.#mayRepeat): void {
+    const world = this.#world
+    const hadWritten = this.#truth.hasWritten(call.id)
+    const answered = (response: Response): void => {
+      const leader = leaderIn(response, world)
+      if (leader !== undefined && mayFollow) this.#send(call, leader, false)
+      world.checkSoon(() => this.#check(call, hadWritten, response))
+    }
+    world.network.send('c service', machine.name, () => machine.submit(call.request, 1_000, answered, () => undefined))
+  }
+
+  /** `hadWritten`: the write of another copy was chosen before this copy was sent. */
+  #check(call: Call, hadWritten: boolean, response: Response): void {
+    if (response.type === 'committed') {
+      const ran = String(response.value)
+      if (call.isReadOnly && ran.startsWith('writes')) fail(call, 'is read-only and ran a program that writes')
+      this.#truth.checkRun(response.revision, ran, SERVICE.hash)
+      this.#checkRecord(call, response)
+      this.#witness(call, hadWritten, ran)
+    }
+    if (response.type !== 'failed' || TRANSIENT.includes(response.code)) return
+    const { code, message, outcome } = response
+    if (message.includes(SECRET)) fail(call, `has revealed: ${message}`)
+    if (hadWritten && outcome === 'none') fail(call, `has written, and a copy failed with ${code}`)
+    if (!this.#truth.since(call.confirmed).some((rules) => mayFail(call, code, rules))) {
+      fail(call, `failed without a reason: ${code}: ${message}`)
+    }
+    // A token without any grant leaves no record.
+    if (code !== 'not_allowed') this.#checkRecord(call, response)
+    if (message.includes('logged')) this.#world.witness.saw('failure of a stored program redacted')
+  }
+
+  #checkRecord(call: Call, response: Response): void {
+    if (call.isReadOnly) return
+    const recorded = this.#world.truth.decrees.resultOf(inOwnSession(call.request).session, 1)
+    if (!isDeepStrictEqual(recorded, response)) fail(call, 'received a result that is not its record')
+  }
+
+  #witness({ isReadOnly }: Call, hadWritten: boolean, ran: string): void {
+    const { witness } = this.#world
+    const { current } = this.#truth
+    if (isReadOnly) witness.saw('read-only call by name')
+    if (ran.endsWith('nested')) witness.saw("stored program from the parser's thread")
+    if (!hadWritten) return
+    if (current.version === null) witness.saw('call retried after its module was removed')
+    if (current.version?.startsWith('reads')) witness.saw('call retried after its program became read-only')
+    if (!mayCall(current, SERVICE.hash)) witness.saw('call retried after its grant was revoked')
+  }
+}
+
+/** Whether the call fails with this code under these rules. */
+function mayFail({ isReadOnly, request: { kind } }: Call, code: string, rules: Rules): boolean {
+  if (!mayCall(rules, SERVICE.hash)) return code === 'not_allowed'
+  if (rules.version === null) return code === 'unknown_program'
+  if (isReadOnly && rules.version.startsWith('writes')) return code === 'protocol_error'
+  return kind.type === 'program' && kind.parameters.get('fails') === true
+}
+
+function moduleOf(version: string, canWrite: boolean, nesting = 0): StoredModule {
+  const text = `module app; export program run(id: string, who: string, fails: bool) {
+if fails { return int("${SECRET}"); }
+${canWrite ? `put ("${CALL_PREFIX}" + id) "${version} " + who;` : ''}
+return ${'('.repeat(nesting)}"${version}"${')'.repeat(nesting)}; }`
+  // Nodes only hash the source. A short one lets the module fit into the smallest batches.
+  const programs = [{ name: 'run', canWrite, text }]
+  return { name: 'app', hash: '', deployedMs: 0, programs, source: version, description: version }
+}
+
+function fail({ id }: Call, what: string): never {
+  throw new Failure('modules', `call ${id} ${what}`)
+}

@@ -1,0 +1,67 @@
+import { ACCESS_KEY, type Token, Tokens } from '../../node/access/index.ts'
+import { decodeModule, WHOLE_PREFIX } from '../../node/codec/modules.ts'
+import type { Patch } from '../../node/store/index.ts'
+import { Failure } from './failure.ts'
+
+/** A call that writes puts `VERSION TOKEN_HASH` under this prefix, followed by the id of the call. */
+export const CALL_PREFIX = 'call/'
+
+/** What determines the result of a call, from one revision until the next change. */
+export interface Rules {
+  readonly revision: number
+  /** The deployed version of the module `app`; null: there is none. */
+  readonly version: string | null
+  readonly tokens: readonly Token[]
+}
+
+const FIRST: Rules = { revision: 0, version: null, tokens: [] }
+
+export function mayCall({ tokens }: Rules, hash: string): boolean {
+  return tokens.some((token) => token.hash === hash && token.call?.some((grant) => grant.startsWith('app.')))
+}
+
+/**
+ * Checks the chosen decrees: each call by name has written at most once, with the version of the module and a grant that were
+ * current at its revision.
+ */
+export class ModuleTruth {
+  readonly #history = [FIRST]
+  readonly #written = new Set<string>()
+
+  get current(): Rules {
+    return this.#history.at(-1) ?? FIRST
+  }
+
+  /** The given rules and all later ones. */
+  since({ revision }: Rules): readonly Rules[] {
+    return this.#history.filter((rules) => rules.revision >= revision)
+  }
+
+  hasWritten(id: string): boolean {
+    return this.#written.has(CALL_PREFIX + id)
+  }
+
+  /** Adds the decree of the next slot. */
+  add(slot: number, { entries }: Patch): void {
+    for (const [key, { revision, version, value }] of [...entries].sort(([, a], [, b]) => a.revision - b.revision)) {
+      if (key === ACCESS_KEY) this.#history.push({ ...this.current, revision, tokens: Tokens.decode(value).all })
+      if (key === `${WHOLE_PREFIX}app`) {
+        const deployed = value === null ? null : decodeModule(value).description
+        this.#history.push({ ...this.current, revision, version: deployed })
+      }
+      if (!key.startsWith(CALL_PREFIX)) continue
+      if (version > 0) throw new Failure('modules', `slot ${slot} executes ${key} again`)
+      const [ran = '', hash = ''] = String(value).split(' ')
+      this.checkRun(revision, ran, hash)
+      this.#written.add(key)
+    }
+  }
+
+  /** A call with the token `hash` has run this version at this revision. */
+  checkRun(revision: number, version: string, hash: string): void {
+    const rules = this.#history.findLast((each) => each.revision <= revision) ?? FIRST
+    if (!mayCall(rules, hash)) throw new Failure('modules', `a call ran without a grant at revision ${revision}`)
+    if (rules.version === version) return
+    throw new Failure('modules', `a call ran version ${version} instead of ${rules.version} at revision ${revision}`)
+  }
+}

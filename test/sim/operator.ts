@@ -1,0 +1,76 @@
+import { callerWith } from '../../node/access/index.ts'
+import type { Response, TokenRequest } from '../../node/exec/index.ts'
+import type { ModuleRequest } from '../../proto/wire/modules.ts'
+import type { Random } from '../support/random.ts'
+import { Failure } from './failure.ts'
+import type { Machine } from './machine.ts'
+import type { World } from './world.ts'
+
+/** The token that the operator and all other clients of the run use. */
+export const ADMIN = callerWith('the secret of the operator')
+
+/** After this time without a response, the operator asks another node, in ms. */
+const PATIENCE_MS = 400
+
+/** Changes tokens and modules. Repeats each request until it has succeeded, and then calls `done`. */
+export class Operator {
+  readonly #world: World
+  readonly #random: Random
+
+  constructor(world: World, random: Random) {
+    this.#world = world
+    this.#random = random
+  }
+
+  /** Adds the first token, `ADMIN`. */
+  secure(done: () => void): void {
+    const token = { name: 'operator', hash: ADMIN.hash, read: [], write: [], isAdmin: true, expiresMs: null }
+    this.changeTokens({ type: 'add', token }, done)
+  }
+
+  changeTokens(request: TokenRequest, done: () => void): void {
+    this.#repeat((machine, respond) => machine.changeTokens(request, ADMIN, respond), done)
+  }
+
+  manageModules(request: ModuleRequest, done: () => void): void {
+    this.#repeat((machine, respond) => machine.manageModules(request, ADMIN, respond), done)
+  }
+
+  #repeat(send: (machine: Machine, respond: (response: Response) => void) => void, done: () => void): void {
+    const { world, random } = { world: this.#world, random: this.#random }
+    let turn = 0
+    const attempt = (machine = random.pick(world.machines)): void => {
+      turn += 1
+      const mine = turn
+      const again = (ms: number, next?: Machine): void => {
+        world.schedule.after(ms, () => {
+          if (mine === turn) attempt(next)
+        })
+      }
+      send(machine, (response) => {
+        if (mine !== turn) return
+        if (isDone(response)) {
+          turn += 1
+          return done()
+        }
+        again(random.between(1, 30), leaderIn(response, world))
+      })
+      again(PATIENCE_MS)
+    }
+    attempt()
+  }
+}
+
+/** The machine to which a response redirects, if any. */
+export function leaderIn(response: Response, world: World): Machine | undefined {
+  const address = response.type === 'redirect' ? response.leader?.address : undefined
+  return address !== undefined && world.hasMachineAt(address) ? world.machineAt(address) : undefined
+}
+
+function isDone(response: Response): boolean {
+  if (response.type === 'committed') return true
+  if (response.type !== 'failed' || response.code === 'overloaded') return false
+  // A repeated request to revoke a token finds none.
+  if (response.message.startsWith('There is no token')) return true
+  throw new Failure('access', `the operator was refused: ${response.message}`)
+}
