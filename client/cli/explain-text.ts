@@ -1,10 +1,13 @@
+import type { Behaviour } from '../../lang/tools/explain.ts'
 import { quoted, visible } from '../../lang/tools/visible.ts'
 import type { CostReason, Explanation, KeySet, Measure } from '../program/tools.ts'
 
 /** Formats an explanation for people: one line per fact, then the shape. */
 export function describeExplanation(explanation: Explanation): string {
   return [
-    ...explanationRows(explanation).map(([name, text]) => `${name}:`.padEnd(12) + text),
+    ...explanationRows(explanation).map(
+      ([name, text]) => (name === 'program' ? '\n' : '') + `${name}:`.padEnd(12) + text,
+    ),
     ...explanation.notes.map(({ message }) => 'note:'.padEnd(12) + visible(message)),
     'shape:',
     ...explanation.shape
@@ -14,20 +17,32 @@ export function describeExplanation(explanation: Explanation): string {
   ].join('\n')
 }
 
-/** The facts of an explanation, each with its name. */
-export function explanationRows(explanation: Explanation): readonly (readonly [name: string, text: string])[] {
-  const { canWrite, reads, scans, writes, parameters, variables, bytes, nesting, tokens } = explanation
-  const named = parameters.map(({ name, isKey }) => (isKey ? `$${name} (a key)` : `$${name}`))
+type Row = readonly [name: string, text: string]
+
+/** The facts of an explanation, each with its name. For a module, the names repeat for each exported program. */
+export function explanationRows(explanation: Explanation): readonly Row[] {
+  const { module, call, bytes, nesting, tokens } = explanation
+  if (call !== undefined) return [['kind', `calls the stored program ${call}`]]
   const sizes = [measureText(bytes, 'bytes'), measureText(tokens, 'tokens'), `nested ${measureText(nesting, 'levels')}`]
-  const rows: readonly (readonly [name: string, text: string])[] = [
+  const size: Row = ['size', sizes.join(', ')]
+  if (module === undefined) return [...behaviourRows(explanation), size]
+  const programs = module.programs.flatMap((program): readonly Row[] => [
+    ['program', program.signature],
+    ...behaviourRows(program).filter(([name]) => name !== 'parameters'),
+  ])
+  return [['module', module.name], size, ...programs]
+}
+
+function behaviourRows({ canWrite, reads, scans, writes, parameters, variables, cost }: Behaviour): readonly Row[] {
+  const named = parameters.map(({ name, isKey }) => (isKey ? `$${name} (a key)` : `$${name}`))
+  const rows: readonly Row[] = [
     ['kind', canWrite ? 'can write' : 'only reads'],
     ['reads', keysText(reads)],
     ['scans', keysText(scans, '…')],
     ['writes', keysText(writes)],
     ['parameters', named.join(', ')],
     ['variables', variables.join(', ')],
-    ['cost', costText(explanation.cost)],
-    ['size', sizes.join(', ')],
+    ['cost', costText(cost)],
   ]
   return rows.filter(([, text]) => text !== '')
 }

@@ -16,6 +16,40 @@ describe('a completion', () => {
   })
 })
 
+test.each([
+  ['mod|', ['module']],
+  ['call |', []],
+  ['module m; /* a */ |', ['export', 'program']],
+  ['module m; program a() {} export |', ['program']],
+  ['module m; program a(b|', []],
+  ['module m; program a(x: [b|', ['bool', 'bytes']],
+  ['module m; program a(): {x: s|', ['string']],
+  [
+    'module m; program za(z1: int) { z2 = 1; } program zb(z3: {z4: int}) { return z| } program zc() {}',
+    ['za(', 'zc(', 'z3'],
+  ],
+  ['module m; program za() {} program b() { z|', ['za(']],
+  ['for x in y { con|', ['continue']],
+  ['x = [{a: 1} fo|', ['for']],
+  ['x = [a for a in b i|', ['if', 'in']],
+  ['x = a?.|', []],
+  ['zip = 1; x = $"a{z|', ['zip']],
+  ['zip = 1; x = $"{zip} z|', []],
+  ['get k|', ['key(', 'keyPrefix(']],
+  ['put key("a", 1) tru|', ['true']],
+  ['put $"{a}/{b}" tru|', ['true']],
+  ["get 'i|", [`'it\\'s "a"'`]],
+])('the candidates at the bar in %s are %j', (marked, expected) => {
+  const [text = '', following] = marked.split('|')
+  expect(completionOf(text, [`it's "a"`], following).candidates.map(({ text }) => text)).toEqual(expected)
+})
+
+test('keys can have single quotes, and templates are not literal keys', () => {
+  expect(keyBegunIn("get 'a\\'")).toBe("a'")
+  expect(keyBegunIn('get $"a')).toBeUndefined()
+  expect(keysSpelled(`get 'a'; get $"b{c}d";`)).toEqual(['a'])
+})
+
 test('a key that has been begun is found where a key can stand', () => {
   expect(keyBegunIn('put "a" 1; get "user/')).toBe('user/')
   expect(keyBegunIn('get ("')).toBe('')

@@ -1,13 +1,16 @@
 import { builtins } from '../builtins/index.ts'
+import { TextFault } from '../errors.ts'
+import { scan } from '../parse/scan.ts'
 import { scanWords } from '../parse/words.ts'
-import { highlight, KEY_WORDS, type Span } from './highlight.ts'
+import { depthChange, highlight, KEY_WORDS, outlineOf, type Span } from './highlight.ts'
+import { typeWords } from './outline.ts'
 import { quoted } from './visible.ts'
 
 /** Something that can stand at the end of a text. */
 export interface Candidate {
   /** What is written, such as `len(` or `"user/1"`. */
   readonly text: string
-  readonly kind: 'word' | 'function' | 'variable' | 'parameter' | 'key'
+  readonly kind: 'word' | 'function' | 'program' | 'variable' | 'parameter' | 'key'
 }
 
 /** The candidates, and the offset from which they replace the text. */
@@ -19,18 +22,22 @@ export interface Completion {
 /** What stands at the end of a text that may still be being typed. */
 interface End {
   readonly from: number
-  /** Of the text before `from`. */
+  /** The tokens before `from`, without comments. */
   readonly spans: readonly Span[]
   readonly isKey: boolean
   readonly isText: boolean
 }
 
-/** Completes a text at its end: `keys` where a key can stand, elsewhere words, functions and names. */
-export function completionOf(text: string, keys: readonly string[]): Completion {
+/**
+ * Completes a text at its end: `keys` where a key can stand, elsewhere words, functions and names. `following` is the
+ * text after the cursor, which can declare more programs of a module.
+ */
+export function completionOf(text: string, keys: readonly string[], following = ''): Completion {
   const { from, spans, isKey, isText } = endOf(text)
-  const spelled = isKey ? keys.map((key): Candidate => ({ text: quoted(key), kind: 'key' })) : []
-  const all = isText ? spelled : [...candidates(text, spans), ...spelled]
   const begun = text.slice(from)
+  const quote = begun.startsWith("'") ? singleQuoted : quoted
+  const spelled = isKey ? keys.map((key): Candidate => ({ text: quote(key), kind: 'key' })) : []
+  const all = isText ? spelled : [...candidates(text + following, spans, begun !== ''), ...spelled]
   const found = new Map(all.map((candidate) => [candidate.text, candidate]))
   return { from, candidates: [...found.values()].filter((candidate) => candidate.text.startsWith(begun)) }
 }
@@ -38,7 +45,7 @@ export function completionOf(text: string, keys: readonly string[]): Completion 
 /** The beginning of the literal key that the text ends in; undefined if it ends in none. */
 export function keyBegunIn(text: string): string | undefined {
   const { from, isKey, isText } = endOf(text)
-  return isKey && isText ? literalText(`${text.slice(from)}"`) : undefined
+  return isKey && isText ? literalText(text.slice(from) + text.charAt(from)) : undefined
 }
 
 /** The literal keys in a text, which need not be a valid program. */
@@ -54,84 +61,120 @@ export function keysSpelled(text: string): readonly string[] {
 function endOf(text: string): End {
   const spans = highlight(text)
   const last = spans.at(-1)
+  const tokensBefore = (offset: number) => spans.filter(({ start, look }) => start < offset && look !== 'comment')
   const isInside = last !== undefined && last.end === text.length
-  if (isInside && (last.look === 'comment' || last.look === 'string')) {
-    const before = spans.slice(0, -1)
-    const isKey = last.look === 'string' && isOpen(text.slice(last.start)) && isKeyPlace(text, before)
+  const beginsValue = last?.look === 'string' && !last.isUnclosed && text.endsWith('{')
+  if (isInside && !beginsValue && (last.look === 'comment' || last.look === 'string')) {
+    const before = tokensBefore(last.start)
+    const isKey = last.isUnclosed === true && text[last.start] !== '$' && isKeyPlace(text, before)
     return { from: last.start, spans: before, isKey, isText: true }
   }
   const from = text.length - (/\$?[A-Za-z_0-9]*$/.exec(text)?.[0] ?? '').length
-  const before = spans.filter(({ start }) => start < from)
+  const before = tokensBefore(from)
   return { from, spans: before, isKey: isKeyPlace(text, before), isText: false }
 }
 
-/** The value of a string literal; undefined if it is incomplete. */
+/** The value of a string literal; undefined if it is invalid, or only a part of a template. */
 function literalText(written: string): string | undefined {
+  if (written.endsWith('{')) return undefined
   try {
-    // Escapes line breaks and tabs, which the language allows in strings and JSON does not.
-    const value: unknown = JSON.parse(written.replace(/[\n\r\t]/g, (white) => JSON.stringify(white).slice(1, -1)))
+    const [value] = scan(written).literals
     return typeof value === 'string' ? value : undefined
-  } catch {
-    return undefined
+  } catch (error) {
+    if (error instanceof TextFault) return undefined
+    throw error
   }
 }
 
-function candidates(text: string, spans: readonly Span[]): readonly Candidate[] {
+function singleQuoted(key: string): string {
+  return `'${quoted(key).slice(1, -1).replaceAll('\\"', '"').replaceAll("'", "\\'")}'`
+}
+
+/** The candidates after `spans`. `isBegun`: the first characters of a word have been typed. */
+function candidates(text: string, spans: readonly Span[], isBegun: boolean): readonly Candidate[] {
   const last = spans.at(-1)
-  const before = last === undefined ? '' : text.slice(last.start, last.end)
-  const names = namesOf(text, spans)
-  if (before === '.') return []
-  if (isKeyPlace(text, spans)) return names
-  if (before === '' || before === ';' || before === '{' || (before === '}' && last?.look === 'sign')) {
-    return [...STATEMENTS, ...names.filter(({ kind }) => kind === 'variable')]
+  if (last === undefined) return [...STATEMENTS, ...words('module', 'call')]
+  const before = textOf(text, last)
+  const outline = outlineOf(text, spans)
+  if (outline?.place === 'top') return before === 'export' ? words('program') : words('export', 'program')
+  if (outline !== undefined && outline.place !== 'body') return outline.expectsType ? words(...typeWords) : []
+  if (before === '.' || before === '?.' || (before === 'call' && spans.length === 1)) return []
+
+  const current = outline?.programs.at(-1)
+  const scope = spans.filter(({ start }) => start >= (current?.start ?? 0))
+  const names = namesOf(text, scope, current?.parameters)
+  const programs = current === undefined ? [] : programsExcept(current.name, text)
+  // Until a word is begun, the stored keys are more useful than functions.
+  if (isKeyPlace(text, spans)) return isBegun ? [...KEY_FUNCTIONS, ...programs, ...names] : names
+  if (before === ';' || before === '{' || (before === '}' && last.look === 'sign' && !isInList(text, spans))) {
+    return [...STATEMENTS, ...programs, ...names.filter(({ kind }) => kind === 'variable')]
   }
-  const isOperator = last?.look === 'sign' ? !')]'.includes(before) : last?.look === 'keyword' && before !== 'reverse'
-  const isBehindOperand = last !== undefined && !isOperator
-  // In `put`, the value follows the key.
-  if (isBehindOperand && !isBehindPutKey(text, spans)) return BEHIND_OPERANDS
-  return [...(before === 'ttl' ? words('keep') : []), ...EXPRESSIONS, ...FUNCTIONS, ...names]
+  const isOperator = last.look === 'sign' ? depthChange(before) >= 0 : last.look === 'keyword' && before !== 'reverse'
+  if (isOperator || before.endsWith('{') || isAfterPutKey(text, spans)) {
+    return [...(before === 'ttl' ? words('keep') : []), ...EXPRESSIONS, ...FUNCTIONS, ...programs, ...names]
+  }
+  return isInList(text, spans) ? [...words('for', 'if'), ...AFTER_OPERANDS] : AFTER_OPERANDS
+}
+
+/** The programs of a module, without the caller, because recursion is not allowed. */
+function programsExcept(caller: string, text: string): readonly Candidate[] {
+  const programs = outlineOf(text, highlight(text))?.programs ?? []
+  return programs.filter(({ name }) => name !== caller).map(({ name }) => ({ text: `${name}(`, kind: 'program' }))
 }
 
 /** Whether a key can follow the last span. */
 function isKeyPlace(text: string, spans: readonly Span[]): boolean {
   const last = spans.at(-1)
   if (last === undefined) return false
-  const written = text.slice(last.start, last.end)
+  const written = textOf(text, last)
   if (last.look === 'keyword') return KEY_WORDS.has(written)
   return written === '(' && isKeyPlace(text, spans.slice(0, -1))
 }
 
-function isBehindPutKey(text: string, spans: readonly Span[]): boolean {
-  const word = spans.at(-2)
-  return word !== undefined && text.slice(word.start, word.end) === 'put' && word.look === 'keyword'
+/** Whether the spans end with the key of a `put`, so that its value follows. */
+function isAfterPutKey(text: string, spans: readonly Span[]): boolean {
+  const isClosing = depthChange(textOf(text, spans.at(-1))) < 0
+  const first = isClosing ? openBracket(text, spans.slice(0, -1)) : spans.length - 1
+  const word = spans[first - (spans[first - 1]?.look === 'function' ? 2 : 1)]
+  return word?.look === 'keyword' && textOf(text, word) === 'put'
 }
 
-/** The variables and parameters of the program so far. */
-function namesOf(text: string, spans: readonly Span[]): readonly Candidate[] {
-  const names = new Set<string>()
-  for (const [index, { start, end, look }] of spans.entries()) {
-    const written = text.slice(start, end)
-    const previous = spans[index - 1]
-    const isMember = previous !== undefined && text.slice(previous.start, previous.end) === '.'
-    const next = spans[index + 1]
-    const isLabel = next !== undefined && text.slice(next.start, next.end) === ':'
-    if (look === 'parameter' || (look === 'name' && !isMember && !isLabel)) names.add(written)
+function isInList(text: string, spans: readonly Span[]): boolean {
+  return textOf(text, spans[openBracket(text, spans)]) === '['
+}
+
+/** The index of the innermost bracket that is open after the spans; -1 if there is none. */
+function openBracket(text: string, spans: readonly Span[]): number {
+  let depth = 0
+  return spans.findLastIndex((span) => {
+    depth += depthChange(textOf(text, span))
+    return depth > 0
+  })
+}
+
+/** The variables and parameters among the spans, including those that `declared` names. */
+function namesOf(text: string, spans: readonly Span[], declared: readonly string[] = []): readonly Candidate[] {
+  const names = new Set(declared)
+  for (const [index, span] of spans.entries()) {
+    const isMember = textOf(text, spans[index - 1]).endsWith('.')
+    const isLabel = textOf(text, spans[index + 1]) === ':'
+    if (span.look === 'parameter' || (span.look === 'name' && !isMember && !isLabel)) names.add(textOf(text, span))
   }
   return [...names].sort().map((name) => ({ text: name, kind: name.startsWith('$') ? 'parameter' : 'variable' }))
 }
 
-/** Whether the string literal lacks its closing quote. */
-function isOpen(written: string): boolean {
-  return !/^"(?:[^"\\]|\\[\s\S])*"$/.test(written)
+function textOf(text: string, span: Span | undefined): string {
+  return span === undefined ? '' : text.slice(span.start, span.end)
 }
 
 function words(...texts: readonly string[]): readonly Candidate[] {
   return texts.map((text) => ({ text, kind: 'word' }))
 }
 
-const STATEMENTS = words('get', 'put', 'delete', 'if', 'for', 'break', 'return', 'abort', 'else')
+const STATEMENTS = words('get', 'put', 'delete', 'if', 'for', 'break', 'continue', 'return', 'abort', 'else')
 const EXPRESSIONS = words('get', 'exists', 'version', 'revision', 'expires', 'scan', 'true', 'false', 'null')
-const BEHIND_OPERANDS = words('in', ...scanWords, 'ttl')
+const AFTER_OPERANDS = words('in', ...scanWords, 'ttl')
 const FUNCTIONS = [...builtins.keys()].map((name): Candidate => ({ text: `${name}(`, kind: 'function' }))
+const KEY_FUNCTIONS = FUNCTIONS.filter(({ text }) => text === 'key(' || text === 'keyPrefix(')
 /** The number of tokens before a string that are searched for its keyword; there may be parentheses between them. */
 const KEY_WAY = 4

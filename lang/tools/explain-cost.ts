@@ -1,11 +1,13 @@
-import type { Block, Expression, For, Get, If, Statement, Step } from '../ast.ts'
+import type { Block, Call, Comprehension, Declaration, Expression, For, Get, Path, Statement, Step } from '../ast.ts'
 import { isCallOfChange } from '../compile/in-place.ts'
 import { costs } from '../limits.ts'
+import type { CheckedProgram } from '../module/check.ts'
+import type { Value } from '../value.ts'
 
 /**
  * What the cost of a program depends on, apart from its text.
  * - `values`: reading, writing, building and comparing values costs more the larger they are.
- * - `loop`: a `for` costs its body for each element.
+ * - `loop`: a `for` or a list comprehension costs its body for each element.
  * - `scan`: each entry costs.
  */
 export type CostReason = 'values' | 'loop' | 'scan'
@@ -19,11 +21,53 @@ export interface CostEstimate {
   readonly dependsOn: readonly CostReason[]
 }
 
-/** Estimates the cost of a program from its text. `keyOf` returns the value of a literal key. */
-export function estimateCost(body: Block, keyOf: (slot: number) => string): CostEstimate {
-  const estimator = new Estimator(keyOf, false)
+/** Estimates the cost of a program from its text. */
+export function estimateCost(body: Block, literals: readonly Value[]): CostEstimate {
+  const estimator = new Estimator(literals, false)
   const estimate = estimator.program(body)
-  return estimator.hasOtherGets ? new Estimator(keyOf, true).program(body) : estimate
+  return estimator.hasOtherGets ? new Estimator(literals, true).program(body) : estimate
+}
+
+/** The cost of running any one of several programs. */
+export function costOfAny(estimates: readonly CostEstimate[]): CostEstimate {
+  const most = Math.max(0, ...estimates.map(({ most }) => most ?? Number.POSITIVE_INFINITY))
+  return {
+    least: Math.min(most, ...estimates.map(({ least }) => least)),
+    most: Number.isFinite(most) ? most : null,
+    dependsOn: ORDER.filter((reason) => estimates.some(({ dependsOn }) => dependsOn.includes(reason))),
+  }
+}
+
+/** Estimates the programs of a module. Each program is examined once, however many paths of calls lead to it. */
+export class ModuleCosts {
+  readonly #programs: ReadonlyMap<string, CheckedProgram>
+  readonly #literals: readonly Value[]
+  readonly #callees = new Map<string, Callee>()
+
+  constructor(programs: readonly CheckedProgram[], literals: readonly Value[]) {
+    this.#programs = new Map(programs.map((program) => [program.declaration.name, program]))
+    this.#literals = literals
+  }
+
+  /** The cost of a program as a whole transaction. */
+  estimate(declaration: Declaration): CostEstimate {
+    return new Estimator(this.#literals, true, this).entry(declaration)
+  }
+
+  /** The cost of a program when another program calls it. Undefined if the module has no program of this name. */
+  callee(name: string): Callee | undefined {
+    const program = this.#programs.get(name)
+    if (program === undefined) return undefined
+    const callee = this.#callees.get(name) ?? new Estimator(this.#literals, true, this).callee(program)
+    this.#callees.set(name, callee)
+    return callee
+  }
+}
+
+interface Callee extends CostEstimate {
+  /** The cost of creating its variables. */
+  readonly setup: number
+  readonly canAbort: boolean
 }
 
 /** The cost of executing an expression or statements to their end. */
@@ -36,8 +80,9 @@ interface Cost {
 }
 
 class Estimator {
-  readonly #keyOf: (slot: number) => string
+  readonly #literals: readonly Value[]
   readonly #isPlain: boolean
+  readonly #module: ModuleCosts | undefined
   readonly #reasons = new Set<CostReason>()
   /** The literal keys and parameters of all `get`s in the text. The result has them even if the `get` does not run. */
   readonly #shown = new Set<string>()
@@ -47,6 +92,9 @@ class Estimator {
   #maybe = new Set<string>()
   /** The keys whose entries may have been read at this point. */
   readonly #touched = new Set<string>()
+  #hasAbort = false
+  /** The number of calls so far to programs that can abort. */
+  #abortingCalls = 0
   /** Whether the program has a `get` whose key is not a literal. */
   hasOtherGets = false
 
@@ -55,8 +103,9 @@ class Estimator {
    * from the path through the program. `isPlain` turns that off, for programs where a `get` of a parameter or a
    * computed key may read the same key.
    */
-  constructor(keyOf: (slot: number) => string, isPlain: boolean) {
-    this.#keyOf = keyOf
+  constructor(literals: readonly Value[], isPlain: boolean, module?: ModuleCosts) {
+    this.#module = module
+    this.#literals = literals
     this.#isPlain = isPlain
   }
 
@@ -70,10 +119,26 @@ class Estimator {
     return { least, most: Number.isFinite(most) ? most : null, dependsOn }
   }
 
+  entry({ parameters, result, body }: Declaration): CostEstimate {
+    // The types of arguments and results are checked element by element.
+    if (parameters.length > 0 || result !== null) this.#reasons.add('values')
+    return this.program(body)
+  }
+
+  callee({ declaration, facts }: CheckedProgram): Callee {
+    // The caller may have used any key.
+    this.#touch(null)
+    const setup = Math.floor((facts.variables.size + facts.localCount) / costs.variablesPerUnit)
+    return { ...this.program(declaration.body), setup, canAbort: this.#hasAbort || this.#abortingCalls > 0 }
+  }
+
   #block(block: Block): Cost {
     let [least, most, ends] = [0, 0, NEVER]
     for (const statement of block) {
+      const abortingCalls = this.#abortingCalls
       const way = this.#statement(statement)
+      // A callee that aborts ends the transaction in the middle of this statement.
+      if (this.#abortingCalls > abortingCalls) ends = Math.min(ends, least + costs.step)
       ends = Math.min(ends, least + (way.ends ?? NEVER))
       least += way.least
       most += way.most
@@ -85,8 +150,10 @@ class Estimator {
     switch (statement.type) {
       case 'getStatement':
         return added(costs.step, this.#expression(statement.get))
+      case 'callStatement':
+        return added(costs.step, this.#call(statement.call))
       case 'put': {
-        const parts = [statement.key, statement.value, statement.ttl].filter((part) => part !== null)
+        const parts = [statement.key, statement.value, statement.ttl]
         return added(costs.step, ...this.#all(parts), this.#write(statement.key))
       }
       case 'delete': {
@@ -103,14 +170,20 @@ class Estimator {
         return { least: least - (isCallOfChange(statement) ? costs.call - costs.step : 0), most }
       }
       case 'break':
+      case 'continue':
         return added(costs.step)
       case 'if':
-        return this.#if(statement)
+        return this.#choose(
+          statement.branches,
+          ({ body }) => this.#block(body),
+          () => this.#block(statement.otherwise),
+        )
       case 'for':
         return this.#for(statement)
       case 'return':
       case 'abort': {
-        const { least, most } = added(costs.step, this.#expression(statement.value))
+        this.#hasAbort ||= statement.type === 'abort'
+        const { least, most } = added(costs.step, ...this.#all([statement.value]))
         return { least: NEVER, most, ends: least }
       }
       default:
@@ -118,22 +191,27 @@ class Estimator {
     }
   }
 
-  #if({ branches, otherwise }: If): Cost {
+  /** The cost of an `if` or a conditional expression. */
+  #choose<T extends { readonly condition: Expression }>(
+    branches: readonly T[],
+    taken: (branch: T) => Cost,
+    otherwise: () => Cost,
+  ): Cost {
     let conditions: Cost = FREE
     let way: Cost | null = null
     let certain: Set<string> | undefined
     const reached = new Set<string>()
-    for (const { condition, body } of branches) {
-      conditions = added(costs.step, conditions, this.#expression(condition))
+    for (const branch of branches) {
+      conditions = added(costs.step, conditions, this.#expression(branch.condition))
       // Only the first condition is always evaluated.
       certain ??= new Set(this.#certain)
       const maybe = new Set(this.#maybe)
-      const inside = this.#perhaps(() => this.#block(body))
+      const inside = this.#perhaps(() => taken(branch))
       way = either(way, behind(conditions, inside))
       for (const name of this.#maybe) reached.add(name)
       this.#maybe = maybe
     }
-    way = either(way, behind(conditions, this.#block(otherwise)))
+    way = either(way, behind(conditions, otherwise()))
     if (certain !== undefined) this.#certain = certain
     for (const name of reached) this.#maybe.add(name)
     return way
@@ -153,6 +231,17 @@ class Estimator {
       case 'variable':
       case 'parameter':
         return FREE
+      case 'template':
+        this.#reasons.add('values')
+        return added(costs.step * expression.values.length, ...this.#all(expression.values))
+      case 'comprehension':
+        return this.#comprehension(expression)
+      case 'conditional':
+        return this.#choose(
+          expression.choices,
+          ({ value }) => this.#expression(value),
+          () => this.#expression(expression.otherwise),
+        )
       case 'list':
         return added(costs.step * (1 + expression.items.length), ...this.#all(expression.items))
       case 'map': {
@@ -169,12 +258,11 @@ class Estimator {
       case 'scan': {
         this.#reasons.add('scan').add('values')
         const { prefix, from, to, after, limit } = expression
-        const parts = [prefix, from, to, after, limit].filter((part) => part !== null)
+        const parts = [prefix, from, to, after, limit]
         return { ...added(costs.step + costs.scan, ...this.#all(parts)), most: Number.POSITIVE_INFINITY }
       }
       case 'call':
-        this.#reasons.add('values')
-        return added(costs.call, ...this.#all(expression.args))
+        return this.#call(expression)
       case 'unary':
         return added(costs.step, this.#expression(expression.operand))
       case 'logic':
@@ -187,21 +275,47 @@ class Estimator {
         return this.#chain(expression.first, expression.terms)
       case 'product':
         return this.#chain(expression.first, expression.terms)
-      case 'path': {
-        const { target, steps } = expression
-        return added(costs.step * steps.length, this.#expression(target), ...this.#indexes(steps))
-      }
+      case 'path':
+        return this.#path(expression)
       default:
         return expression satisfies never
     }
+  }
+
+  #comprehension({ each, condition, item }: Comprehension): Cost {
+    this.#reasons.add('loop')
+    const { least } = added(costs.step, this.#expression(each))
+    this.#perhaps(() => this.#all([condition, item]))
+    return { least, most: Number.POSITIVE_INFINITY }
+  }
+
+  #call({ name, args }: Call): Cost {
+    this.#reasons.add('values')
+    const cost = added(costs.call, ...this.#all(args))
+    const callee = this.#module?.callee(name)
+    if (callee === undefined) return cost
+    for (const reason of callee.dependsOn) this.#reasons.add(reason)
+    if (callee.canAbort) this.#abortingCalls += 1
+    // The callee may have used any key.
+    this.#touch(null)
+    return added(callee.setup, cost, { least: callee.least, most: callee.most ?? Number.POSITIVE_INFINITY })
+  }
+
+  /** The steps from the first `?.` on may be skipped. */
+  #path({ target, steps }: Path): Cost {
+    const optional = steps.findIndex(({ isOptional }) => isOptional)
+    const certain = optional === -1 ? steps : steps.slice(0, optional)
+    const costOf = (some: readonly Step[]) => added(costs.step * some.length, ...this.#indexes(some))
+    const { least, most } = added(0, this.#expression(target), costOf(certain))
+    return { least, most: optional === -1 ? most : most + this.#perhaps(() => costOf(steps.slice(optional))).most }
   }
 
   #indexes(steps: readonly Step[]): readonly Cost[] {
     return this.#all(steps.flatMap((step) => (step.type === 'index' ? [step.index] : [])))
   }
 
-  #all(expressions: readonly Expression[]): readonly Cost[] {
-    return expressions.map((expression) => this.#expression(expression))
+  #all(expressions: readonly (Expression | null)[]): readonly Cost[] {
+    return expressions.map((expression) => (expression === null ? FREE : this.#expression(expression)))
   }
 
   #chain(first: Expression, terms: readonly { readonly operand: Expression }[]): Cost {
@@ -229,7 +343,8 @@ class Estimator {
     if (name === null || key.type === 'parameter') this.hasOtherGets = true
     const inner = this.#expression(key)
     this.#touch(name)
-    if (name === null) return added(costs.get, inner)
+    // A module does not return `reads`, so a `get` costs only if it runs.
+    if (name === null || this.#module !== undefined) return added(costs.get, inner)
     const isPlain = this.#isPlain || key.type === 'parameter'
     const least = isPlain || this.#certain.has(`get ${name}`) ? costs.get : 0
     const most = this.#maybe.has(name) ? costs.get : 0
@@ -267,7 +382,7 @@ class Estimator {
 
   /** A name that is equal for equal literals and for equal parameters; null if the key is computed. */
   #nameOf(key: Expression): string | null {
-    if (key.type === 'literal') return `"${this.#keyOf(key.slot)}`
+    if (key.type === 'literal') return `"${this.#literals[key.slot]}`
     return key.type === 'parameter' ? `$${key.name}` : null
   }
 }

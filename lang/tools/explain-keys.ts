@@ -22,8 +22,9 @@ export interface KeySets {
   readonly writes: KeySet
 }
 
-/** The keys of a program. `literals` are those of its text. */
-export function keySets({ keyUses, computedKeys }: Facts, literals: readonly Value[]): KeySets {
+/** The keys of all these programs together. `literals` are those of their text. */
+export function keySets(programs: readonly Facts[], literals: readonly Value[]): KeySets {
+  const keyUses = programs.flatMap((facts) => facts.keyUses)
   const setOf = (wanted: KeyUse['right']): KeySet => {
     const used = keyUses.flatMap(({ right, key }) => (right === wanted ? [key] : []))
     const keys = used.flatMap((key) => (key.type === 'literal' ? [String(literals[key.slot])] : []))
@@ -31,7 +32,7 @@ export function keySets({ keyUses, computedKeys }: Facts, literals: readonly Val
     return {
       keys: [...new Set(keys)].sort(compareKeys),
       parameters: [...new Set(parameters)],
-      computed: computedKeys.has(wanted),
+      computed: programs.some(({ computedKeys }) => computedKeys.has(wanted)),
     }
   }
   return { reads: setOf('read'), scans: setOf('scan'), writes: setOf('write') }

@@ -59,6 +59,15 @@ describe('explain', () => {
     ['if true { get "a"; } else { get "b"; x = 1; }', 52, 53, ['values']],
     ['if true { return 1; } x = 1; x = 2;', 2, 4, []],
     ['x = true && false && true;', 2, 4, []],
+    ['x = false ? 1 : false ? 2 : -3;', 2, 4, []],
+    ['x = $"{1} {2}";', 3, 3, ['values']],
+    ['x = null?.a[-1];', 1, 4, []],
+    ['return;', 1, 1, []],
+    ['module m; export program p() { if false { get "a"; } }', 1, 27, ['values']],
+    ['module m; export program p() { q(); q(); } program q() { return get "a"; }', 62, 62, ['values']],
+    ['module m; export program p() { get "a"; q(); } program q() { put "a" 1; }', 32, 50, ['values']],
+    ['module m; export program p() { q(); put "a" 1; } program q() { get "a"; }', 32, 50, ['values']],
+    ['module m; export program p() { q(); get "a"; } program q() { r(); } program r() { abort 1; }', 1, 37, ['values']],
     ['x = null ?? 1 ?? 2;', 2, 4, []],
     ['put "a" 1 ttl 2 * 3; x = expires "a";', 46, 46, ['values']],
   ])('%s costs from %i to %i', (text, least, most, dependsOn) => {
@@ -76,6 +85,48 @@ describe('explain', () => {
       max: limits.costMax,
       dependsOn: ['loop', 'scan', 'values'],
     })
+  })
+
+  test('a comprehension is a loop, even in a program that is called', () => {
+    const { cost } = explain('module m; export program p() { q(); } program q() { return [get k for k in []]; }')
+    expect(cost).toMatchObject({ least: 8, most: null, dependsOn: ['loop', 'values'] })
+  })
+
+  test('explains each exported program with its helpers, and all of them together', () => {
+    const text = `module m;
+      export program read(): int { return helper(); }
+      export program write(n: int) { put "b" n ttl 30; }
+      program helper() { return get "a"; }
+      program unused() { delete "c"; }`
+    expect(explain(text)).toMatchObject({
+      module: {
+        name: 'm',
+        programs: [
+          { signature: 'read(): int', canWrite: false, reads: { keys: ['a'] } },
+          { signature: 'write(n: int)', canWrite: true, reads: { keys: [] }, parameters: [{ name: 'n' }] },
+        ],
+      },
+      canWrite: true,
+      writes: { keys: ['b'] },
+      cost: { least: 19, most: 31 },
+      notes: [{ position: { line: 3 } }],
+      bytes: { max: limits.moduleBytesMax },
+    })
+    expect(explain('module m;')).toMatchObject({ module: { programs: [] }, cost: { least: 0, most: 0 } })
+  })
+
+  test('does not follow every path through a call graph', () => {
+    const callers = Array.from({ length: 15 }, (_, n) => `program p${n}() { ${`p${n + 1}();`.repeat(8)} }`)
+    const calls = (8 ** 16 - 8) / 7
+    expect(explain(`module m; export ${callers.join(' ')} program p15() {}`).cost.most).toBe(5 * calls)
+  })
+
+  test('assumes that a stored program can do anything', () => {
+    expect(explain('call bank.transfer')).toMatchObject({ call: 'bank.transfer', canWrite: true, cost: { most: null } })
+  })
+
+  test('the shape of a template has its values, but not its texts', () => {
+    expect(explain("return $'a{$x}b{1}';").shape).toBe('return $"‹string›{$x}‹string›{‹int›}‹string›";\n')
   })
 
   test('what does not compile is told with its place', () => {

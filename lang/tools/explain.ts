@@ -1,11 +1,16 @@
+import type { ModuleNode } from '../ast.ts'
 import { bind } from '../compile/bind.ts'
-import { check } from '../compile/check.ts'
+import { check, type Facts } from '../compile/check.ts'
 import { blaming } from '../diagnostics/blame.ts'
 import { type Note, notesOf } from '../diagnostics/notes.ts'
+import { exceeded } from '../errors.ts'
 import { limits } from '../limits.ts'
+import { checkModule, transactionFacts } from '../module/check.ts'
+import { calledName } from '../module/names.ts'
+import { formatSignature } from '../module/signature.ts'
 import { parseShape, treeOf } from '../parse/parse.ts'
-import { scan } from '../parse/scan.ts'
-import { type CostEstimate, estimateCost } from './explain-cost.ts'
+import { type Scanned, scan } from '../parse/scan.ts'
+import { type CostEstimate, costOfAny, estimateCost, ModuleCosts } from './explain-cost.ts'
 import { type KeySets, keySets } from './explain-keys.ts'
 import { formatShape } from './format.ts'
 
@@ -15,48 +20,115 @@ export interface Measure {
   readonly max: number
 }
 
-/** What is known about a program without running it. */
-export interface Explanation extends KeySets {
+/** What a program can do, including the programs that it calls. */
+export interface Behaviour extends KeySets {
+  /** False if the program never writes, whatever the state. */
+  readonly canWrite: boolean
+  /** The parameters in the order of the text, without `$`. `isKey`: the value is checked to be a key before the run. */
+  readonly parameters: readonly { readonly name: string; readonly isKey: boolean }[]
+  /** The variables in the order of their first use. */
+  readonly variables: readonly string[]
+  /** `max` is the default limit; servers can be configured with another one. */
+  readonly cost: CostEstimate & { readonly max: number }
+}
+
+/** What is known about a program without running it. For a module, it covers all exported programs together. */
+export interface Explanation extends Behaviour {
   /**
    * The canonical form of the program, with `‹string›`, `‹int›` and `‹float›` in place of literals. Programs that
    * differ only in literals, comments and spacing have the same shape, which servers parse once.
    */
   readonly shape: string
-  /** False if the program never writes, whatever the state. */
-  readonly canWrite: boolean
-  /** The parameters in the order of their first use, without `$`. `isKey`: the value must be a valid key. */
-  readonly parameters: readonly { readonly name: string; readonly isKey: boolean }[]
-  /** The variables in the order of their first use. */
-  readonly variables: readonly string[]
   /** What the program probably does not mean, in the order of the text. */
   readonly notes: readonly Note[]
   /** The size of the text in UTF-8. */
   readonly bytes: Measure
   readonly tokens: Measure
   readonly nesting: Measure
-  /** `max` is the default limit; servers can be configured with another one. */
-  readonly cost: CostEstimate & { readonly max: number }
+  /** Present for a module: its name, and each of its exported programs. */
+  readonly module?: {
+    readonly name: string
+    readonly programs: readonly (Behaviour & { readonly name: string; readonly signature: string })[]
+  }
+  /** Present for a text such as `call bank.transfer`: the name of the stored program, which may use any key. */
+  readonly call?: string
 }
 
-/** Explains a program. Throws a LanguageError if it does not compile. */
+/** Explains a program, a module, or a call of a stored program. Throws a LanguageError if the text does not compile. */
 export function explain(text: string): Explanation {
   return blaming(text, true, () => {
     const scanned = scan(text)
+    const { literals } = scanned
+    const call = calledName(text)
+    if (call !== undefined)
+      return { shape: `call ${call};\n`, call, ...UNKNOWN, notes: [], ...measure(text, scanned, 'program') }
     const tree = treeOf(parseShape({ type: 'parse', shape: scanned.shape }))
+    if (tree.type === 'module') return explainModule(tree, text, scanned)
     const facts = check(tree)
-    bind(facts, scanned.literals)
-    const keyOf = (slot: number) => String(scanned.literals[slot])
+    bind(facts, literals)
     return {
       shape: formatShape(tree, text),
-      canWrite: facts.canWrite,
-      ...keySets(facts, scanned.literals),
-      parameters: [...facts.parameters.keys()].map((name) => ({ name, isKey: facts.keyParameters.has(name) })),
-      variables: [...facts.variables.keys()],
-      notes: notesOf(text, facts, scanned.literals),
-      bytes: { is: Buffer.byteLength(text), max: limits.programBytesMax },
-      tokens: { is: scanned.tokens, max: limits.programTokensMax },
-      nesting: { is: scanned.nesting, max: limits.nestingMax },
-      cost: { ...estimateCost(tree.body, keyOf), max: limits.costMax },
+      ...behaviourOf([facts], literals, estimateCost(tree.body, literals)),
+      notes: notesOf(text, facts.lints, literals),
+      ...measure(text, scanned, 'program'),
     }
   })
+}
+
+function explainModule(tree: ModuleNode, text: string, scanned: Scanned): Explanation {
+  const { literals } = scanned
+  const checked = checkModule(tree)
+  const exported = checked.filter(({ declaration }) => declaration.isExported)
+  const { length } = exported
+  if (length > limits.exportsMax) throw exceeded('exportsMax', `exporting ${length} programs`, length, tree.at)
+  const transactions = exported.map(transactionFacts)
+  for (const facts of transactions) bind(facts, literals)
+  const lints = checked.flatMap(({ facts }) => facts.lints)
+  const costs = new ModuleCosts(checked, literals)
+  const programs = exported.map((program) => ({
+    name: program.declaration.name,
+    signature: formatSignature(program.declaration),
+    ...behaviourOf([transactionFacts(program)], literals, costs.estimate(program.declaration)),
+  }))
+  return {
+    shape: formatShape(tree, text),
+    module: { name: tree.name, programs },
+    ...behaviourOf(transactions, literals, costOfAny(programs.map(({ cost }) => cost))),
+    notes: notesOf(text, lints, literals),
+    ...measure(text, scanned, 'module'),
+  }
+}
+
+function behaviourOf(programs: readonly Facts[], literals: Scanned['literals'], cost: CostEstimate): Behaviour {
+  const names = (field: 'parameters' | 'keyParameters' | 'variables') =>
+    new Set(programs.flatMap((facts) => [...facts[field].keys()]))
+  const keyParameters = names('keyParameters')
+  return {
+    canWrite: programs.some(({ canWrite }) => canWrite),
+    ...keySets(programs, literals),
+    parameters: [...names('parameters')].map((name) => ({ name, isKey: keyParameters.has(name) })),
+    variables: [...names('variables')],
+    cost: { ...cost, max: limits.costMax },
+  }
+}
+
+function measure(text: string, { tokens, nesting }: Scanned, kind: 'program' | 'module') {
+  return {
+    bytes: { is: Buffer.byteLength(text), max: limits[`${kind}BytesMax`] },
+    tokens: { is: tokens, max: limits[`${kind}TokensMax`] },
+    nesting: { is: nesting, max: limits.nestingMax },
+  }
+}
+
+const ANY_KEYS = { keys: [], parameters: [], computed: true }
+
+/** What must be assumed about a program that only the cluster knows. */
+const UNKNOWN: Behaviour = {
+  canWrite: true,
+  reads: ANY_KEYS,
+  scans: ANY_KEYS,
+  writes: ANY_KEYS,
+  parameters: [],
+  variables: [],
+  cost: { least: 0, most: null, dependsOn: [], max: limits.costMax },
 }

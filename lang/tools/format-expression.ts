@@ -1,30 +1,47 @@
-import type { Call, Expression, ListNode, MapEntry, MapNode, Path, Scan, Step } from '../ast.ts'
+import type {
+  Call,
+  Comprehension,
+  Conditional,
+  Expression,
+  ListNode,
+  MapEntry,
+  MapNode,
+  Path,
+  Put,
+  Scan,
+  Step,
+  Template,
+} from '../ast.ts'
 import { clauseWords } from '../parse/words.ts'
-import { closing, group, indent, type Layout, line, softline } from './layout.ts'
-import type { WrittenLiteral } from './pieces.ts'
+import { bracketed, closing, flatten, group, indent, type Layout, line, separated, softline } from './layout.ts'
+import type { Pieces, WrittenLiteral } from './pieces.ts'
 
 /**
  * Lays out expressions with only the parentheses that their trees need. Parentheses that create a nested tree are kept,
  * as in `(a + b) + c`, so that the formatted text has the same tree.
  */
 export class ExpressionLayouts {
+  readonly #pieces: Pieces
   readonly #literals: readonly WrittenLiteral[]
   /** The highest token number of all nodes laid out so far. */
   last = -1
 
   /** `literals` contains the text to write for each string and number. */
-  constructor(literals: readonly WrittenLiteral[]) {
+  constructor(pieces: Pieces, literals: readonly WrittenLiteral[]) {
+    this.#pieces = pieces
     this.#literals = literals
   }
 
   /** `least` is the lowest precedence that needs no parentheses here. */
-  of(expression: Expression, least: number = LEVELS['??']): Layout {
+  of(expression: Expression, least: number = LEVELS.conditional): Layout {
     const layout = this.#bare(expression)
     return levelOf(expression) >= least ? layout : ['(', indent(layout), ')']
   }
 
   key(key: Expression): Layout {
-    return this.#key(key, key.type === 'variable' || key.type === 'parameter')
+    // Older servers accept a call as a key only in parentheses, so the parentheses stay if the source has them.
+    if (key.type === 'call') return this.#key(key, this.#pieces.written(key.at - 1) !== '(')
+    return this.#key(key, key.type === 'variable' || key.type === 'parameter' || key.type === 'template')
   }
 
   /** Lays out the value after a `=` or a key. Expressions that can be broken inside begin on the same line. */
@@ -33,16 +50,19 @@ export class ExpressionLayouts {
     return BREAKING.has(expression.type) ? [' ', layout] : group(indent([line, layout]))
   }
 
-  /** Lays out the time to live after the value of a `put`. */
-  ttl(ttl: Expression | null): Layout {
-    return ttl === null ? '' : group(indent([line, 'ttl ', this.of(ttl)]))
+  put({ key, value, ttl }: Put): Layout {
+    const valueLayout = this.value(value)
+    // `put f(x) -1` would write `(x) - 1` to the key in the variable f.
+    const isAmbiguous = key.type === 'call' && key.args.length === 1 && /^ (-|\[|ttl\b)/.test(flatten(valueLayout))
+    const ttlLayout = ttl === null ? '' : group(indent([line, 'ttl ', this.of(ttl)]))
+    return ['put ', isAmbiguous ? this.#key(key, false) : this.key(key), valueLayout, ttlLayout]
   }
 
-  /** Lays out a key with parentheses, unless it is a word (`isWord`) or a string. */
-  #key(key: Expression, isWord: boolean): Layout {
+  /** Lays out a key with parentheses, unless it is a string or `isBare` is set. */
+  #key(key: Expression, isBare: boolean): Layout {
     const isString = key.type === 'literal' && this.#literals[key.slot]?.kind === 'string'
     const layout = this.#bare(key)
-    return isWord || isString ? layout : ['(', indent(layout), ')']
+    return isBare || isString ? layout : ['(', indent(layout), ')']
   }
 
   #bare(expression: Expression): Layout {
@@ -56,6 +76,12 @@ export class ExpressionLayouts {
         return expression.name
       case 'parameter':
         return `$${expression.name}`
+      case 'template':
+        return this.#template(expression)
+      case 'comprehension':
+        return this.#comprehension(expression)
+      case 'conditional':
+        return this.#conditional(expression)
       case 'list':
         return this.#list(expression)
       case 'map':
@@ -105,6 +131,27 @@ export class ExpressionLayouts {
     return key.type === 'variable' && clauseWords.has(key.name) ? ['(', layout, ')'] : layout
   }
 
+  /** A template is never broken, because the line breaks would look like a part of its text. */
+  #template({ texts, values }: Template): Layout {
+    const written = values.map((value) => flatten(this.of(value)))
+    // Without a space, the brace of a map would form the escape `{{`.
+    const spaced = written.map((value) => (value.startsWith('{') ? ` ${value} ` : value))
+    return texts.map((text, index) => [this.#bare(text), spaced[index] ?? ''])
+  }
+
+  #comprehension({ item, names, each, condition }: Comprehension): Layout {
+    const filter = condition === null ? '' : [line, 'if ', this.of(condition)]
+    return bracketed('[', [this.of(item), line, `for ${names.join(', ')} in `, this.of(each), filter], softline, ']')
+  }
+
+  /** A single choice is broken before both operators. A chain is broken into one choice per line. */
+  #conditional({ choices, otherwise }: Conditional): Layout {
+    const operand = (expression: Expression) => this.of(expression, LEVELS['??'])
+    const gap = choices.length === 1 ? line : ' '
+    const layouts = choices.map(({ condition, value }) => [operand(condition), gap, '? ', operand(value), line, ': '])
+    return group(indent([...layouts, operand(otherwise)]))
+  }
+
   #list({ items }: ListNode): Layout {
     const layouts = items.map((item) => this.of(item))
     return bracketed('[', items.every(isShort) ? filled(layouts) : separated(layouts), closing(','), ']')
@@ -143,18 +190,29 @@ export class ExpressionLayouts {
 
   step(step: Step): Layout {
     this.last = Math.max(this.last, step.at)
-    if (step.type === 'member') return `.${step.name}`
-    return ['[', this.of(step.index), ']']
+    if (step.type === 'member') return [step.isOptional ? '?.' : '.', step.name]
+    return [step.isOptional ? '?.[' : '[', this.of(step.index), ']']
   }
 }
 
 /** The precedence of operators. A higher level binds more tightly. */
-const LEVELS = { '??': 1, '||': 2, '&&': 3, comparison: 4, sum: 5, product: 6, unary: 7, postfix: 8 } as const
+const LEVELS = {
+  conditional: 0,
+  '??': 1,
+  '||': 2,
+  '&&': 3,
+  comparison: 4,
+  sum: 5,
+  product: 6,
+  unary: 7,
+  postfix: 8,
+} as const
 
 function levelOf(expression: Expression): number {
   switch (expression.type) {
     case 'logic':
       return LEVELS[expression.operator]
+    case 'conditional':
     case 'comparison':
     case 'sum':
     case 'product':
@@ -189,15 +247,6 @@ function chain(first: Layout, rest: readonly (readonly [operator: string, operan
   return group(first, indent(rest.map(([operator, operand]) => [line, operator, ' ', operand])))
 }
 
-function bracketed(open: string, content: readonly Layout[], last: Layout, close: string): Layout {
-  return content.length === 0 ? `${open}${close}` : group(open, indent([softline, ...content]), last, close)
-}
-
-/** Writes all items on one line, or each on its own. */
-function separated(layouts: readonly Layout[]): readonly Layout[] {
-  return layouts.map((layout, index) => (index === 0 ? layout : [',', line, layout]))
-}
-
 /** Writes as many items per line as fit. */
 function filled(layouts: readonly Layout[]): readonly Layout[] {
   return layouts.map((layout, index) => {
@@ -215,6 +264,8 @@ const SHORT: ReadonlySet<Expression['type']> = new Set(['constant', 'literal', '
 /** Expressions that can be broken inside, which is preferred to a break before them. */
 const BREAKING: ReadonlySet<Expression['type']> = new Set([
   'list',
+  'comprehension',
+  'conditional',
   'map',
   'call',
   'scan',

@@ -96,6 +96,15 @@ k = "k";
     ['{a:1,"b c":2,("d"):3,(e+f):4,(true):5,true:6,}', '{a: 1, "b c": 2, "d": 3, (e + f): 4, (true): 5, true: 6}'],
     ['slice((s),-1)', 'slice(s, -1)'],
     ['"\\u0041\\n"', '"\\u0041\\n"'],
+    ['(a??b)?(c):d?e:(f)', 'a ?? b ? c : d ? e : f'],
+    ['(a?b:c)?(d?e:f):(g?h:i)', '(a ? b : c) ? (d ? e : f) : (g ? h : i)'],
+    ['(a?b:c)??[(d?e:f)]', '(a ? b : c) ?? [d ? e : f]'],
+    ['(a ?. b ?. [0]).c', '(a?.b?.[0]).c'],
+    ['!((a+1)in(b))', '!(a + 1 in b)'],
+    ['[(v)for k,v in(m)if(k in b)]', '[v for k, v in m if k in b]'],
+    [`get($'{{{ (a+1) }}}/{$"{ b }"}')`, `get $'{{{a + 1}}}/{$"{b}"}'`],
+    ['$"{({a:1}).a}"', '$"{ {a: 1}.a }"'],
+    ['{($"{a}"):1}', '{($"{a}"): 1}'],
     ['1.50e+3', '1.50e+3'],
   ])('%s has no more parentheses than it needs', (text, expected) => {
     expect(expression(text)).toBe(expected)
@@ -105,6 +114,73 @@ k = "k";
     expect(formatted('put(x)(y)+1;put("k")[1];put(get k)$v;delete(1);')).toBe(
       'put x y + 1;\nput "k" [1];\nput (get k) $v;\ndelete (1);\n',
     )
+  })
+
+  test('keeps the parentheses around a call as a key, which older servers need, and adds none', () => {
+    const text = 'put (str(a)) get (str(b));\ndelete scan (str(c));\nput key(a) get key(b);\n'
+    expect(formatted(text)).toBe(text)
+  })
+
+  test.each(['-1', '[1]', 'ttl - 1'])('a call remains the key of a put with the value %s', (value) => {
+    expect(formatted(`put key(a) (${value});`)).toBe(`put (key(a)) ${value};\n`)
+    expect(formatted(`put key(a, b) (${value});`)).toBe(`put key(a, b) ${value};\n`)
+  })
+
+  test('breaks comprehensions and conditionals, but not templates', () => {
+    const n = 'n'.repeat(40)
+    for (const text of [
+      `[\n  ${n}\n  for x in ${n}\n  if ${n}\n]`,
+      `${n}\n  ? ${n}\n  : ${n}`,
+      `a ? ${n}\n  : b ? ${n}\n  : ${n}`,
+    ]) {
+      expect(expression(text.replace(/\s+/g, ' '))).toBe(text)
+    }
+    expect(expression(`$"{${n}+${n}+${n}}"`).trim()).toBe(`$"{${n} + ${n} + ${n}}"`)
+  })
+
+  test('formats a module, with an empty line before each program', () => {
+    const lines = [
+      '// first',
+      'module  m ;',
+      '/// Documentation.',
+      'export program a(x:[int?], /// of x',
+      'y:{[string]:any},):{n:int}?{b();return}export program b(){for x in[]{continue}}program c(){} // last',
+    ]
+    expect(formatted(...lines)).toBe(`// first
+module m;
+
+/// Documentation.
+export program a(x: [int?], y: {[string]: any}): {n: int}? {
+  /// of x
+  b();
+  return;
+}
+
+export program b() {
+  for x in [] {
+    continue;
+  }
+}
+
+program c() {} // last
+`)
+  })
+
+  test('breaks a long signature into one parameter per line', () => {
+    const n = 'n'.repeat(40)
+    expect(formatted(`module m; program p(a${n}: int, b${n}: {c: int}): int {}`)).toBe(
+      `module m;\n\nprogram p(\n  a${n}: int,\n  b${n}: {c: int},\n): int {}\n`,
+    )
+  })
+
+  test('a module can be larger than a program, but is not made larger than a module', () => {
+    const module = (bytes: number) => `module m;program p(){}//`.padEnd(bytes, 'x')
+    expect(formatted(module(2 * limits.programBytesMax))).toContain('program p() {} //x')
+    expect(errorOf(() => format(module(limits.moduleBytesMax))).limit?.name).toBe('moduleBytesMax')
+  })
+
+  test('formats a call of a stored program', () => {
+    expect(formatted(' call  bank.transfer // why')).toBe('call bank.transfer; // why\n')
   })
 
   test('comments keep their lines', () => {

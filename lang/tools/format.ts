@@ -1,30 +1,37 @@
-import type { Block, For, If, ProgramNode, Statement } from '../ast.ts'
+import type { Block, Declaration, For, If, Statement, Tree } from '../ast.ts'
 import { blaming } from '../diagnostics/blame.ts'
 import { exceeded } from '../errors.ts'
 import { limits } from '../limits.ts'
+import { calledName } from '../module/names.ts'
 import { parseShape, treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
 import { hasLineEnd } from '../source.ts'
 import { ExpressionLayouts } from './format-expression.ts'
+import { signatureLayout } from './format-signature.ts'
 import { group, INDENT, indent, type Layout, set } from './layout.ts'
 import { type Piece, Pieces, type WrittenLiteral } from './pieces.ts'
 
 /**
- * Formats a program: one statement per line, two spaces per level, no unnecessary parentheses, and lines of up to 100
- * code points where they can be broken. The tree, the spelling of literals, and the comments stay the same. Comments
- * within a statement move before it, and comments within an `else if` move to the start of its block. Between
+ * Formats a program, a module, or a call such as `call bank.transfer`.
+ *
+ * The result has one statement per line, two spaces per level, no unnecessary parentheses, and lines of up to 100 code
+ * points where they can be broken. The tree, the spelling of literals, and the comments stay the same. Comments within a
+ * statement move before it, and comments within an `else if` or a signature move to the start of its block. Between
  * statements, at most one empty line is kept. Formatting a formatted program changes nothing.
  *
  * Throws a LanguageError if the text is not a valid program, or if the formatted text would be too large for one.
  */
 export function format(text: string): string {
   return blaming(text, true, () => {
-    const tree = treeOf(parseShape({ type: 'parse', shape: scan(text).shape }))
     const pieces = new Pieces(text)
-    const formatted = new Formatter(pieces, pieces.literals).program(tree)
+    const called = calledName(text)
+    const tree = called === undefined ? treeOf(parseShape({ type: 'parse', shape: scan(text).shape })) : undefined
+    const parts = tree === undefined ? [header(`call ${called}`)] : partsOf(tree)
+    const formatted = new Formatter(pieces, pieces.literals).format(parts)
     const bytes = Buffer.byteLength(formatted)
-    if (bytes <= limits.programBytesMax) return formatted
-    throw exceeded('programBytesMax', `the formatted program, of ${bytes} bytes,`, bytes, undefined)
+    const kind = tree?.type ?? 'program'
+    if (bytes <= limits[`${kind}BytesMax`]) return formatted
+    throw exceeded(`${kind}BytesMax`, `the formatted ${kind}, of ${bytes} bytes,`, bytes, undefined)
   })
 }
 
@@ -32,10 +39,37 @@ export function format(text: string): string {
  * Formats the shape of a program: without comments and empty lines, and with `‹string›`, `‹int›` and `‹float›` in place
  * of literals. The result is the same for all texts of one shape. `tree` is that of the text. Throws a TokenError.
  */
-export function formatShape(tree: ProgramNode, text: string): string {
+export function formatShape(tree: Tree, text: string): string {
   const pieces = new Pieces(text, 'tokens')
-  const literals = pieces.literals.map(({ kind }) => ({ written: `‹${kind}›`, kind }))
-  return new Formatter(pieces, literals).program(tree)
+  const literals = pieces.literals.map((literal) => ({ ...literal, written: placeholder(literal) }))
+  return new Formatter(pieces, literals).format(partsOf(tree))
+}
+
+/** The texts of a template keep their delimiters. */
+function placeholder({ written, kind }: WrittenLiteral): string {
+  const isAfterValue = written.startsWith('}')
+  const isBeforeValue = written.endsWith('{')
+  if (!isAfterValue && !isBeforeValue) return `‹${kind}›`
+  return `${isAfterValue ? '}' : '$"'}‹string›${isBeforeValue ? '{' : '"'}`
+}
+
+/** Anything that begins on a new line, apart from comments. */
+type Part = Statement | Header | (Declaration & { readonly type: 'declaration' })
+
+/** `module bank` or `call bank.transfer`. */
+interface Header {
+  readonly type: 'header'
+  readonly at: number
+  readonly text: string
+}
+
+function header(text: string): Header {
+  return { type: 'header', at: 0, text }
+}
+
+function partsOf(tree: Tree): readonly Part[] {
+  if (tree.type === 'program') return tree.body
+  return [header(`module ${tree.name}`), ...tree.programs.map((program): Part => ({ ...program, type: 'declaration' }))]
 }
 
 /** One or more whole lines. */
@@ -71,34 +105,48 @@ class Formatter {
     this.#literals = literals
   }
 
-  program({ body }: ProgramNode): string {
-    const items = this.#items(body, -1, this.#pieces.tokens.length, 0, [])
+  format(parts: readonly Part[]): string {
+    const items = this.#items(parts, -1, this.#pieces.tokens.length, 0, [])
     return items.length === 0 ? '' : `${joined(items)}\n`
   }
 
   /** Formats the statements and comments between the tokens `open` and `close`. `moved` comments come first. */
-  #items(block: Block, open: number, close: number, level: number, moved: readonly Piece[]): readonly Item[] {
+  #items(parts: readonly Part[], open: number, close: number, level: number, moved: readonly Piece[]): readonly Item[] {
     const items = moved.map((comment): Item => this.#comment(comment, level, false))
     let previous = open
-    for (const statement of block) {
-      items.push(...this.#comments(previous, statement.at, level))
-      const isAfterEmptyLine = this.#isAfterEmptyLine(this.#pieces.tokens[statement.at]?.start ?? 0)
-      const { end, text, inner } = this.#set(statement, level)
-      items.push(...inner.map((comment, index) => this.#comment(comment, level, isAfterEmptyLine && index === 0)))
+    for (const part of parts) {
+      const isAfterEmptyLine = this.#isAfterEmptyLine(this.#pieces.tokens[part.at]?.start ?? 0)
+      const { end, text, inner } = this.#set(part, level)
       const trailing = this.#gap(end, end + 1).trailing.map((comment) => ` ${this.#written(comment)}`)
-      items.push({ text: text + trailing.join(''), isAfterEmptyLine: isAfterEmptyLine && inner.length === 0 })
+      const [first, ...rest] = [
+        ...this.#comments(previous, part.at, level),
+        ...inner.map((comment, index) => this.#comment(comment, level, isAfterEmptyLine && index === 0)),
+        { text: text + trailing.join(''), isAfterEmptyLine: isAfterEmptyLine && inner.length === 0 },
+      ]
+      items.push(part.type === 'declaration' ? { ...first, isAfterEmptyLine: true } : first, ...rest)
       previous = end
     }
     items.push(...this.#comments(previous, close, level))
     return items
   }
 
-  #set(statement: Statement, level: number): SetStatement {
-    if (statement.type === 'if') return this.#if(statement, level)
-    if (statement.type === 'for') return this.#for(statement, level)
-    const end = this.#lastOf(statement.at)
-    const layout = simple(statement, new ExpressionLayouts(this.#literals))
-    return { end, text: setLine([layout, ';'], level), inner: this.#within(statement.at, end) }
+  #set(part: Part, level: number): SetStatement {
+    if (part.type === 'declaration') return this.#declaration(part)
+    if (part.type === 'if') return this.#if(part, level)
+    if (part.type === 'for') return this.#for(part, level)
+    const end = this.#lastOf(part.at)
+    const layout =
+      part.type === 'header' ? part.text : simple(part, new ExpressionLayouts(this.#pieces, this.#literals))
+    return { end, text: setLine([layout, ';'], level), inner: this.#within(part.at, end) }
+  }
+
+  #declaration(declaration: Declaration): SetStatement {
+    const { at, body, end } = declaration
+    let open = at
+    while (this.#brackets.get(open) !== end) open += 1
+    // If the comments of the signature moved before the declaration, they could change its documentation.
+    const { text } = this.#block(body, open, 0, this.#within(at, open))
+    return { end, text: setLine([signatureLayout(declaration), ' {'], 0) + text, inner: [] }
   }
 
   /** The last token of the statement that begins at `first` and has no block: its semicolon, if it has one. */
@@ -114,7 +162,7 @@ class Formatter {
   }
 
   #for({ at, names, each, body }: For, level: number): SetStatement {
-    const layouts = new ExpressionLayouts(this.#literals)
+    const layouts = new ExpressionLayouts(this.#pieces, this.#literals)
     const head = setLine([`for ${names.join(', ')} in `, indent(layouts.of(each)), ' {'], level)
     const open = this.#opening(layouts.last + 1)
     const { end, text } = this.#block(body, open, level, [])
@@ -127,7 +175,7 @@ class Formatter {
     let end = -1
     for (const { at, condition, body } of branches) {
       const isFirst = end === -1
-      const layouts = new ExpressionLayouts(this.#literals)
+      const layouts = new ExpressionLayouts(this.#pieces, this.#literals)
       // The layout includes the closing brace before `else`, which takes space on the line. It is cut off afterwards.
       const head = setLine([isFirst ? 'if ' : '} else if ', indent(layouts.of(condition)), ' {'], level)
       text += isFirst ? head : head.trimStart().slice(1)
@@ -216,10 +264,12 @@ function simple(statement: Exclude<Statement, If | For>, layouts: ExpressionLayo
   switch (statement.type) {
     case 'getStatement':
       return layouts.of(statement.get)
+    case 'callStatement':
+      return layouts.of(statement.call)
     case 'delete':
       return ['delete ', statement.key.type === 'scan' ? layouts.of(statement.key) : layouts.key(statement.key)]
     case 'put':
-      return ['put ', layouts.key(statement.key), layouts.value(statement.value), layouts.ttl(statement.ttl)]
+      return layouts.put(statement)
     case 'assignment':
       return [
         statement.name,
@@ -228,10 +278,11 @@ function simple(statement: Exclude<Statement, If | For>, layouts: ExpressionLayo
         layouts.value(statement.value),
       ]
     case 'break':
-      return 'break'
+    case 'continue':
+      return statement.type
     case 'return':
     case 'abort':
-      return [statement.type, layouts.value(statement.value)]
+      return [statement.type, statement.value === null ? '' : layouts.value(statement.value)]
     default:
       return statement satisfies never
   }

@@ -61,6 +61,33 @@ describe('highlight', () => {
     expect(looks('x = ttl')).toContain('name ttl')
   })
 
+  test.each([
+    ['x = a ? null : b', 'constant null'],
+    ['x = a?.get', 'name get'],
+    ['x = $"a{len(b)}c"', 'function len'],
+    ["x = expires 'a'", 'keyword expires'],
+    ['get key("a")', 'function key'],
+    ['put key("a") ttl', 'name ttl'],
+    ['put key("a") 1 ttl 1s', 'keyword ttl'],
+    ['put $"{a}/{b}" ttl', 'name ttl'],
+    ['put k $"{ttl}"', 'name ttl'],
+    ['for x in y { continue; }', 'keyword continue'],
+    ['continue = 1', 'name continue'],
+    ['module = 1', 'name module'],
+    ['call = 1', 'name call'],
+    ['call bank.transfer', 'keyword call'],
+  ])('%s contains the %s', (text, look) => {
+    expect(looks(text)).toContain(look)
+  })
+
+  test('the words of declarations are keywords only in declarations', () => {
+    const text = 'module m; export program a(int: [int]): {any: bool}? { program = b(string); } program b() {}'
+    expect(looks(text).filter((look) => !look.startsWith('sign'))).toEqual([
+      ...['keyword module', 'name m', 'keyword export', 'keyword program', 'function a', 'name int', 'keyword int'],
+      ...['name any', 'keyword bool', 'name program', 'function b', 'name string', 'keyword program', 'function b'],
+    ])
+  })
+
   test('`expires` is a keyword where a key follows', () => {
     for (const key of ['"a"', '$a', '(a)', 'a', '']) expect(looks(`return expires ${key}`)).toContain('keyword expires')
     expect(looks('return expires expires')).toEqual(['keyword return', 'keyword expires', 'name expires'])
@@ -81,7 +108,11 @@ describe('highlight', () => {
     ['"\\d" + 1', ['string "\\d"', 'sign +', 'number 1']],
     ['a /* b', ['name a', 'comment /* b']],
     ['a # b', ['name a', 'wrong #', 'name b']],
-    ["'a'", ["wrong '", 'name a', "wrong '"]],
+    [`'a"`, [`string 'a"`]],
+    ['$"a', ['string $"a']],
+    ['$"a{b', ['string $"a{', 'name b']],
+    [`$'{b} "c`, ["string $'{", 'name b', 'string } "c']],
+    ['$"{b}\\d" + 1', ['string $"{', 'name b', 'string }\\d"', 'sign +']],
     ['99999999999999999999', ['wrong 9']],
   ])('%s, which is no program, has colours all the same', (text, expected) => {
     expect(looks(text).slice(0, expected.length)).toEqual(expected)
@@ -93,6 +124,10 @@ describe('highlight', () => {
         fc.constantFrom(
           '"',
           '\\',
+          "'",
+          '$"{',
+          'module m;',
+          'program ',
           '/*',
           '*/',
           '//',

@@ -1,7 +1,9 @@
 import { builtins } from '../builtins/index.ts'
 import { TextFault } from '../errors.ts'
+import { isModule } from '../parse/header.ts'
 import { type ScanListener, scan, type TokenKind } from '../parse/scan.ts'
 import { clauseWords, constantWords, keyWords, reservedWords, scanWords } from '../parse/words.ts'
+import { Outline, typeWords } from './outline.ts'
 
 /** How a piece of text is displayed. */
 export type Look =
@@ -22,6 +24,8 @@ export interface Span {
   readonly start: number
   readonly end: number
   readonly look: Look
+  /** Set for a string that lacks its closing quote. */
+  readonly isUnclosed?: true
 }
 
 /**
@@ -40,8 +44,24 @@ export function highlight(text: string): readonly Span[] {
   return spans.all
 }
 
+/** The outline of a module up to the last of `spans`. Undefined if the text is not a module. */
+export function outlineOf(text: string, spans: readonly Span[]): Outline | undefined {
+  if (!isModule(text)) return undefined
+  const outline = new Outline()
+  for (const { start, end, look } of spans) if (look !== 'comment') outline.add(text.slice(start, end), start)
+  return outline
+}
+
+/** How a token changes the number of open brackets. The braces around a value in a template count as brackets. */
+export function depthChange(token: string): number {
+  return Number('([{'.includes(token.slice(-1))) - Number(')]}'.includes(token.charAt(0)))
+}
+
 class Spans implements ScanListener {
   readonly #text: string
+  readonly #outline: Outline | undefined
+  /** The quote of each open template, outermost first. */
+  readonly #quotes: string[] = []
   readonly all: Span[] = []
   /** The offset of the part of the text that is being scanned. */
   #offset = 0
@@ -50,11 +70,12 @@ class Spans implements ScanListener {
   #isAfterOperand = false
   /** The words that can begin a part of the statement here. */
   readonly #clauses = new Set<string>()
-  /** The open parentheses of the key of a `put`; null outside of it. */
+  /** The open brackets of the key of a `put`; null outside of it. */
   #keyDepth: number | null = null
 
   constructor(text: string) {
     this.#text = text
+    this.#outline = isModule(text) ? new Outline() : undefined
   }
 
   /** Scans from `offset`. Returns where to continue after the first error; undefined if there is nothing left. */
@@ -74,14 +95,17 @@ class Spans implements ScanListener {
     const isNumber = kind === 'int' || kind === 'float'
     const look = kind === 'word' ? this.#lookOfWord(written, this.#offset + end) : isNumber ? 'number' : kind
     this.#add(start, end, look)
+    this.#outline?.add(written, this.#offset + start)
+    if (kind === 'string' && depthChange(written) > 0) this.#quotes.push(written.charAt(1))
+    if (kind === 'string' && depthChange(written) < 0) this.#quotes.pop()
     if (written === 'scan') for (const word of scanWords) this.#clauses.add(word)
     if (written === 'put') this.#clauses.add('ttl')
     // After an operand, a `{` begins a block and not a map.
     if (written === ';' || (written === '{' && this.#isAfterOperand)) this.#clauses.clear()
     // After the key of a `put` comes its value, and not yet `ttl`.
-    const isEndOfKey = this.#isEndOfKey(written)
+    const isEndOfKey = look !== 'function' && this.#isEndOfKey(written)
     const isOperator = kind === 'sign' ? !')]}'.includes(written) : look === 'keyword' && written !== 'reverse'
-    this.#isAfterOperand = !isEndOfKey && !isOperator
+    this.#isAfterOperand = !isEndOfKey && !isOperator && !written.endsWith('{')
     this.#previous = written
     if (look === 'keyword' && written === 'put') this.#keyDepth = 0
   }
@@ -89,8 +113,7 @@ class Spans implements ScanListener {
   /** Whether this token is the last one of the key of a `put`. */
   #isEndOfKey(written: string): boolean {
     if (this.#keyDepth === null) return false
-    if (written === '(') this.#keyDepth += 1
-    else if (written === ')') this.#keyDepth -= 1
+    this.#keyDepth += depthChange(written)
     if (this.#keyDepth > 0) return false
     this.#keyDepth = null
     return true
@@ -102,14 +125,21 @@ class Spans implements ScanListener {
 
   #lookOfWord(word: string, end: number): Look {
     const next = /^\s*(\w+|.?)/s.exec(this.#text.slice(end, end + AHEAD_UNITS))?.[1] ?? ''
-    if (this.#previous === '.' || next === ':') return 'name'
+    if (this.#outline !== undefined && this.#outline.place !== 'body')
+      return lookInDeclaration(word, next, this.#outline)
+    const isLabel = next === ':' && (this.#previous === '{' || this.#previous === ',')
+    if (isLabel || this.#previous === '.' || this.#previous === '?.') return 'name'
+    if (word === 'call' && this.#previous === '' && /^\w/.test(next)) return 'keyword'
     if (constantWords.has(word)) return 'constant'
     if (reservedWords.has(word)) return 'keyword'
     if (this.#clauses.has(word) && this.#isAfterOperand) return 'keyword'
     if (word === 'expires' && this.#isRead(next)) return 'keyword'
-    if (word === 'break' && BEGINNING.has(this.#previous) && BEHIND_BREAK.has(next)) return 'keyword'
+    if (JUMPS.has(word) && BEGINNING.has(this.#previous) && AFTER_JUMP.has(next)) return 'keyword'
     if (word === 'keep' && this.#previous === 'ttl' && this.all.at(-1)?.look === 'keyword') return 'keyword'
-    return next === '(' && builtins.has(word) && !KEY_WORDS.has(this.#previous) ? 'function' : 'name'
+    // Only the parser can tell `put k (v)` from `put f(x) v`, but the space is a good indication.
+    const isCall = this.#previous === 'put' ? this.#text[end] === '(' : next === '('
+    // A module can call a program before declaring it.
+    return isCall && (builtins.has(word) || this.#outline !== undefined) ? 'function' : 'name'
   }
 
   /** Whether `expires` reads a key here, and is not a name. `next` is the beginning of the next token. */
@@ -125,12 +155,14 @@ class Spans implements ScanListener {
     const from = Math.max(this.all.at(-1)?.end ?? 0, offset)
     const rest = this.#text.slice(from).trimStart()
     if (rest === '') return undefined
-    const text = STRING.exec(rest)?.[0]
+    // After a value, the rest of a template is read as if its brace were the opening quote.
+    const quote = rest.startsWith('}') ? this.#quotes.pop() : undefined
+    const [text, , closingQuote] = STRING.exec(quote === undefined ? rest : quote + rest.slice(1)) ?? []
     const comment = COMMENT.exec(rest)?.[0]
     const start = this.#text.length - rest.length
     const end = start + (text ?? comment ?? String.fromCodePoint(rest.codePointAt(0) ?? 0)).length
-    this.#offset = 0
-    this.#add(start, end, text !== undefined ? 'string' : comment !== undefined ? 'comment' : 'wrong')
+    const look = text !== undefined ? 'string' : comment !== undefined ? 'comment' : 'wrong'
+    this.all.push(closingQuote === '' ? { start, end, look, isUnclosed: true } : { start, end, look })
     this.#isAfterOperand = true
     this.#previous = ''
     return end
@@ -141,20 +173,29 @@ class Spans implements ScanListener {
   }
 }
 
+/** The look of a word in a module, outside of the bodies of its programs. */
+function lookInDeclaration(word: string, next: string, { place, expectsType }: Outline): Look {
+  if (place === 'name') return 'function'
+  if (place === 'header') return word === 'module' && next !== ';' ? 'keyword' : 'name'
+  if (place === 'top') return word === 'export' || word === 'program' ? 'keyword' : 'name'
+  return expectsType && typeWords.has(word) ? 'keyword' : 'name'
+}
+
 /** Highlighting stops after this many errors, which no typed program has. */
 const FAULTS_MAX = 50
 
 const AHEAD_UNITS = 20
 
 /** A string with or without its closing quote, possibly with invalid escapes. */
-const STRING = /^"(?:[^"\\]|\\[\s\S]?)*"?/
+const STRING = /^\$?(["'])(?:(?!\1)[^\\]|\\[\s\S]?)*(\1?)/
 const COMMENT = /^\/(?:\/.*|\*[\s\S]*?(?:\*\/|$))/
 
-/** After these words comes a key, so a name there is never a function. */
+/** After these words comes a key. */
 export const KEY_WORDS: ReadonlySet<string> = new Set([...keyWords, 'expires'])
 /** The signs that a key can begin with. */
-const KEY_SIGNS: ReadonlySet<string> = new Set(['"', '$', '('])
+const KEY_SIGNS: ReadonlySet<string> = new Set(['"', "'", '$', '('])
 /** The tokens before a statement; empty at the beginning of the text. */
 const BEGINNING: ReadonlySet<string> = new Set(['', ';', '{', '}'])
-/** The tokens after the statement `break`. Before others, it is a name. */
-const BEHIND_BREAK: ReadonlySet<string> = new Set(['', ';', '}'])
+const JUMPS: ReadonlySet<string> = new Set(['break', 'continue'])
+/** The tokens after `break` and `continue`. Before other tokens, these words are names. */
+const AFTER_JUMP: ReadonlySet<string> = new Set(['', ';', '}'])

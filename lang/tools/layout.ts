@@ -31,6 +31,21 @@ export function indent(content: Layout): Layout {
   return { type: 'indent', content }
 }
 
+/** Writes `content` between brackets, on one line or indented. `last` is the break before the closing bracket. */
+export function bracketed(open: string, content: readonly Layout[], last: Layout, close: string): Layout {
+  return content.length === 0 ? `${open}${close}` : group(open, indent([softline, ...content]), last, close)
+}
+
+/** Writes all items on one line, or each on its own. */
+export function separated(layouts: readonly Layout[]): readonly Layout[] {
+  return layouts.map((layout, index) => (index === 0 ? layout : [',', line, layout]))
+}
+
+/** Formats a layout without using any of its breaks. */
+export function flatten(layout: Layout): string {
+  return set(group(layout), 0, Number.POSITIVE_INFINITY)
+}
+
 /** A part of the layout that is not written yet. */
 interface Task {
   readonly layout: Layout

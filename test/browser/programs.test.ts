@@ -60,6 +60,14 @@ it('explains a program while it is typed, and marks what is wrong', async () => 
   expect(await page.locator('.cm-lintRange-error').textContent()).toBe('lenn')
 })
 
+it('explains and runs a module, with a field for each parameter', async () => {
+  const page = await write('module m; export program hash(word: string) { return $"{word}: {sha256(word)}"; }')
+  await page.getByRole('definition').getByText('hash(word: string)').waitFor()
+  await page.getByLabel('word', { exact: true }).fill('abc')
+  await page.getByRole('textbox', { name: 'Program' }).press('Control+Enter')
+  await page.getByRole('region', { name: 'Result' }).getByText('abc: ba7816bf').first().waitFor()
+})
+
 it('marks where a program has failed', async () => {
   const page = await write('x = "a";\nreturn x * 2;')
   await page.getByText('only reads').waitFor()

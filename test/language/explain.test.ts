@@ -9,6 +9,7 @@ import { rounds } from '../support/rounds.ts'
 import { type Case, counter } from './naive.ts'
 import { viewOf } from './naive-store.ts'
 import type { LaidOut } from './print.ts'
+import { randomModules } from './random-module.ts'
 import { randomCases } from './random-tree.ts'
 import { render } from './spelling.ts'
 
@@ -28,7 +29,7 @@ function judged(
 ): number {
   let count = 0
   fc.assert(
-    fc.property(randomCases(false), (given) => {
+    fc.property(fc.oneof({ arbitrary: randomCases(false), weight: 2 }, randomModules(false)), (given) => {
       const text = render(given.tokens, null)
       const result = compiles(text) ? run(text, given, Number.POSITIVE_INFINITY) : null
       if (result === null || result === 'exceeded') return

@@ -6,13 +6,20 @@ import { explain } from '../../lang/tools/explain.ts'
 import { format } from '../../lang/tools/format.ts'
 import { Pieces } from '../../lang/tools/pieces.ts'
 import { rounds } from '../support/rounds.ts'
+import { chosen } from './choices.ts'
+import { randomModule } from './random-module.ts'
 import { randomTexts } from './random-text.ts'
+
+const modules = chosen((choices) => randomModule(choices, true, 16, true).text)
+const texts = fc.oneof({ arbitrary: randomTexts, weight: 2 }, modules)
 
 /** Without the numbers of tokens, which parentheses and commas change. */
 function treeOf(text: string): unknown {
   const outcome = parseShape({ type: 'parse', shape: scan(text).shape })
   if (outcome.type === 'fault') throw new Error(`${text}\n${outcome.sentence}`)
-  return JSON.parse(JSON.stringify(outcome.tree, (name, value: unknown) => (name === 'at' ? undefined : value)))
+  return JSON.parse(
+    JSON.stringify(outcome.tree, (name, value: unknown) => (name === 'at' || name === 'end' ? undefined : value)),
+  )
 }
 
 function commentsOf(text: string): readonly string[] {
@@ -23,7 +30,7 @@ function commentsOf(text: string): readonly string[] {
 
 test('a program that is formatted has the same tree, the same literals and the same comments', () => {
   fc.assert(
-    fc.property(randomTexts, (text) => {
+    fc.property(texts, (text) => {
       const formatted = format(text)
       expect(treeOf(formatted)).toEqual(treeOf(text))
       expect(scan(formatted).literals).toEqual(scan(text).literals)
@@ -35,7 +42,7 @@ test('a program that is formatted has the same tree, the same literals and the s
 
 test('what is formatted stays as it is', () => {
   fc.assert(
-    fc.property(randomTexts, (text) => {
+    fc.property(texts, (text) => {
       const formatted = format(text)
       expect(format(formatted)).toBe(formatted)
     }),
@@ -45,7 +52,7 @@ test('what is formatted stays as it is', () => {
 
 test('texts with the same tokens have the same shape, and so has what is formatted', () => {
   fc.assert(
-    fc.property(randomTexts, (text) => {
+    fc.property(texts, (text) => {
       const shape = explainedShape(text)
       if (shape === undefined) return
       expect(explainedShape(format(text))).toBe(shape)

@@ -35,7 +35,7 @@ describe('completion', () => {
     expect(candidates('x = f(1) ')).toEqual(['in', 'from', 'to', 'after', 'reverse', 'limit', 'ttl'])
     expect(candidates('x = scan "p" reverse li')).toEqual(['limit'])
     expect(candidates('for x in y { br')).toEqual(['break'])
-    expect(candidates('put "k" 1 ttl ke')).toEqual(['keep', 'keys('])
+    expect(candidates('put "k" 1 ttl ke')).toEqual(['keep', 'key(', 'keyPrefix(', 'keys('])
     expect(candidates('put "k" 1 tt')).toEqual(['ttl'])
     expect(candidates('return exp')).toEqual(['expires'])
   })

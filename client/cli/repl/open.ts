@@ -1,20 +1,23 @@
 import { positionAt } from '../../../lang/source.ts'
-import { highlight } from '../../../lang/tools/highlight.ts'
+import { depthChange, highlight, outlineOf } from '../../../lang/tools/highlight.ts'
 
 /**
  * Describes the innermost bracket, string or comment that is still open at the end of the text. Undefined if there is
- * none, or if no continuation could make the text a valid program.
+ * none, or if no continuation could make the text a valid program. A module is open until it has an exported program.
  */
 export function openIn(text: string): string | undefined {
   const open: { readonly sign: string; readonly start: number }[] = []
   let read = 0
-  for (const { start, end, look } of highlight(text)) {
+  const spans = highlight(text)
+  for (const { start, end, look, isUnclosed } of spans) {
     const written = text.slice(start, end)
     read = end
     if (look === 'wrong') return undefined
-    if (look === 'string' && !STRING.test(written)) return said('the string', text, start)
+    if (isUnclosed) return said('the string', text, start)
     if (look === 'comment' && written.startsWith('/*') && !COMMENT.test(written))
       return said('the comment', text, start)
+    if (look === 'string' && depthChange(written) > 0) open.push({ sign: TEMPLATE, start })
+    if (look === 'string' && depthChange(written) < 0 && open.pop()?.sign !== TEMPLATE) return undefined
     if (look !== 'sign') continue
     if (PAIRS.has(written)) open.push({ sign: written, start })
     else if (CLOSING.includes(written) && PAIRS.get(open.pop()?.sign ?? '') !== written) return undefined
@@ -22,7 +25,9 @@ export function openIn(text: string): string | undefined {
   // `highlight` stops early in a text that is too long.
   if (text.slice(read).trim() !== '') return undefined
   const last = open.at(-1)
-  return last === undefined ? undefined : said(last.sign, text, last.start)
+  if (last !== undefined) return said(last.sign, text, last.start)
+  const lacksExport = outlineOf(text, spans)?.programs.every(({ isExported }) => !isExported)
+  return lacksExport ? 'the module' : undefined
 }
 
 function said(what: string, text: string, start: number): string {
@@ -31,5 +36,5 @@ function said(what: string, text: string, start: number): string {
 
 const PAIRS: ReadonlyMap<string, string> = new Map(['()', '[]', '{}'].map((pair) => [pair.charAt(0), pair.charAt(1)]))
 const CLOSING: readonly string[] = [...PAIRS.values()]
-const STRING = /^"(?:[^"\\]|\\[\s\S])*"$/
+const TEMPLATE = 'the template'
 const COMMENT = /^\/\*[\s\S]*\*\/$/

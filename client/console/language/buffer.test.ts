@@ -30,6 +30,7 @@ test('what the console uses of the language gives the same results as with Node'
   const results = () => [
     readJson(json, { number: String, map: (map) => [...map].join(), fault: Error, allowsHalfPairs: false }),
     explain(program),
+    explain('module m; export program p(a: int) { put key("é", a) sha256($"€{a}"); }'),
     format(program),
     highlight(program),
     completionOf('get "é', ['é€']),

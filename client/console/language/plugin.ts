@@ -3,6 +3,7 @@ import type { Plugin } from 'vite'
 import { shapeGrammar } from '../../../lang/parse/grammar.ts'
 
 const BUFFER = fileURLToPath(new URL('./buffer.ts', import.meta.url))
+const CRYPTO = fileURLToPath(new URL('./crypto.ts', import.meta.url))
 
 /** The parts of Ohm that match texts. The others read grammars, and are a third of it. */
 const MATCHING = ['main-kernel.js', 'deferredInit.js'].map((name) =>
@@ -17,8 +18,8 @@ function withoutSource(_name: string, part: { readonly source?: unknown; readonl
 }
 
 /**
- * Lets the language run in browsers. It uses two parts of Node there: files, from which it reads the grammar, and `Buffer`, which
- * measures and copies text several times as fast as what browsers have, too. The servers keep them; only the console gets others.
+ * Lets the language compile programs in browsers, by replacing the three parts of Node that it uses: the file system, from which
+ * it reads the grammar, `Buffer`, which measures and copies text faster than the web APIs, and `node:crypto`.
  */
 export function languageForBrowsers(): Plugin {
   return {
@@ -32,7 +33,7 @@ export function languageForBrowsers(): Plugin {
         export const shapeGrammar = makeRecipe(${JSON.stringify(recipe)})
         export const grammar = shapeGrammar.superGrammar`,
     },
-    resolveId: { filter: { id: /^node:buffer$/ }, handler: () => BUFFER },
+    resolveId: { filter: { id: /^node:(buffer|crypto)$/ }, handler: (id) => (id === 'node:buffer' ? BUFFER : CRYPTO) },
     transform: {
       filter: { id: /\/lang\/.*\.ts$/, code: /\bBuffer\b/ },
       // On the first line, so that errors show the right ones.

@@ -3,7 +3,7 @@ import { examined } from './draft.ts'
 import { MISTAKE_ID } from './editor/editor.tsx'
 import { withoutPlace } from './editor/mistakes.ts'
 
-const SHOWN: ReadonlySet<string> = new Set(['kind', 'reads', 'scans', 'writes', 'cost'])
+const SHOWN: ReadonlySet<string> = new Set(['program', 'kind', 'reads', 'scans', 'writes', 'cost'])
 
 /** What the program would do, or what is wrong with it. */
 export function ExplanationView() {
@@ -26,9 +26,9 @@ export function ExplanationView() {
       {mistake === undefined && explanation !== undefined && (
         <dl class="facts">
           {explanationRows(explanation).map(
-            ([name, fact]) =>
+            ([name, fact], index) =>
               SHOWN.has(name) && (
-                <div key={name}>
+                <div key={index}>
                   <dt>{name}</dt>
                   <dd>{fact}</dd>
                 </div>

@@ -1,9 +1,14 @@
 import { expect, test } from 'vitest'
+import { parametersIn } from '../../../lang/tools/parameters.ts'
 import type { ValueType } from '../api/json-text.ts'
-import { kindOf, parametersIn, runBody } from './parameters.ts'
+import { kindOf, runBody } from './parameters.ts'
 
 test('parameters are found once each, also while the program is being typed', () => {
   expect(parametersIn('put $key $value + $key; // $none\n x = "$none" + $ne')).toEqual(['key', 'value', 'ne'])
+})
+
+test('the parameters of a module are those of its exported program', () => {
+  expect(parametersIn('module m; program a(x: int) {} export program b(y: {n: int}, z: [int]?) {')).toEqual(['y', 'z'])
 })
 
 test.each<[string, ValueType]>([

@@ -1,16 +1,8 @@
-import { highlight } from '../../../lang/tools/highlight.ts'
+import { parametersIn } from '../../../lang/tools/parameters.ts'
 import { typeOf, type ValueType } from '../api/json-text.ts'
 
 /** What was entered for each parameter, by its name without `$`. */
 export type Entered = Readonly<Record<string, string>>
-
-/** The parameters of a program in the order of their first use, without `$`. The program may still be being typed. */
-export function parametersIn(program: string): readonly string[] {
-  const names = highlight(program).flatMap(({ start, end, look }) => {
-    return look === 'parameter' ? [program.slice(start + 1, end)] : []
-  })
-  return [...new Set(names)]
-}
 
 /** The type of an entered value: JSON if it is valid JSON, otherwise a string, as with `--param` of the client. */
 export function kindOf(entered: string): ValueType {

@@ -1,4 +1,6 @@
 import { useEffect, useRef } from 'preact/hooks'
+import { isModule } from '../../../lang/parse/header.ts'
+import { parametersIn } from '../../../lang/tools/parameters.ts'
 import { onSubmitted } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
 import { Field } from '../ui/field.tsx'
@@ -6,7 +8,7 @@ import { Beginnings } from './beginnings.tsx'
 import { analyse, entered, formatDraft, open, program, runDraft } from './draft.ts'
 import { ProgramEditor } from './editor/editor.tsx'
 import { ExplanationView } from './explanation-view.tsx'
-import { type Entered, kindOf, parametersIn } from './parameters.ts'
+import { type Entered, kindOf } from './parameters.ts'
 import { ResultView } from './result-view.tsx'
 import { run } from './run.ts'
 import './programs.css'
@@ -79,7 +81,7 @@ function ParameterFields() {
         return (
           <Field
             key={name}
-            label={`$${name}`}
+            label={isModule(program.value) ? name : `$${name}`}
             hint={hintOf(text)}
             isCode
             value={text}

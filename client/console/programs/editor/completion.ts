@@ -9,9 +9,9 @@ import {
 import type { EditorView } from '@codemirror/view'
 import { builtins } from '../../../../lang/builtins/index.ts'
 import { type Candidate, completionOf, keyBegunIn } from '../../../../lang/tools/completion.ts'
+import { parametersIn } from '../../../../lang/tools/parameters.ts'
 import { helpOn } from '../../../cli/repl/help.ts'
 import { ask, Problem } from '../../api/ask.ts'
-import { parametersIn } from '../parameters.ts'
 
 /** The number of keys that are offered. */
 const KEYS_MAX = 50
@@ -28,10 +28,10 @@ export async function completions(context: CompletionContext): Promise<Completio
     context.addEventListener('abort', () => aborted.abort(), { onDocChange: true })
     const { from, candidates } = completionOf(text, await findKeys(begun, aborted.signal))
     // The editor has added the closing quote when the opening one was typed.
-    const to = state.sliceDoc(pos, pos + 1) === '"' ? pos + 1 : pos
+    const to = state.sliceDoc(pos, pos + 1) === text[from] ? pos + 1 : pos
     return { from, to, options: candidates.map(optionOf), filter: false }
   }
-  const { from, candidates } = completionOf(text, [])
+  const { from, candidates } = completionOf(text, [], state.sliceDoc(pos))
   if (from === pos && !explicit) return null
   const later = text.slice(from).startsWith('$') ? parametersIn(state.doc.toString()).map((name) => `$${name}`) : []
   const written = new Set(candidates.map((candidate) => candidate.text))
@@ -56,7 +56,8 @@ async function findKeys(prefix: string, signal: AbortSignal): Promise<readonly s
 
 function optionOf({ text, kind }: Candidate): Completion {
   if (kind === 'word') return { label: text, info: () => infoOf(helpOn(text)) }
-  if (kind === 'key' && text.endsWith('/"')) return { label: text, apply: applyDirectory }
+  if (kind === 'key' && text.at(-2) === '/') return { label: text, apply: applyDirectory }
+  if (kind === 'program') return { label: text.slice(0, -1), apply: applyFunction }
   const builtin = kind === 'function' ? builtins.get(text.slice(0, -1)) : undefined
   if (builtin === undefined) return { label: text }
   const { name, signature, summary } = builtin

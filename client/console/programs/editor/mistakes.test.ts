@@ -10,9 +10,13 @@ function marked(text: string): string {
 }
 
 test('the whole word or string with an error is marked', () => {
-  expect(marked('get "a";\nputt "b" 1;')).toBe('"b"')
+  expect(marked('get "a";\nput "a" 1 "b";')).toBe('"b"')
   expect(marked('x = lenn("a");')).toBe('lenn')
   expect(marked('x = 1 § 2;')).toBe('§')
+})
+
+test('an error in a stored program is not marked in the text that calls it', () => {
+  expect(markOf('call bank.transfer', { message: 'failed', position: { line: 1, column: 7 } })).toEqual([])
 })
 
 test('if something is missing at the end, the last word is marked', () => {

@@ -1,4 +1,5 @@
 import type { Diagnostic } from '@codemirror/lint'
+import { calledName } from '../../../../lang/module/names.ts'
 import { offsetAt } from '../../../../lang/source.ts'
 import { highlight } from '../../../../lang/tools/highlight.ts'
 import type { WrittenError } from '../../language/worker.ts'
@@ -9,6 +10,8 @@ export function markOf(
   { message, position }: WrittenError,
   severity: 'error' | 'warning' = 'error',
 ): readonly Diagnostic[] {
+  // The position of an error in a stored program refers to the source of its module.
+  if (calledName(text) !== undefined) return []
   const offset = position === undefined ? undefined : offsetAt(text, position)
   if (offset === undefined) return []
   const spans = highlight(text)

@@ -1,0 +1,33 @@
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+
+const EXTENSION = new URL('../../docs/editors/vscode/', import.meta.url)
+
+function read(path: string): string {
+  return readFileSync(new URL(path, EXTENSION), 'utf8')
+}
+
+const { contributes } = JSON.parse(read('package.json'))
+const source = read(contributes.grammars[0].path)
+
+/** The first group of every match, sorted and without duplicates. Alternatives such as `a|b` are split. */
+function wordsIn(text: string, pattern: RegExp): readonly string[] {
+  return [...new Set([...text.matchAll(pattern)].flatMap(([, words = '']) => words.split('|')))].sort()
+}
+
+test('the TextMate grammar highlights exactly the words of the language', () => {
+  const grammar = readFileSync(new URL('../parse/grammar.ohm', import.meta.url), 'utf8')
+  const wordRules = grammar.match(/^ {2}\w+Word\b.*=.*$/gm)?.join() ?? ''
+  // `call` and `keep` are recognized outside of the parser.
+  const words = [...wordsIn(wordRules, /"(\w+)"/g), 'call', 'keep'].sort()
+  expect(wordsIn(source, /\(([a-z|]+)\)/g)).toEqual(words)
+})
+
+test('the TextMate grammar includes exactly the rules that it defines', () => {
+  expect(wordsIn(source, /"include": "#(\w+)"/g)).toEqual(Object.keys(JSON.parse(source).repository).sort())
+})
+
+test('the manifest of the extension agrees with its files', () => {
+  expect(JSON.parse(source).scopeName).toBe(contributes.grammars[0].scopeName)
+  expect(JSON.parse(read(contributes.languages[0].configuration)).comments.lineComment).toBe('//')
+})
