@@ -244,9 +244,22 @@ describe('the secondary index', () => {
     expect(people.map(({ name }) => name).sort()).toEqual(['P0', 'P1', 'P2', 'P3', 'P4', 'P5'])
     expect(found).toEqual(cities.map((city) => people.filter((each) => each.city === city)))
   })
+
+  it('keeps cities apart whose names contain the separator', async () => {
+    const person = { name: 'Eva', city: 'Biel/Bienne' }
+    await valueFrom('put-person', { id: 'eva', person })
+    expect(await valueFrom('people-in-city', { city: 'Biel' })).toEqual([])
+    expect(await valueFrom('people-in-city', { city: person.city })).toEqual([person])
+  })
 })
 
 describe('the bank', () => {
+  it('rejects a transfer to null', async () => {
+    await put('account/eva', 5)
+    await expect(run('transfer', { from: 'eva', to: null, amount: 1 })).rejects.toMatchObject({ code: 'invalid_key' })
+    expect(await stored('account/eva')).toBe(5)
+  })
+
   it('keeps its total, and lets no account go below 0', async () => {
     const accounts = ['ann', 'ben', 'cem', 'dov']
     for (const account of accounts) await put(`account/${account}`, 50)
