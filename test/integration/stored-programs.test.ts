@@ -1,4 +1,11 @@
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { credentialsOf } from '../../client/access.ts'
+import { compare } from '../../client/cli/copy/copy.ts'
+import { openCluster, openDirectory } from '../../client/cli/copy/place.ts'
+import { openLocal } from '../../client/local.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 
@@ -30,7 +37,8 @@ afterAll(() => node?.stop())
 
 function client(token: string, line: string, input = '') {
   vi.stubEnv('DECREE_TOKEN', token)
-  return runClient([...line.split(' '), '--server-ip', node.address], input).finally(() => vi.unstubAllEnvs())
+  vi.stubEnv('DECREE_SERVER_IP', node.address)
+  return runClient(line.split(' '), input).finally(() => vi.unstubAllEnvs())
 }
 
 async function http(token: string, request: string, payload?: object, key?: string) {
@@ -66,6 +74,23 @@ describe('the command line', () => {
       expect(JSON.parse((await client(caller, `${line} --json`, SHOP)).stdout).code).toBe('not_allowed')
     },
   )
+
+  it('copies modules and tokens, and notices a token that is added during the copy', async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'decree-copy-'))
+    onTestFinished(() => rmSync(directory, { recursive: true }))
+    const copied = JSON.parse((await client(admin, `copy ${node.address} ${directory} --json`)).stdout)
+    expect(copied).toMatchObject({ status: 'done' })
+
+    await client(admin, 'token add late')
+    const source = openCluster({ servers: [node.address], credentials: credentialsOf({ token: admin }) })
+    const target = await openDirectory(directory)
+    const comparison = compare(source, target, copied, () => {})
+    expect(await comparison.finally(source.close).finally(target.close)).toEqual({ changed: 1, wrong: null })
+
+    await using db = await openLocal({ directory })
+    expect((await db.modules.get('shop'))?.source).toBe(SHOP)
+    expect((await db.call('shop.ping')).status).toBe('committed')
+  })
 
   it('lists grants', async () => {
     expect((await client(admin, 'token list')).stdout).toMatch(/till +- +- +shop\.\* +no/)

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { BackupEntry, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
+import { MODULE_KEYS } from '../../../proto/wire/entries-format.ts'
 import { pairs, single } from '../../admin/backup/entries.ts'
 import { formatEntry } from '../../admin/backup/format.ts'
 import {
@@ -129,7 +130,7 @@ export async function compare(
   for await (const [a, b] of pairs(entriesOf(source), entriesOf(target))) {
     compared += 1
     if (compared % PROGRESS_ENTRIES === 0) onProgress({ entries: compared, all: copied.entries })
-    if (a !== undefined && b !== undefined && formatEntry(alike(a, b, from)) === formatEntry(b)) continue
+    if (isCopied(a, b, from, copied.revision)) continue
     const nowMs = Date.now()
     const hasExpired = [a, b].some((entry) => entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs)
     // With its owner, which has expired in one of the places.
@@ -140,6 +141,20 @@ export async function compare(
     else wrong ??= a?.key ?? b?.key ?? ''
   }
   return { changed, wrong }
+}
+
+/** The hidden entries that belong to the access tokens. */
+const TOKEN_KEYS: ReadonlySet<string> = new Set(['\0access', `${MODULE_KEYS} grants`])
+
+function isCopied(
+  entry: BackupEntry | undefined,
+  copy: BackupEntry | undefined,
+  from: DataSource,
+  revision: number,
+): boolean {
+  // The target writes the tokens with a new revision, or keeps its own. Only a later change in the source matters.
+  if (TOKEN_KEYS.has((entry ?? copy)?.key ?? '')) return (entry?.revision ?? 0) <= revision
+  return entry !== undefined && copy !== undefined && formatEntry(alike(entry, copy, from)) === formatEntry(copy)
 }
 
 /** The entry of the source, without differences from its copy that mean nothing. */
