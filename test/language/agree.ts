@@ -47,12 +47,17 @@ export type Ending = 'committed' | 'wrote' | 'aborted' | 'skipped' | LanguageErr
 
 /**
  * Throws, with everything needed to see why, if the two interpreters disagree. The real one compiles the tree, unless it
- * is given the text.
+ * is given the text. `reached` collects the forms that were executed.
  */
-export function agree(given: Case & LaidOut, text: string | null = null, program = () => compileTree(given)): Ending {
+export function agree(
+  given: Case & LaidOut,
+  text: string | null = null,
+  program = () => compileTree(given),
+  reached?: Set<string>,
+): Ending {
   const real = runReally(program, given, text)
   if (real.type === 'error' && real.limit === 'costMax') return 'skipped'
-  const naive = runNaively(given)
+  const naive = runNaively(given, reached)
   if (naive.type === 'result' && real.type === 'result') {
     if (!isDeepStrictEqual(flat(real.result), flat(naive.result))) throw disagreement(given, real, naive)
     const { status, writes } = real.result

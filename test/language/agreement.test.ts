@@ -4,22 +4,46 @@ import { rounds } from '../support/rounds.ts'
 import { agree, type Ending } from './agree.ts'
 import { caseOf, examples } from './examples.ts'
 import { naiveBuiltins } from './naive-builtins.ts'
+import { randomModules } from './random-module.ts'
 import { randomOperations } from './random-operation.ts'
 import { type RandomCase, randomCases } from './random-tree.ts'
 
 const PROGRAMS = rounds(100_000, 6_000)
 const OPERATIONS = rounds(40_000, 10_000)
+const MODULES = rounds(50_000, 4_000)
+
+/** What random programs must execute, by the names that the naive interpreter records. */
+const FORMS = [
+  ...[
+    'comprehension',
+    'filtered element',
+    'shadowed variable',
+    'conditional',
+    'template',
+    'in',
+    'null compared with ""',
+  ],
+  ...['optional member of null', 'optional member of map', 'optional index of null', 'optional index of map'],
+  ...['break', 'continue', 'return without value', 'call as key', 'template as key'],
+]
+const TYPES = ['string', 'int', 'float', 'bool', 'bytes', 'any', 'list', 'map', 'record', 'optional']
+const MODULE_FORMS = [
+  ...['callStatement', 'committed call', 'aborted call', 'shadowed function', 'omitted argument'],
+  ...['put null', 'null + string', 'null + bytes', 'null bound'],
+  ...TYPES.flatMap((type) => [`${type} argument`, `${type} result`]),
+]
 
 /** How the cases ended: a test in which all failed early would prove little. */
 function endings(cases: fc.Arbitrary<RandomCase>, count: number, seen?: (given: RandomCase) => void) {
   const counts = new Map<Ending, number>()
+  const reached = new Set<string>()
   const limit = Error.stackTraceLimit
   // Half of the programs end in an error; nobody looks where it was thrown.
   Error.stackTraceLimit = 0
   try {
     fc.assert(
       fc.property(cases, (given) => {
-        const ending = agree(given)
+        const ending = agree(given, null, undefined, reached)
         counts.set(ending, (counts.get(ending) ?? 0) + 1)
         if (ending === 'committed') seen?.(given)
       }),
@@ -28,7 +52,7 @@ function endings(cases: fc.Arbitrary<RandomCase>, count: number, seen?: (given: 
   } finally {
     Error.stackTraceLimit = limit
   }
-  return (ending: Ending) => (counts.get(ending) ?? 0) / count
+  return { reached, share: (ending: Ending) => (counts.get(ending) ?? 0) / count }
 }
 
 describe('the interpreter and a naive one agree', () => {
@@ -40,7 +64,8 @@ describe('the interpreter and a naive one agree', () => {
   )
 
   test('on random programs', { timeout: 300_000 }, () => {
-    const share = endings(randomCases(false), PROGRAMS)
+    const { share, reached } = endings(randomCases(false), PROGRAMS)
+    expect(FORMS.filter((form) => !reached.has(form))).toEqual([])
     expect(share('committed')).toBeGreaterThan(0.2)
     expect(share('wrote')).toBeGreaterThan(0.1)
     expect(share('aborted')).toBeGreaterThan(0.02)
@@ -53,13 +78,24 @@ describe('the interpreter and a naive one agree', () => {
     expect(share('skipped')).toBeLessThan(0.001)
   })
 
+  test('on random modules', { timeout: 300_000 }, () => {
+    const { share, reached } = endings(randomModules(false), MODULES)
+    expect([...FORMS, ...MODULE_FORMS].filter((form) => !reached.has(form))).toEqual([])
+    expect(share('committed')).toBeGreaterThan(0.2)
+    expect(share('wrote')).toBeGreaterThan(0.05)
+    for (const ending of ['aborted', 'type_error', 'syntax_error', 'missing_parameter', 'unknown_parameter'] as const) {
+      expect(share(ending)).toBeGreaterThan(0.003)
+    }
+    expect(share('skipped')).toBeLessThan(0.001)
+  })
+
   test('on single operations, of every kind', { timeout: 120_000 }, () => {
     const succeeded = new Set<string>()
-    const share = endings(randomOperations, OPERATIONS, ({ tokens }) => {
+    const { share } = endings(randomOperations, OPERATIONS, ({ tokens }) => {
       for (const token of tokens) succeeded.add(token)
     })
     expect(share('committed')).toBeGreaterThan(0.4)
-    const signs = ['==', '!=', '<', '<=', '>', '>=', '+', '-', '*', '/', '%', '??', '&&', '||', '[']
+    const signs = ['==', '!=', '<', '<=', '>', '>=', '+', '-', '*', '/', '%', '??', '&&', '||', '[', 'in']
     for (const name of [...naiveBuiltins.keys(), ...signs]) expect(succeeded).toContain(name)
   })
 })

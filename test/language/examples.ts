@@ -41,6 +41,33 @@ export const examples: readonly Example[] = [
   },
   { name: 'an aborted program tells what it read', text: 'put "s" "new"; x = get "s"; abort x;' },
   { name: 'a get that is never reached is read', text: 'return 1; get "s";' },
+  {
+    name: 'a comprehension keeps the value of a list that changes later',
+    text: 'l = []; l += [1]; a = [l for e in l]; l += [2]; b = [l for l in [l]]; l[0] = 3; return [a, b, l];',
+  },
+  {
+    name: 'a conditional keeps the value of a list that changes later',
+    text: 'l = []; l += [1]; a = true ? l : []; l += [2]; b = false ? [] : l; l += [3]; return [a, b, l];',
+  },
+  {
+    name: 'a caller and a callee change their own copies',
+    text: `module m;
+      export program p() { l = []; l += [1]; a = grow(l); l += [3]; b = same(l); l = append(l, same(l)); a[0] = 4; return [a, b, l]; }
+      program grow(l: [int]) { l += [2]; return l; }
+      program same(l: any) { return l; }`,
+  },
+  {
+    name: 'converting an argument does not change the variable',
+    text: 'module m; export program p() { m.a = [1]; return [f(m), m]; } program f(m: {a: [float]}) { return m; }',
+  },
+  {
+    name: 'a program shadows a function that changes its argument in place',
+    text: 'module m; export program p() { l = [1]; l = append(l, 2); return l; } program append(l: any, e: int) { return e; }',
+  },
+  {
+    name: 'null that was added to a string is tracked through comprehensions and templates',
+    text: 'l = [$"{e}" for e in ["s" + null]]; delete scan (l[0]);',
+  },
 ]
 
 const state: State = {

@@ -26,6 +26,14 @@ function nested(before: string, open: string, middle: string, close: string, aft
   return { levels, nest: (depth) => before + open.repeat(depth) + middle + close.repeat(depth) + after }
 }
 
+/** A module of `length` programs, in which each calls the next. `body` returns the statements around a call. */
+export function callChain(length: number, body: (call: string) => string): string {
+  const programs = Array.from({ length }, (_, index) => {
+    return `program p${index}() { ${index === length - 1 ? 'return 1;' : body(`p${index + 1}()`)} }`
+  })
+  return `module m; export ${programs.join('\n')}`
+}
+
 /** Every way to nest. */
 export const nests: readonly (readonly [string, Nest])[] = [
   ['parentheses', nested('x = ', '(', '"a"', ')', ';')],
@@ -44,6 +52,16 @@ export const nests: readonly (readonly [string, Nest])[] = [
   ['computed keys of scans', nested('x = ', 'scan (', '"a"', ')', ';', 2)],
   ['times to live', nested('put "a" 1 ttl ', '-(', '1', ')', ';', 2)],
   ['keys of times', nested('x = ', 'expires (', '"a"', ')', ';')],
+  ['templates', nested('x = ', '$"a{', '1', '}b"', ';')],
+  ['templates as keys', nested('x = ', "exists $'{", '1', "}'", ';')],
+  ['calls as keys', nested('x = ', 'revision key(', '1', ')', ';')],
+  ['items of comprehensions', nested('l = [1]; x = ', '[', 'a', ' for a in l]', ';')],
+  ['sources of comprehensions', nested('l = [1]; x = ', '[a for a in ', 'l', ']', ';')],
+  ['filters of comprehensions', nested('l = [1]; x = ', '[a for a in l if a in ', 'l', ']', ';')],
+  ['conditionals', nested('x = ', 'true ? (', '1', ') : 2', ';')],
+  ['optional indexes', nested('x = [0]; y = ', 'x?.[', '0', ']', ';')],
+  ['list types', nested('module m; export program p(): ', '[', 'int', ']?', ' {}')],
+  ['record types', nested('module m; export program p(): ', '{a: ', 'int', '}?', ' {}')],
   ['blocks', nested('', 'if!true{', '', '}', '', 1)],
   ['else blocks', nested('', 'if true{}else{', '', '}', '')],
   ['loops', nested('', 'for a in []{', '', '}', '')],
@@ -60,6 +78,20 @@ export const sized: readonly (readonly [string, string])[] = [
   ['many names', Array.from({ length: 2_000 }, (_, index) => `a${index}=1;`).join('')],
   ['many parameters', `x=[${Array.from({ length: 3_990 }, (_, index) => `$a${index}`).join()}];`],
   ['else ifs', dense('a = false; if a { }', ' else if a { }', '')],
+  ['conditionals', dense('a = false; b = ', 'a ? 1 : ', '2;')],
+  ['optional steps', dense('a = null; b = a', '?.a', ';')],
+  ['comprehensions', dense('l = [1];', 'l = [a for a in l];', '')],
+  ['one template', `a = 1; b = $"${'{a}'.repeat(3_990)}";`],
+  ['braces in a template', filled('a = $"', '{{}}', '{1}";')],
+  [
+    'many programs',
+    `module m; export ${Array.from({ length: 1_300 }, (_, index) => `program p${index}() {}`).join('')}`,
+  ],
+  [
+    'many arguments',
+    `module m; export program p(${Array.from({ length: 1_590 }, (_, index) => `a${index}: int?`).join()}) {}`,
+  ],
+  ['calls that multiply', callChain(limits.callDepthMax, (call) => `${call};`.repeat(100))],
   ['one string', filled('put "a" "', 'x', '";')],
   ['one escaped string', filled('put "a" "', '\\u0041', '";')],
   ['one comment', filled('/*', ' "', '*/')],

@@ -26,6 +26,9 @@ const parsedAtOnce: readonly (readonly [string, string])[] = [
   ['computed keys that are not closed', `a=${'{('.repeat(32)}1`],
   ['scans that break off', `a=${'scan "a" after '.repeat(32)}`],
   ['conditions that are not closed', 'if a==1 {'.repeat(16)],
+  ['comprehensions that are not closed', `a=${'[a for a in '.repeat(19)}`],
+  ['templates that break off', `a=${'$"{'.repeat(47)}+${'}"'.repeat(47)}`],
+  ['calls as keys that are not closed', `put ${'f(get '.repeat(31)}`],
   ['calls that are not closed', `a=${'f('.repeat(47)}`],
 ]
 

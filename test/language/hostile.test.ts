@@ -5,8 +5,9 @@ import { errorOf } from '../../lang/testing/errors.ts'
 import { Memory } from '../../lang/testing/memory.ts'
 import { rounds } from '../support/rounds.ts'
 import { type Choices, chosen } from './choices.ts'
-import { filled, nests } from './extremes.ts'
+import { callChain, filled, nests } from './extremes.ts'
 import { changes, mutated } from './mutate.ts'
+import { randomModule } from './random-module.ts'
 import { randomCase } from './random-tree.ts'
 
 /** An error that needs more than a screen is no help. */
@@ -16,7 +17,9 @@ const MESSAGE_UNITS_MAX = 600
 function runs(text: string, stack = 0): boolean {
   if (stack > 0) return runs(text, stack - 1)
   try {
-    new Memory().run(text)
+    const program = compile(text)
+    program.knownKeys(new Map())
+    program.run(new Memory(), new Map())
   } catch (error) {
     if (!(error instanceof LanguageError)) throw error
     expect(error.message.length).toBeLessThanOrEqual(MESSAGE_UNITS_MAX)
@@ -28,7 +31,7 @@ describe('a text too deeply nested', () => {
   test.each(nests)('is refused, and one at the bound is not: %s', (_name, { nest, levels }) => {
     const most = Math.floor(limits.nestingMax / levels)
     compile(nest(most))
-    for (const depth of [most + 1, 200, 4_000]) {
+    for (const depth of [most + 1, 200, 2_000]) {
       const error = errorOf(() => compile(nest(depth)))
       expect(error).toMatchObject({ code: 'limit_exceeded', limit: { name: 'nestingMax' } })
     }
@@ -47,6 +50,13 @@ describe('a text too deeply nested', () => {
     ['scans behind scans in parentheses', 'scan (scan a after ', 'a', ')'],
     ['scans, signs and brackets', '-scan a limit -a[', '0', ']'],
     ['maps in maps by computed keys', '{("a"): {"b": ', '0', '}}'],
+    ['templates and maps', '$"{ {a: ', '1', '}.a}"'],
+    ['templates that are closed by other brackets', '$"{)]', '1', '}"'],
+    ['negations in the later values of templates', '!$"{1}{!', 'true', '}"'],
+    ['scans after templates', 'scan $"{1}" after ', 'a', ''],
+    ['scans after calls', 'scan key(1) after ', 'a', ''],
+    ['scans after optional steps', 'scan a from a?.in to ', 'a', ''],
+    ['conditionals in the middle', 'a ? ', '1', ' : 2'],
     ['words that are members', 'a.scan.get[a.if.for(', '', ')]'],
   ])('is answered at every depth: %s', (_name, open, middle, close) => {
     for (const prefix of ['', 'x = ']) {
@@ -61,6 +71,32 @@ describe('a text too deeply nested', () => {
     for (const [, { nest, levels }] of nests) {
       expect(runs(nest(Math.floor(limits.nestingMax / levels)), 1_000)).toBe(true)
     }
+  })
+})
+
+describe('a chain of calls', () => {
+  test.each([
+    ['comprehensions', '[', ' for a in l][0]'],
+    ['operators', '[', '] && l || l ? l : l'],
+  ])('does not overflow the stack if every call is nested in %s', (_name, open, close) => {
+    // This is about as deep as the limit on tokens allows.
+    const body = (call: string) => `l = [1]; return ${open.repeat(50)}${call}${close.repeat(50)}`
+    expect(runs(callChain(limits.callDepthMax, body), 1_000)).toBe(true)
+  })
+
+  test('can be as long as the limit', () => {
+    expect(new Memory().run(callChain(limits.callDepthMax, (call) => `return 1 + ${call}`)).value).toBe(
+      BigInt(limits.callDepthMax),
+    )
+  })
+
+  test.each([limits.callDepthMax + 1, 750])('is rejected if it has %i programs', (length) => {
+    expect(errorOf(() => compile(callChain(length, (call) => call))).limit?.name).toBe('callDepthMax')
+  })
+
+  test('stops at the cost limit if the calls multiply', () => {
+    const text = callChain(limits.callDepthMax, (call) => `${call};`.repeat(10))
+    expect(errorOf(() => new Memory().run(text)).limit?.name).toBe('costMax')
   })
 })
 
@@ -99,6 +135,14 @@ describe('a text of the largest size', () => {
     ['an unclosed string', filled('get "', '😀', '')],
     ['an unclosed comment', filled('/*', '*', '')],
     ['one line before an error', filled('', ' ', ';;')],
+    ['an unclosed template', filled('get $"{1}', '😀', '')],
+    ['an optional member', filled('x = 1?.', 'x', ';')],
+    ['a call as a statement', filled('', 'x', '();')],
+    ['the name of a module', filled('module ', 'x', '; export program p() { return 1 / 0; }')],
+    ['the name of a program', filled('module m; export program ', 'x', '() { return 1 / 0; }')],
+    ['the name of an argument', filled('module m; export program p(', 'x', ': int) {}')],
+    ['the name of a field', filled('module m; export program p(): {', 'x', ': int} { return {}; }')],
+    ['a type', filled('module m; export program p(a: ', 'x', ') {}')],
     ['signs', filled('', '?', '')],
   ])('is refused in few words, be it one long token: %s', (_name, text) => {
     expect(runs(text)).toBe(true)
@@ -135,6 +179,7 @@ describe('nonsense', () => {
       ...['true', 'null', 'delete', 'x', '__proto__', 'len', '$p', '$', '"a"', '"', '"\\ud800"', '"\\u0000"', '\\'],
       ...['=', '==', '!', '!=', '<', '<=', '&&', '||', '??', '?', '+', '-', '*', '/', '%', '.', ',', ':', ';', ';'],
       ...['(', ')', '{', '}', '[', ']', '//', '/*', '*/', '\n', '1', '0', '1.5', '1e999', '9223372036854775808', '01'],
+      ...['?.', "'", '$"', '$"{', '}{', '}"', '{{', '}}', 'continue', 'key', 'module m;', 'export', 'program', 'int'],
     )
     const soup = fc.array(token, { maxLength: 30 })
     fc.assert(
@@ -145,7 +190,7 @@ describe('nonsense', () => {
 
   test('is answered, be it a program with a piece missing, doubled or changed', { timeout: 120_000 }, () => {
     const changed = chosen((choices) => {
-      const { tokens } = randomCase(choices, true, 20)
+      const { tokens } = choices.chance(30) ? randomModule(choices, true, 6) : randomCase(choices, true, 20)
       const once = mutated(choices, tokens, choices.pick(changes))
       return choices.chance(50) ? once : mutated(choices, once.split(' '), choices.pick(changes))
     })

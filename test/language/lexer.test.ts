@@ -1,4 +1,5 @@
 import fc from 'fast-check'
+import * as ohm from 'ohm-js'
 import { expect, test } from 'vitest'
 import { TextFault } from '../../lang/errors.ts'
 import { grammar } from '../../lang/parse/grammar.ts'
@@ -17,7 +18,7 @@ const RULES: Readonly<Record<TokenKind, readonly string[]>> = {
   float: ['float'],
   sign: [
     ...['assignSign', 'coalesceSign', 'orSign', 'andSign', 'comparisonSign', 'sumSign', 'productSign', 'notSign'],
-    'minusSign',
+    ...['minusSign', 'questionSign', 'optionalSign'],
   ],
 }
 
@@ -25,10 +26,20 @@ const RULES: Readonly<Record<TokenKind, readonly string[]>> = {
 const PUNCTUATION: ReadonlySet<string> = new Set(['(', ')', '[', ']', '{', '}', ',', ';', ':', '.'])
 
 /** Signs that are no part of the language: the parser refuses them wherever they are. */
-const STRAY: ReadonlySet<string> = new Set(['&', '|', '?', '$'])
+const STRAY: ReadonlySet<string> = new Set(['&', '|', '$'])
+
+/** Start rules for the texts of a template. Those after the first are tokens only inside a template. */
+const templateGrammar = ohm.grammar(
+  String.raw`Texts <: Decree {
+    head = templateHead<"\""> | templateHead<"'">
+    rest = templateMiddle<"\""> end | templateMiddle<"'"> end | templateTail<"\""> end | templateTail<"'"> end
+  }`,
+  { Decree: grammar },
+)
 
 function isOf(token: string, kind: TokenKind): boolean {
   if (kind === 'sign' && (PUNCTUATION.has(token) || STRAY.has(token))) return true
+  if (kind === 'string' && token.endsWith('{')) return templateGrammar.match(token, 'head').succeeded()
   return RULES[kind].some((rule) => grammar.match(token, rule).succeeded())
 }
 
@@ -46,7 +57,7 @@ function scanned(text: string): TokenKind | undefined {
 
 /** What the grammar allows and the scanner refuses: values that there are not. */
 function isBeyond(text: string): boolean {
-  if (text.startsWith('"')) return isHalfOfPair(text)
+  if (/^\$?["']/.test(text)) return isHalfOfPair(text)
   // In these tests, no time is beyond the range.
   if (/^\d+[a-z]+$/.test(text)) return false
   if (/^\d+$/.test(text)) return BigInt(text) > 2n ** 63n
@@ -55,12 +66,10 @@ function isBeyond(text: string): boolean {
 
 /** Whether an escape in a string stands for one half of a surrogate pair alone. */
 function isHalfOfPair(text: string): boolean {
-  try {
-    // Raw line breaks are the language's own.
-    return !isWellFormed(JSON.parse(text.replace(/\s/g, ' ')))
-  } catch {
-    return false
-  }
+  const unescaped = text.replace(/\\(?:u([0-9a-fA-F]{4})|.)/gs, (_, code = '20') =>
+    String.fromCharCode(Number.parseInt(code, 16)),
+  )
+  return !isWellFormed(unescaped)
 }
 
 const LITERAL_KINDS = ['word', 'parameter', 'string', 'int', 'float'] as const
@@ -80,6 +89,7 @@ const ALPHABETS: readonly string[] = [
   'aZ_09$',
   '"\\u00e9dDx/n',
   '"\\aé😀\n\t',
+  '"\'\\{{}}a',
   '$a_1 ',
   '$ab',
   '922337036854758.',
@@ -88,7 +98,8 @@ const ALPHABETS: readonly string[] = [
 const nearTokens = chosen((choices: Choices) => {
   const alphabet = [...choices.pick(ALPHABETS)]
   const inner = choices.list(12, () => choices.pick(alphabet)).join('')
-  return alphabet.includes('"') && choices.chance(80) ? `"${inner}"` : inner
+  const open = choices.pick(['"', "'", '$"', "$'"])
+  return alphabet.includes('"') && choices.chance(80) ? open + inner + open.at(-1) : inner
 }).filter((text) => text !== '')
 
 test('what is nearly a token is one for the scanner where it is one for the grammar', { timeout: 120_000 }, () => {
@@ -145,6 +156,22 @@ test.each([
     "'a'",
     '"a"b',
   ],
+  ...[
+    `'"'`,
+    `'\\''`,
+    `"\\'"`,
+    `'a"`,
+    '$""',
+    "$''",
+    '$ ""',
+    '$"{{}}"',
+    '$"}"',
+    '$"{"',
+    '$"{',
+    '$"\\u007b"',
+    '$"\\{"',
+    '"{"',
+  ],
 ])('they agree on %j', (text) => {
   expectOneReading(text)
 })
@@ -152,7 +179,9 @@ test.each([
 test('every token of a program is one of its kind for the grammar', { timeout: 120_000 }, () => {
   const known = new Map<string, boolean>()
   const isKnown = (token: string, kind: TokenKind): boolean => {
-    const found = known.get(kind + token) ?? isOf(token, kind)
+    const found =
+      known.get(kind + token) ??
+      (isOf(token, kind) || (kind === 'string' && templateGrammar.match(token, 'rest').succeeded()))
     known.set(kind + token, found)
     return found
   }

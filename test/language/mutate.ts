@@ -1,6 +1,6 @@
 import type { Choices } from './choices.ts'
 import { randomFloat, randomInt, randomString } from './random-value.ts'
-import { spellFloat, spellString } from './spelling.ts'
+import { spellFloat, spellString, spellTemplateText } from './spelling.ts'
 
 /** What differs between two programs of nearly one text. */
 export type Change =
@@ -24,6 +24,7 @@ export const changes: readonly Change[] = [
 /** Tokens that mean something else beside others. */
 const SIGNS: readonly string[] = [
   '- ! = == != < <= + * / % && & || | ?? ? . , ; : $ ( ) [ ] { }',
+  '?. $" $\' $"{ }{ }" }\' {{ }} for continue return module export program int',
   'get put scan after limit ttl expires in if else true null a e5',
   '" \\ // /* */ 1 0 .5 1. 01 1e 1e5 9223372036854775808 1e999 \' ` \u0001',
 ].flatMap((line) => line.split(' '))
@@ -66,7 +67,7 @@ export function mutated(choices: Choices, tokens: readonly string[], change: Cha
   }
 }
 
-const isLiteral = (token: string) => /^["\d]/.test(token)
+const isLiteral = (token: string) => /^(\$?["']|\d|\}.)/s.test(token)
 const anywhere = () => true
 
 const PLACES: Readonly<Record<Change, (token: string) => boolean>> = {
@@ -84,10 +85,12 @@ const PLACES: Readonly<Record<Change, (token: string) => boolean>> = {
 }
 
 function anotherValue(choices: Choices, token: string): string {
-  if (token.startsWith('"')) return spellString(randomString(choices), choices)
+  const [, open, close] = /^(\$"|\}).*(["{])$/s.exec(token) ?? []
+  if (open !== undefined) return open + spellTemplateText(randomString(choices), '"', choices) + close
+  if (!/^\d/.test(token)) return spellString(randomString(choices), choices)
   return /[.eE]/.test(token) ? spellFloat(randomFloat(choices), choices) : `${randomInt(choices)}`
 }
 
 function anyLiteral(choices: Choices): string {
-  return anotherValue(choices, choices.pick(['"', '1', '.']))
+  return anotherValue(choices, choices.pick(['"', '1', '1.0']))
 }

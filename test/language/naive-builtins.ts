@@ -1,6 +1,9 @@
+import { createHash } from 'node:crypto'
 import type { Value } from '../../lang/value.ts'
+import { roundDecimal } from './naive-decimal.ts'
 import { NaiveFault } from './naive-fault.ts'
 import { floatText, fromJson, toJson } from './naive-json.ts'
+import { joinKey } from './naive-key.ts'
 import {
   areEqual,
   codePoints,
@@ -17,6 +20,8 @@ import {
 } from './naive-values.ts'
 
 export interface World {
+  /** Whether the rules of modules apply. */
+  readonly isStrict: boolean
   readonly nowMs: number
   readonly uuid: () => string
   readonly entry: (key: string) => Value
@@ -67,7 +72,7 @@ function wrong(at: number): NaiveFault {
   return new NaiveFault('type_error', at)
 }
 
-function textOf(value: Value, at: number): string {
+export function textOf(value: Value, at: number): string {
   switch (kindOf(value)) {
     case 'string':
       return value as string
@@ -122,6 +127,29 @@ function halfAway(value: number): number {
   const below = Math.floor(size)
   const rounded = size - below >= 0.5 ? below + 1 : below
   return value < 0 ? -rounded : rounded
+}
+
+function round([x, digits]: readonly Value[], at: number): Value {
+  const value = number(x, at)
+  if (digits === undefined) return typeof value === 'bigint' ? value : whole(halfAway(value), at)
+  const places = position(digits, at)
+  if (places < 0 || places > 15) throw bad(at)
+  return typeof value === 'bigint' ? value : float(roundDecimal(value, places), at)
+}
+
+export function contains(x: Value, y: Value, at: number, { isStrict }: World): boolean {
+  if (typeof x === 'string') return x.includes(string(y, at))
+  if (x instanceof Map) return x.has(string(y, at))
+  return list(x, at).some((item) => areEqual(item, y, isStrict))
+}
+
+function unique(items: List): List {
+  return items.filter((item, index) => !items.slice(0, index).some((earlier) => areEqual(earlier, item, true)))
+}
+
+function sha256(x: Value, at: number): string {
+  const data = x instanceof Uint8Array ? x : string(x, at)
+  return createHash('sha256').update(data).digest('hex')
 }
 
 function extreme(sign: 1 | -1): NaiveBuiltin {
@@ -283,8 +311,8 @@ function one(call: (x: Value, at: number) => Value): NaiveBuiltin {
   return { least: 1, most: 1, call: ([x], at) => call(x as Value, at) }
 }
 
-function two(call: (x: Value, y: Value, at: number) => Value): NaiveBuiltin {
-  return { least: 2, most: 2, call: ([x, y], at) => call(x as Value, y as Value, at) }
+function two(call: (x: Value, y: Value, at: number, world: World) => Value): NaiveBuiltin {
+  return { least: 2, most: 2, call: ([x, y], at, world) => call(x as Value, y as Value, at, world) }
 }
 
 /** As language.md lists them. */
@@ -304,7 +332,7 @@ export const naiveBuiltins: ReadonlyMap<string, NaiveBuiltin> = new Map<string, 
   ['bytes', one((x, at) => Uint8Array.from(Buffer.from(string(x, at), 'utf8')))],
   ['floor', rounding(Math.floor)],
   ['ceil', rounding(Math.ceil)],
-  ['round', rounding(halfAway)],
+  ['round', { least: 1, most: 2, call: round }],
   [
     'abs',
     one((x, at) => {
@@ -332,14 +360,7 @@ export const naiveBuiltins: ReadonlyMap<string, NaiveBuiltin> = new Map<string, 
       return texts.join(string(sep, at))
     }),
   ],
-  [
-    'contains',
-    two((x, y, at) => {
-      if (typeof x === 'string') return x.includes(string(y, at))
-      if (x instanceof Map) return x.has(string(y, at))
-      return list(x, at).some((item) => areEqual(item, y))
-    }),
-  ],
+  ['contains', two(contains)],
   ['starts', two((x, y, at) => string(x, at).startsWith(string(y, at)))],
   ['ends', two((x, y, at) => string(x, at).endsWith(string(y, at)))],
   [
@@ -387,7 +408,19 @@ export const naiveBuiltins: ReadonlyMap<string, NaiveBuiltin> = new Map<string, 
       return mapOf([...map(x, at)].filter(([each]) => each !== gone))
     }),
   ],
-  ['remove', two((x, y, at) => list(x, at).filter((item) => !areEqual(item, y)))],
+  ['remove', two((x, y, at, { isStrict }) => list(x, at).filter((item) => !areEqual(item, y, isStrict)))],
+  ['unique', one((x, at) => unique(list(x, at)))],
+  ['type', one(kindOf)],
+  ['sha256', one(sha256)],
+  ['key', { least: 1, most: Number.POSITIVE_INFINITY, call: joinKey }],
+  [
+    'keyPrefix',
+    {
+      least: 0,
+      most: Number.POSITIVE_INFINITY,
+      call: (parts, at) => (parts.length === 0 ? '' : joinKey([...parts, ''], at)),
+    },
+  ],
   ['merge', two((x, y, at) => mapOf([...map(x, at), ...map(y, at)]))],
   ['reverse', one((x, at) => [...list(x, at)].reverse())],
   ['range', { least: 1, most: 2, call: range }],

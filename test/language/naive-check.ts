@@ -1,4 +1,16 @@
-import type { Block, Expression, Get, MapNode, ProgramNode, Statement, Step } from '../../lang/ast.ts'
+import type {
+  Block,
+  Call,
+  Declaration,
+  Expression,
+  Field,
+  Get,
+  MapNode,
+  Statement,
+  Step,
+  Tree,
+  Type,
+} from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
 import { naiveBuiltins } from './naive-builtins.ts'
 import { NaiveFault } from './naive-fault.ts'
@@ -19,10 +31,10 @@ export interface NaiveFacts {
   isKeep(ttl: Expression): boolean
 }
 
-export function check(program: ProgramNode, literals: readonly Value[]): NaiveFacts {
+export function check(tree: Tree, literals: readonly Value[]): NaiveFacts {
   const checker = new Checker(literals)
-  checker.assignments(program.body)
-  checker.block(program.body)
+  if (tree.type === 'module') checker.module(tree.programs)
+  else checker.body(tree.body, [])
   return checker
 }
 
@@ -34,7 +46,13 @@ class Checker implements NaiveFacts {
   readonly parameterKeys = new Set<string>()
   readonly parameterPrefixes = new Set<string>()
   readonly #literals: readonly Value[]
-  readonly #assigned = new Set<string>()
+  readonly #keeps = new Set<Expression>()
+  /** Null for bare statements. */
+  #programs: readonly Declaration[] | null = null
+  /** The variables in scope. */
+  #assigned = new Set<string>()
+  /** The programs that the current program calls. */
+  #callees: string[] = []
   #loops = 0
 
   constructor(literals: readonly Value[]) {
@@ -42,7 +60,41 @@ class Checker implements NaiveFacts {
   }
 
   isKeep(ttl: Expression): boolean {
-    return ttl.type === 'variable' && ttl.name === 'keep' && !this.#assigned.has('keep')
+    return this.#keeps.has(ttl)
+  }
+
+  module(programs: readonly Declaration[]): void {
+    this.#programs = programs
+    this.#distinct(programs)
+    const calls = new Map<string, readonly string[]>()
+    for (const { name, parameters, result, body } of programs) {
+      this.#type({ kind: 'record', fields: parameters })
+      if (result !== null) this.#type(result)
+      this.body(body, parameters)
+      calls.set(name, this.#callees)
+    }
+    const recurses = (name: string, callers: readonly string[]): boolean =>
+      callers.includes(name) || (calls.get(name) ?? []).some((callee) => recurses(callee, [...callers, name]))
+    if (programs.some(({ name }) => recurses(name, []))) this.faults.push(new NaiveFault('syntax_error', null))
+  }
+
+  body(block: Block, parameters: readonly Field[]): void {
+    this.#assigned = new Set(parameters.map(({ name }) => name))
+    this.#callees = []
+    this.assignments(block)
+    this.block(block)
+  }
+
+  #distinct(named: readonly (Declaration | Field)[]): void {
+    const names = new Set(named.map(({ name }) => name))
+    if (names.size < named.length) this.faults.push(new NaiveFault('syntax_error', null))
+  }
+
+  #type(type: Type): void {
+    if ('of' in type) this.#type(type.of)
+    if (type.kind !== 'record') return
+    this.#distinct(type.fields)
+    for (const field of type.fields) this.#type(field.type)
   }
 
   assignments(block: Block): void {
@@ -67,22 +119,30 @@ class Checker implements NaiveFacts {
     switch (statement.type) {
       case 'getStatement':
         return this.#get(statement.get)
-      case 'put':
-        this.#key(statement.key)
-        this.#expression(statement.value)
-        if (statement.ttl !== null && !this.isKeep(statement.ttl)) this.#expression(statement.ttl)
-        return
+      case 'callStatement':
+        if (!this.#programs?.some(({ name }) => name === statement.call.name)) {
+          this.faults.push(new NaiveFault('syntax_error', statement.at))
+        }
+        return this.#call(statement.call)
+      case 'put': {
+        const { key, value, ttl } = statement
+        const isKeep = ttl?.type === 'variable' && ttl.name === 'keep' && !this.#assigned.has('keep')
+        if (isKeep) this.#keeps.add(ttl)
+        this.#key(key)
+        return this.#expressions([value, isKeep ? null : ttl])
+      }
       case 'delete':
         return statement.key.type === 'scan' ? this.#expression(statement.key) : this.#key(statement.key)
       case 'assignment':
         this.#steps(statement.steps)
         return this.#expression(statement.value)
       case 'break':
+      case 'continue':
         if (this.#loops === 0) this.faults.push(new NaiveFault('syntax_error', statement.at))
         return
       case 'return':
       case 'abort':
-        return this.#expression(statement.value)
+        return this.#expressions([statement.value])
       case 'for':
         this.#expression(statement.each)
         this.#loops += 1
@@ -105,12 +165,26 @@ class Checker implements NaiveFacts {
         return
       case 'list':
         return this.#expressions(node.items)
+      case 'template':
+        return this.#expressions(node.values)
+      case 'conditional':
+        for (const { condition, value } of node.choices) this.#expressions([condition, value])
+        return this.#expression(node.otherwise)
+      case 'comprehension': {
+        this.#expression(node.each)
+        const outer = this.#assigned
+        this.#assigned = new Set([...outer, ...node.names])
+        this.#expressions([node.item, node.condition])
+        this.#assigned = outer
+        return
+      }
       case 'map':
         return this.#map(node)
       case 'variable':
         if (!this.#assigned.has(node.name)) this.faults.push(new NaiveFault('unknown_name', node.at))
         return
       case 'parameter':
+        if (this.#programs !== null) this.faults.push(new NaiveFault('syntax_error', node.at))
         this.parameters.add(node.name)
         return
       case 'get':
@@ -121,15 +195,9 @@ class Checker implements NaiveFacts {
         return this.#get(node)
       case 'scan':
         this.#prefix(node.prefix)
-        return this.#expressions([node.from, node.to, node.after, node.limit].filter((each) => each !== null))
-      case 'call': {
-        const builtin = naiveBuiltins.get(node.name)
-        if (builtin === undefined) this.faults.push(new NaiveFault('unknown_name', node.at))
-        else if (node.args.length < builtin.least || node.args.length > builtin.most) {
-          this.faults.push(new NaiveFault('syntax_error', node.at))
-        }
-        return this.#expressions(node.args)
-      }
+        return this.#expressions([node.from, node.to, node.after, node.limit])
+      case 'call':
+        return this.#call(node)
       case 'unary':
         return this.#expression(node.operand)
       case 'logic':
@@ -147,12 +215,24 @@ class Checker implements NaiveFacts {
     }
   }
 
+  #call({ name, args, at }: Call): void {
+    const parameters = this.#programs?.find((program) => program.name === name)?.parameters
+    if (parameters !== undefined) this.#callees.push(name)
+    const count =
+      parameters === undefined
+        ? naiveBuiltins.get(name)
+        : { least: parameters.findLastIndex(({ type }) => type.kind !== 'optional') + 1, most: parameters.length }
+    if (count === undefined) this.faults.push(new NaiveFault('unknown_name', at))
+    else if (args.length < count.least || args.length > count.most) this.faults.push(new NaiveFault('syntax_error', at))
+    this.#expressions(args)
+  }
+
   #steps(steps: readonly Step[]): void {
     for (const step of steps) if (step.type === 'index') this.#expression(step.index)
   }
 
-  #expressions(nodes: readonly Expression[]): void {
-    for (const node of nodes) this.#expression(node)
+  #expressions(nodes: readonly (Expression | null)[]): void {
+    for (const node of nodes) if (node !== null) this.#expression(node)
   }
 
   #map(node: MapNode): void {

@@ -45,14 +45,15 @@ export function compare(a: Value, b: Value, at: number): number {
   throw new NaiveFault('type_error', at)
 }
 
-export function areEqual(a: Value, b: Value): boolean {
-  if (isAbsent(a) && isAbsent(b)) return true
+/** Null equals the empty string unless the comparison `isStrict`. */
+export function areEqual(a: Value, b: Value, isStrict: boolean): boolean {
+  if (!isStrict && isAbsent(a) && isAbsent(b)) return true
   if (isNumber(a) && isNumber(b)) return !(a < b) && !(a > b)
   const kind = kindOf(a)
   if (kind !== kindOf(b)) return false
   if (kind === 'bytes') return compareSequences(a as Uint8Array, b as Uint8Array) === 0
-  if (kind === 'list') return areListsEqual(a as List, b as List)
-  if (kind === 'map') return areMapsEqual(a as Mapping, b as Mapping)
+  if (kind === 'list') return areListsEqual(a as List, b as List, isStrict)
+  if (kind === 'map') return areMapsEqual(a as Mapping, b as Mapping, isStrict)
   return a === b
 }
 
@@ -61,12 +62,14 @@ function isAbsent(value: Value): boolean {
   return value === null || value === ''
 }
 
-function areListsEqual(a: List, b: List): boolean {
-  return a.length === b.length && a.every((item, index) => areEqual(item, b[index] as Value))
+function areListsEqual(a: List, b: List, isStrict: boolean): boolean {
+  return a.length === b.length && a.every((item, index) => areEqual(item, b[index] as Value, isStrict))
 }
 
-function areMapsEqual(a: Mapping, b: Mapping): boolean {
-  return a.size === b.size && [...a].every(([key, value]) => b.has(key) && areEqual(value, b.get(key) as Value))
+function areMapsEqual(a: Mapping, b: Mapping, isStrict: boolean): boolean {
+  return (
+    a.size === b.size && [...a].every(([key, value]) => b.has(key) && areEqual(value, b.get(key) as Value, isStrict))
+  )
 }
 
 /** A map in key order; of two entries with one key the later counts. */

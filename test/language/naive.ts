@@ -1,30 +1,37 @@
 import type {
   Assignment,
   Block,
+  Call,
+  Comprehension,
+  Declaration,
   Expression,
   For,
   Get,
   Logic,
   MapNode,
+  ModuleNode,
   Path,
-  ProgramNode,
   Put,
   Scan,
   Statement,
   Step,
+  Tree,
 } from '../../lang/ast.ts'
 import type { RunResult } from '../../lang/runtime/run.ts'
 import type { Value } from '../../lang/value.ts'
 import { add, arithmetic, negate } from './naive-arithmetic.ts'
-import { naiveBuiltins, type World } from './naive-builtins.ts'
+import { contains, naiveBuiltins, textOf, type World } from './naive-builtins.ts'
 import { check, type NaiveFacts } from './naive-check.ts'
 import { NaiveFault } from './naive-fault.ts'
 import { type End, NaiveStore, type State } from './naive-store.ts'
+import { asType } from './naive-types.ts'
 import { areEqual, compare, compareStrings, isKey, isPrefix, kindOf, mapOf } from './naive-values.ts'
 
 /** A program with its literals, and what it runs on. */
 export interface Case {
-  readonly program: ProgramNode
+  readonly program: Tree
+  /** The program of a module to run. Default: the first exported one. */
+  readonly entry?: string
   readonly literals: readonly Value[]
   readonly state: State
   readonly parameters: ReadonlyMap<string, Value>
@@ -39,15 +46,18 @@ export type Outcome =
 /**
  * The language once more, as plainly as possible: it walks the tree at every step, copies whole states and remembers
  * nothing. Written from the language's description alone, to be compared with the interpreter that is used. It knows
- * no costs and no sizes.
+ * no costs and no sizes. The forms and rules that it executes are added to `reached`.
  */
-export function runNaively(given: Case): Outcome {
+export function runNaively(given: Case, reached = new Set<string>()): Outcome {
   const facts = check(given.program, given.literals)
   if (facts.faults.length > 0) return { type: 'error', faults: facts.faults }
-  const faults = parameterFaults(facts, given.parameters)
+  const faults =
+    given.program.type === 'module'
+      ? argumentFaults(entryOf(given.program, given), given.parameters)
+      : parameterFaults(facts, given.parameters)
   if (faults.length > 0) return { type: 'error', faults }
   try {
-    return { type: 'result', result: new Run(given, facts).result() }
+    return { type: 'result', result: new Run(given, facts, reached).result() }
   } catch (error) {
     if (error instanceof NaiveFault) return { type: 'error', faults: [error] }
     throw error
@@ -70,17 +80,41 @@ function parameterFaults(facts: NaiveFacts, given: ReadonlyMap<string, Value>): 
   return faults
 }
 
+function entryOf({ programs }: ModuleNode, { entry }: Case): Declaration {
+  return programs.find(({ name, isExported }) => isExported && name === (entry ?? name)) as Declaration
+}
+
+function argumentFaults({ parameters }: Declaration, given: ReadonlyMap<string, Value>): readonly NaiveFault[] {
+  const unknown = [...given.keys()].filter((key) => parameters.every(({ name }) => name !== key))
+  const faults = unknown.map(() => new NaiveFault('unknown_parameter', null))
+  for (const { name, type } of parameters) {
+    try {
+      if (!given.has(name) && type.kind !== 'optional') throw new NaiveFault('missing_parameter', null)
+      asType(given.get(name) ?? null, type, null)
+    } catch (error) {
+      if (!(error instanceof NaiveFault)) throw error
+      faults.push(error)
+    }
+  }
+  return faults
+}
+
 /** Ends a loop. */
 class Break {}
 
-/** How a program ends early. */
+/** Ends an iteration. */
+class Continue {}
+
+/** How a program ends, and at which token. */
 class Ending {
   readonly status: RunResult['status']
   readonly value: Value
+  readonly at: number
 
-  constructor(status: RunResult['status'], value: Value) {
+  constructor(status: RunResult['status'], value: Value, at: number) {
     this.status = status
     this.value = value
+    this.at = at
   }
 }
 
@@ -95,18 +129,21 @@ class Run {
   /** Counts how often null was added to a string, or a variable that depends on such a sum was read. */
   #nullsAdded = 0
   /** These variables. */
-  readonly #withNull = new Map<string, boolean>()
-  readonly #variables = new Map<string, Value>()
+  #withNull = new Map<string, boolean>()
+  #variables = new Map<string, Value>()
   readonly #read: Set<string>
   readonly #facts: NaiveFacts
+  readonly #reached: Set<string>
 
-  constructor(given: Case, facts: NaiveFacts) {
+  constructor(given: Case, facts: NaiveFacts, reached: Set<string>) {
+    this.#reached = reached
     this.#case = given
     this.#facts = facts
     this.#store = new NaiveStore(given.state)
     this.#read = new Set(facts.literalReads)
     for (const name of facts.parameterReads) this.#read.add(given.parameters.get(name) as string)
     this.#world = {
+      isStrict: given.program.type === 'module',
       nowMs: given.nowMs,
       uuid: counter(),
       entry: (key) => this.#store.describe(key),
@@ -119,19 +156,66 @@ class Run {
     const reads = new Map<string, Value>()
     for (const key of [...this.#read].sort(compareStrings)) {
       const before = this.#store.before(key)
-      if (before !== null) reads.set(key, before)
+      if (before !== null && !this.#world.isStrict) reads.set(key, before)
     }
     return { status, value, reads, writes: status === 'aborted' ? new Map() : this.#store.writes() }
   }
 
   #ending(): Ending {
+    const { program, parameters } = this.#case
+    if (program.type === 'program') return this.#body(program.body, 0)
+    const entry = entryOf(program, this.#case)
+    const args = entry.parameters.map(({ name }) => parameters.get(name) ?? null)
+    return this.#invoke(entry, args, [])
+  }
+
+  #body(body: Block, end: number): Ending {
     try {
-      this.#block(this.#case.program.body)
-      return new Ending('committed', null)
+      this.#block(body)
+      return new Ending('committed', null, end)
     } catch (thrown) {
       if (thrown instanceof Ending) return thrown
       throw thrown
     }
+  }
+
+  /** `sources` are the expressions of the arguments. The arguments of a request have none. */
+  #invoke({ parameters, result, body, end }: Declaration, args: readonly Value[], sources: Call['args']): Ending {
+    const outer = this.#variables
+    this.#variables = new Map()
+    parameters.forEach(({ name, type }, index) => {
+      this.#variables.set(name, asType(args[index] ?? null, type, sources[index]?.at ?? null))
+      this.#reached.add(args[index] === undefined ? 'omitted argument' : `${type.kind} argument`)
+    })
+    const ending = this.#body(body, end)
+    this.#variables = outer
+    if (ending.status === 'aborted' || result === null) return ending
+    const value = asType(ending.value, result, ending.at)
+    this.#reached.add(`${result.kind} result`)
+    return new Ending('committed', value, ending.at)
+  }
+
+  #call(node: Call): Value {
+    const args = node.args.map((arg) => this.#value(arg))
+    const { program } = this.#case
+    const callee = program.type === 'module' ? program.programs.find(({ name }) => name === node.name) : undefined
+    const builtin = naiveBuiltins.get(node.name)
+    if (callee === undefined) {
+      if (builtin === undefined) throw new Error(`${node.name} was not checked`)
+      return builtin.call(args, node.at, this.#world)
+    }
+    const ending = this.#invoke(callee, args, node.args)
+    this.#reached.add(`${ending.status} call`)
+    if (builtin !== undefined) this.#reached.add('shadowed function')
+    if (ending.status === 'aborted') throw ending
+    return ending.value
+  }
+
+  /** Throws in a module, and does nothing in bare statements. */
+  #forbidInModule(rule: string, code: NaiveFault['code'], at: number): void {
+    if (!this.#world.isStrict) return
+    this.#reached.add(rule)
+    throw new NaiveFault(code, at)
   }
 
   #block(block: Block): void {
@@ -139,19 +223,24 @@ class Run {
   }
 
   #statement(statement: Statement): void {
+    this.#reached.add(statement.type)
     switch (statement.type) {
+      case 'callStatement':
+        this.#call(statement.call)
+        return
       case 'getStatement':
         this.#get(statement.get)
         return
       case 'put': {
         const key = this.#key(statement.key)
         const value = this.#value(statement.value)
+        if (value === null) this.#forbidInModule('put null', 'type_error', statement.at)
         this.#store.put(key, value, this.#end(statement, key, value))
         return
       }
       case 'delete':
         if (statement.key.type === 'scan') {
-          for (const [key] of this.#found(statement.key, true)) this.#store.put(key, null)
+          for (const [key] of this.#scan(statement.key, true)) this.#store.put(key, null)
         } else this.#store.put(this.#key(statement.key), null)
         return
       case 'assignment': {
@@ -166,15 +255,19 @@ class Run {
       }
       case 'break':
         throw new Break()
+      case 'continue':
+        throw new Continue()
       case 'if':
         for (const { condition, body } of statement.branches) if (this.#holds(condition)) return this.#block(body)
         return this.#block(statement.otherwise)
       case 'for':
         return this.#for(statement)
       case 'return':
-        throw new Ending('committed', this.#value(statement.value))
-      case 'abort':
-        throw new Ending('aborted', this.#value(statement.value))
+      case 'abort': {
+        if (statement.value === null) this.#reached.add('return without value')
+        const value = statement.value === null ? null : this.#value(statement.value)
+        throw new Ending(statement.type === 'return' ? 'committed' : 'aborted', value, statement.at)
+      }
     }
   }
 
@@ -182,7 +275,8 @@ class Run {
   #changed(old: Value, left: readonly Value[], right: Value, statement: Assignment): Value {
     const [index, ...rest] = left
     if (index === undefined) {
-      if (statement.operator === '=' || (statement.operator === '+=' && old === null)) return right
+      if (statement.operator === '=') return right
+      if (statement.operator === '+=' && old === null && !this.#world.isStrict) return right
       return statement.operator === '+='
         ? this.#add(old, right, statement.at)
         : arithmetic('-', old, right, statement.at)
@@ -212,7 +306,32 @@ class Run {
     return { expiresMs: this.#case.nowMs + Number(ttlMs) }
   }
 
-  #for({ names, each, body }: For): void {
+  #for(node: For): void {
+    for (const _ of this.#iterations(node)) {
+      try {
+        this.#block(node.body)
+      } catch (thrown) {
+        if (thrown instanceof Break) return
+        if (!(thrown instanceof Continue)) throw thrown
+      }
+    }
+  }
+
+  #comprehension(node: Comprehension): Value {
+    const [variables, withNull] = [new Map(this.#variables), new Map(this.#withNull)]
+    const items: Value[] = []
+    for (const _ of this.#iterations(node)) {
+      if (node.condition === null || this.#holds(node.condition)) items.push(this.#value(node.item))
+      else this.#reached.add('filtered element')
+      if (variables.has(node.names[0])) this.#reached.add('shadowed variable')
+    }
+    this.#variables = variables
+    this.#withNull = withNull
+    return items
+  }
+
+  /** Assigns the names before each iteration. */
+  *#iterations({ names, each }: For | Comprehension): Iterable<void> {
     const before = this.#nullsAdded
     const all = this.#value(each)
     const hasNull = this.#nullsAdded > before
@@ -229,17 +348,26 @@ class Run {
         this.#variables.set(second, (turn as [Value, Value])[1])
       }
       for (const name of names) this.#withNull.set(name, hasNull)
-      try {
-        this.#block(body)
-      } catch (thrown) {
-        if (thrown instanceof Break) return
-        throw thrown
-      }
+      yield
     }
   }
 
   #value(node: Expression): Value {
+    const value = this.#evaluate(node)
+    this.#reached.add('operator' in node ? node.operator : node.type)
+    return value
+  }
+
+  #evaluate(node: Expression): Value {
     switch (node.type) {
+      case 'template': {
+        const values = node.values.map((value) => textOf(this.#value(value), value.at))
+        return node.texts.map((text, index) => `${this.#value(text)}${values[index] ?? ''}`).join('')
+      }
+      case 'comprehension':
+        return this.#comprehension(node)
+      case 'conditional':
+        return this.#value(node.choices.find(({ condition }) => this.#holds(condition))?.value ?? node.otherwise)
       case 'constant':
         return node.value
       case 'literal':
@@ -261,12 +389,8 @@ class Run {
         return this.#get(node)
       case 'scan':
         return this.#scan(node)
-      case 'call': {
-        const args = node.args.map((arg) => this.#value(arg))
-        const builtin = naiveBuiltins.get(node.name)
-        if (builtin === undefined) throw new Error(`${node.name} was not checked`)
-        return builtin.call(args, node.at, this.#world)
-      }
+      case 'call':
+        return this.#call(node)
       case 'unary': {
         const operand = this.#value(node.operand)
         if (node.operator === '-') return negate(operand, node.at)
@@ -297,11 +421,14 @@ class Run {
   }
 
   #comparison(operator: string, left: Value, right: Value, at: number): boolean {
+    if (left === null && right === '' && operator === '==') this.#reached.add('null compared with ""')
     switch (operator) {
       case '==':
-        return areEqual(left, right)
+        return areEqual(left, right, this.#world.isStrict)
       case '!=':
-        return !areEqual(left, right)
+        return !areEqual(left, right, this.#world.isStrict)
+      case 'in':
+        return contains(right, left, at, this.#world)
       case '<':
         return compare(left, right, at) < 0
       case '<=':
@@ -340,6 +467,8 @@ class Run {
   #path({ target, steps }: Path): Value {
     let value = this.#value(target)
     for (const step of steps) {
+      if (step.isOptional) this.#reached.add(`optional ${step.type} of ${kindOf(value)}`)
+      if (step.isOptional && value === null) return null
       value = partOf(value, step.type === 'member' ? step.name : this.#value(step.index), step.at)
     }
     return value
@@ -352,6 +481,7 @@ class Run {
   #key(node: Expression): string {
     const key = this.#value(node)
     if (!isKey(key)) throw new NaiveFault('invalid_key', node.at)
+    this.#reached.add(`${node.type} as key`)
     return key
   }
 
@@ -373,21 +503,15 @@ class Run {
     }
   }
 
-  #scan(node: Scan): Value {
-    const found = this.#found(node)
-    // A limit that is too high is refused, however few entries there are.
-    const most = node.limit === null ? found.length : this.#value(node.limit)
-    if (Number(most) > SCAN_MAX) throw new NaiveFault('limit_exceeded', node.limit?.at ?? node.at)
-    return found
-  }
-
   #add(left: Value, right: Value, at: number): Value {
     const sum = add(left, right, at)
-    if (typeof sum === 'string' && [left, right].includes(null)) this.#nullsAdded += 1
+    if (left !== null && right !== null) return sum
+    if (['string', 'bytes'].includes(kindOf(sum))) this.#forbidInModule(`null + ${kindOf(sum)}`, 'type_error', at)
+    if (typeof sum === 'string') this.#nullsAdded += 1
     return sum
   }
 
-  #found(node: Scan, isDelete = false): [string, Value][] {
+  #scan(node: Scan, isDelete = false): [string, Value][] {
     const operand = (part: Expression): Value => {
       const before = this.#nullsAdded
       const value = this.#value(part)
@@ -398,6 +522,7 @@ class Run {
     if (!isPrefix(prefix)) throw new NaiveFault('invalid_key', node.prefix.at)
     const [from, to, after] = [node.from, node.to, node.after].map((bound): string | null => {
       const text = bound === null ? null : operand(bound)
+      if (isDelete && bound !== null && text === null) this.#forbidInModule('null bound', 'invalid_key', bound.at)
       if (text === null) return null
       const isValid = isPrefix(text) && (bound === node.after || isPrefix(prefix + text))
       if (!isValid) throw new NaiveFault('invalid_key', bound?.at ?? node.at)
@@ -407,6 +532,8 @@ class Run {
     const at = node.limit?.at ?? node.at
     if (limit !== undefined && typeof limit !== 'bigint') throw new NaiveFault('type_error', at)
     if (limit !== undefined && limit < 0n) throw new NaiveFault('invalid_argument', at)
+    // A limit that is too high is rejected, however few entries there are.
+    if (!isDelete && limit !== undefined && limit > SCAN_MAX) throw new NaiveFault('limit_exceeded', at)
     const found = this.#store.all().filter(([key]) => {
       const rest = key.slice(prefix.length)
       const isInside = compareStrings(rest, from ?? '') >= 0 && (to === null || compareStrings(rest, to) < 0)

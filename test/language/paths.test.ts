@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ProgramCache } from '../../lang/cache.ts'
 import { LanguageError, TextFault } from '../../lang/errors.ts'
+import { compileModule } from '../../lang/module/module.ts'
 import { type ParseOutcome, parseShape, parseStatements } from '../../lang/parse/parse.ts'
 import { scan } from '../../lang/parse/scan.ts'
 import { compile, type Program } from '../../lang/program.ts'
@@ -13,10 +14,12 @@ import { type Choices, chosen } from './choices.ts'
 import { type Change, changes, mutated } from './mutate.ts'
 import { counter } from './naive.ts'
 import { viewOf } from './naive-store.ts'
+import { randomModule, randomModules } from './random-module.ts'
 import { type RandomCase, randomCase, randomCases } from './random-tree.ts'
 
 const PRINTED = rounds(2_500, 120)
 const DIRECT = rounds(500, 60)
+const MODULES = rounds(500, 40)
 const PAIRS_EACH = rounds(150, 12)
 
 /** Of programs in pairs: the grammar of record takes some 100 µs for each token of a wrong text. */
@@ -90,6 +93,36 @@ describe('a text in whatever style', () => {
       }),
       { numRuns: DIRECT },
     )
+  })
+})
+
+describe('a module in whatever style', () => {
+  const cache = new ProgramCache(4_000_000)
+
+  test('has the tree that it was printed from, and does what that tree does', { timeout: 120_000 }, () => {
+    fc.assert(
+      fc.property(randomModules(true, 12), (given) => {
+        const { text, program, literals } = given
+        expectSame(text, scan(text).literals, literals)
+        expectSame(text, parse(text), { type: 'tree', tree: program })
+        expectSame(text, parseByRecord(text), { type: 'tree', tree: program })
+        agree(given, text, () => cache.compile(text))
+      }),
+      { numRuns: MODULES },
+    )
+  })
+
+  test('exports a text with the results and error positions of the source', { timeout: 120_000 }, () => {
+    const endings = new Set<string>()
+    const sources = chosen((choices) => randomModule(choices, true, 12, true))
+    fc.assert(
+      fc.property(sources, (given) => {
+        const exported = () => compileModule(given.text).programs.find(({ name }) => name === given.entry)
+        endings.add(agree(given, given.text, () => cache.compile(exported()?.text ?? expect.unreachable())))
+      }),
+      { numRuns: MODULES },
+    )
+    expect([...endings]).toEqual(expect.arrayContaining(['committed', 'wrote', 'type_error']))
   })
 })
 

@@ -1,24 +1,34 @@
 import type {
   Block,
+  Call,
+  Comprehension,
+  Conditional,
+  Declaration,
   Expression,
+  Field,
+  For,
   Get,
+  Literal,
   Logic,
   MapEntry,
   Path,
-  ProgramNode,
+  Put,
   Scan,
   Statement,
   Step,
+  Template,
   Term,
+  Tree,
+  Type,
 } from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
 import type { Choices } from './choices.ts'
-import { spellFloat, spellInt, spellString } from './spelling.ts'
+import { pickQuote, spellFloat, spellInt, spellString, spellTemplateText } from './spelling.ts'
 
 /** A program written down: parsing its tokens, however spaced, gives its tree. */
 export interface LaidOut {
   /** With the places and the numbers of literals that its tokens give it. */
-  readonly program: ProgramNode
+  readonly program: Tree
   readonly literals: readonly Value[]
   readonly tokens: readonly string[]
 }
@@ -27,15 +37,15 @@ export interface LaidOut {
  * Writes a tree down, whose places and numbers of literals do not matter: the slots of its literals are into
  * `literals`. `style`: takes liberties, such as more parentheses than needed; null: plainly, without line breaks.
  */
-export function layOut(program: ProgramNode, literals: readonly Value[], style: Choices | null): LaidOut {
+export function layOut(program: Tree, literals: readonly Value[], style: Choices | null): LaidOut {
   const layout = new Layout(literals, style)
-  const body = layout.program(program.body)
-  return { program: { type: 'program', body, at: 0 }, literals: layout.literals, tokens: layout.tokens }
+  return { program: layout.tree(program), literals: layout.literals, tokens: layout.tokens }
 }
 
 /** How tight expressions bind; what is looser than its place asks for needs parentheses. */
 const LEVEL = {
-  anything: 0,
+  anything: -1,
+  conditional: -1,
   '??': 0,
   '||': 1,
   '&&': 2,
@@ -46,10 +56,17 @@ const LEVEL = {
   primary: 7,
 } as const
 
+const TYPE_TOKENS = {
+  list: { before: ['['], after: ']' },
+  map: { before: ['{', '[', 'string', ']', ':'], after: '}' },
+  optional: { before: [], after: '?' },
+} as const
+
 function levelOf(node: Expression): number {
   switch (node.type) {
     case 'logic':
       return LEVEL[node.operator]
+    case 'conditional':
     case 'comparison':
     case 'sum':
     case 'product':
@@ -73,20 +90,54 @@ class Layout {
     this.#style = style
   }
 
-  program(block: Block): Block {
-    const body = this.#block(block)
+  tree(tree: Tree): Tree {
+    if (tree.type === 'module') {
+      this.#put('module', tree.name, ';')
+      return { ...tree, programs: tree.programs.map((program) => this.#declaration(program)), at: 0 }
+    }
+    const body = this.#block(tree.body)
     this.#dropLast()
-    return body
+    return { type: 'program', body, at: 0 }
+  }
+
+  #declaration(program: Declaration): Declaration {
+    const at = this.tokens.length
+    if (program.isExported) this.#put('export')
+    this.#put('program', program.name, '(')
+    const parameters = this.#fields(program.parameters, ')')
+    if (program.result !== null) this.#put(':')
+    const result = program.result && this.#type(program.result)
+    const body = this.#braced(program.body)
+    return { ...program, parameters, result, body, at, end: this.tokens.length - 1 }
+  }
+
+  #fields(fields: readonly Field[], close: string): Field[] {
+    return this.#items(fields, ({ name, type }) => ({ at: this.#put(name, ':'), name, type: this.#type(type) }), close)
+  }
+
+  #type(type: Type): Type {
+    if (type.kind === 'record') {
+      this.#put('{')
+      return { kind: 'record', fields: this.#fields(type.fields, '}') }
+    }
+    if (!('of' in type)) {
+      this.#put(type.kind)
+      return type
+    }
+    const { before, after } = TYPE_TOKENS[type.kind]
+    this.#put(...before)
+    const of = this.#type(type.of)
+    this.#put(after)
+    return { kind: type.kind, of }
   }
 
   #block(block: Block): Block {
     return block.map((statement) => this.#statement(statement))
   }
 
-  /** Gives the number of the token. */
-  #put(token: string): number {
-    this.tokens.push(token)
-    return this.tokens.length - 1
+  /** Returns the number of the first token. */
+  #put(...tokens: readonly string[]): number {
+    return this.tokens.push(...tokens) - tokens.length
   }
 
   #takes(percent: number): boolean {
@@ -108,9 +159,13 @@ class Layout {
         this.#put(';')
         return { type: 'getStatement', get, at: get.at }
       }
+      case 'callStatement': {
+        const call = this.#call(statement.call)
+        return this.#ended({ type: 'callStatement', call, at: call.at })
+      }
       case 'put': {
         const at = this.#put('put')
-        const key = this.#key(statement.key)
+        const key = this.#putKey(statement)
         const value = this.#anything(statement.value)
         if (statement.ttl === null) return this.#ended({ type: 'put', key, value, ttl: null, at })
         this.#put('ttl')
@@ -129,21 +184,16 @@ class Layout {
         return this.#ended({ type, name, steps, operator, value: this.#anything(value), at })
       }
       case 'break':
-        return this.#ended({ type: 'break', at: this.#put('break') })
+      case 'continue':
+        return this.#ended({ type: statement.type, at: this.#put(statement.type) })
       case 'return':
       case 'abort': {
         const at = this.#put(statement.type)
-        return this.#ended({ type: statement.type, value: this.#anything(statement.value), at })
+        return this.#ended({ type: statement.type, value: statement.value && this.#anything(statement.value), at })
       }
       case 'for': {
-        const at = this.#put('for')
-        this.#put(statement.names[0])
-        if (statement.names[1] !== undefined) {
-          this.#put(',')
-          this.#put(statement.names[1])
-        }
-        this.#put('in')
-        const each = this.#anything(statement.each)
+        const at = this.tokens.length
+        const each = this.#loopHead(statement)
         return { type: 'for', names: statement.names, each, body: this.#braced(statement.body), at }
       }
       case 'if': {
@@ -159,6 +209,20 @@ class Layout {
         return { type: 'if', branches, otherwise: this.#braced(statement.otherwise), at: branches[0]?.at ?? 0 }
       }
     }
+  }
+
+  /** Writes `for names in each`, and returns `each`. */
+  #loopHead({ names, each }: For | Comprehension): Expression {
+    this.#put('for', names[0])
+    if (names[1] !== undefined) this.#put(',', names[1])
+    this.#put('in')
+    return this.#anything(each)
+  }
+
+  /** In `put f(x) -1`, the key is the variable `f`. */
+  #putKey({ key, value }: Put): Expression {
+    const isAmbiguous = key.type === 'call' && key.args.length === 1 && value.type !== 'literal'
+    return isAmbiguous ? this.#parenthesized(key) : this.#key(key)
   }
 
   #ended<S extends Statement>(statement: S): S {
@@ -193,11 +257,14 @@ class Layout {
     switch (node.type) {
       case 'constant':
         return { ...node, at: this.#put(String(node.value)) }
-      case 'literal': {
-        const value = this.#values[node.slot] ?? null
-        this.literals.push(value)
-        return { type: 'literal', slot: this.literals.length - 1, at: this.#put(this.#spell(value)) }
-      }
+      case 'literal':
+        return this.#literal(node, (value) => this.#spell(value))
+      case 'template':
+        return this.#template(node)
+      case 'comprehension':
+        return this.#comprehension(node)
+      case 'conditional':
+        return this.#conditional(node)
       case 'list': {
         const at = this.#put('[')
         return { type: 'list', items: this.#items(node.items, (item) => this.#anything(item), ']'), at }
@@ -218,11 +285,8 @@ class Layout {
         return this.#get(node)
       case 'scan':
         return this.#scan(node)
-      case 'call': {
-        const at = this.#put(node.name)
-        this.#put('(')
-        return { type: 'call', name: node.name, args: this.#items(node.args, (arg) => this.#anything(arg), ')'), at }
-      }
+      case 'call':
+        return this.#call(node)
       case 'unary': {
         const at = this.#put(node.operator)
         return { type: 'unary', operator: node.operator, operand: this.#expression(node.operand, LEVEL.unary), at }
@@ -247,6 +311,51 @@ class Layout {
       case 'path':
         return this.#path(node)
     }
+  }
+
+  #literal({ slot }: Literal, spell: (value: Value) => string): Literal {
+    const value = this.#values[slot] ?? null
+    this.literals.push(value)
+    return { type: 'literal', slot: this.literals.length - 1, at: this.#put(spell(value)) }
+  }
+
+  #call({ name, args }: Call): Call {
+    const at = this.#put(name, '(')
+    return { type: 'call', name, args: this.#items(args, (arg) => this.#anything(arg), ')'), at }
+  }
+
+  #template(node: Template): Template {
+    const at = this.tokens.length
+    const quote = pickQuote(this.#style)
+    const texts: Literal[] = []
+    const values: Expression[] = []
+    node.texts.forEach((literal, index) => {
+      const value = node.values[index]
+      const [open, close] = [index === 0 ? `$${quote}` : '}', value === undefined ? quote : '{']
+      texts.push(this.#literal(literal, (text) => open + spellTemplateText(String(text), quote, this.#style) + close))
+      if (value !== undefined) values.push(this.#anything(value))
+    })
+    return { type: 'template', texts, values, at }
+  }
+
+  #comprehension(node: Comprehension): Comprehension {
+    const at = this.#put('[')
+    const item = this.#anything(node.item)
+    const each = this.#loopHead(node)
+    if (node.condition !== null) this.#put('if')
+    const condition = node.condition && this.#anything(node.condition)
+    this.#put(']')
+    return { ...node, item, each, condition, at }
+  }
+
+  #conditional(node: Conditional): Conditional {
+    const operand = (each: Expression) => this.#expression(each, LEVEL['??'])
+    const choices = node.choices.map(({ condition, value }) => {
+      const choice = { condition: operand(condition), at: this.#put('?'), value: operand(value) }
+      this.#put(':')
+      return choice
+    })
+    return { type: 'conditional', choices, otherwise: operand(node.otherwise), at: choices[0]?.at ?? 0 }
   }
 
   #logic({ operator, operands }: Logic): Expression {
@@ -293,7 +402,7 @@ class Layout {
   }
 
   #key(node: Expression): Expression {
-    const isPlain = node.type === 'parameter' || node.type === 'variable' || this.#isText(node)
+    const isPlain = ['parameter', 'variable', 'call', 'template'].includes(node.type) || this.#isText(node)
     return isPlain && !this.#takes(5) ? this.#bare(node) : this.#parenthesized(node)
   }
 
@@ -330,15 +439,11 @@ class Layout {
 
   #steps(steps: readonly Step[]): Step[] {
     return steps.map((step) => {
-      if (step.type === 'member') {
-        const at = this.#put('.')
-        this.#put(step.name)
-        return { ...step, at }
-      }
-      const at = this.#put('[')
+      if (step.type === 'member') return { ...step, at: this.#put(step.isOptional ? '?.' : '.', step.name) }
+      const at = step.isOptional ? this.#put('?.', '[') : this.#put('[')
       const index = this.#anything(step.index)
       this.#put(']')
-      return { type: 'index', index, at }
+      return { ...step, index, at }
     })
   }
 

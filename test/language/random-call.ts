@@ -47,6 +47,16 @@ export const SIGNATURES: readonly Signature[] = [
   ['string', 'min', 'string', 'string'],
   ['string', 'max', 'string', 'string'],
   ['string', 'uuid'],
+  ['string', 'type', 'null'],
+  ['string', 'sha256', 'string'],
+  ['string', 'sha256', 'bytes'],
+  ['string', 'key', 'string'],
+  ['string', 'key', 'string', 'int', 'float'],
+  ['string', 'keyPrefix'],
+  ['string', 'keyPrefix', 'string', 'int'],
+  ['float', 'round', 'float', 'int'],
+  ['int', 'round', 'int', 'int'],
+  ['list', 'unique', 'list'],
   ['bytes', 'bytes', 'string'],
   ['bytes', 'slice', 'bytes', 'int', 'int'],
   ['bytes', 'min', 'bytes', 'bytes'],
@@ -116,6 +126,7 @@ const ELEMENTS: ReadonlyMap<string, readonly Kind[]> = new Map([
   ['sum', ['int', 'float']],
   ['avg', ['int', 'float']],
   ['join', ['string']],
+  ['unique', ['int', 'float', 'string', 'null', 'list']],
 ])
 
 const DECIMALS: readonly string[] = [

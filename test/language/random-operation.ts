@@ -52,6 +52,10 @@ function operator(choices: Choices, parameter: Parameter): Expression {
     const step = { type: 'index', index: parameter(choices.pick(['int', 'string'] as const)), at: 0 } as const
     return { type: 'path', target, steps: [step], at: 0 }
   }
+  if (choices.chance(10)) {
+    const right = parameter(choices.pick(['list', 'map', 'string'] as const))
+    return { type: 'comparison', operator: 'in', left: parameter(kind), right, at: 0 }
+  }
   const [left, right] = [parameter(kind), parameter(other)]
   switch (choices.below(5)) {
     case 0:

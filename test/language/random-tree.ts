@@ -1,11 +1,25 @@
 import type fc from 'fast-check'
-import type { Block, Expression, For, Get, MapEntry, ProgramNode, Statement, Step } from '../../lang/ast.ts'
+import type {
+  Block,
+  Call,
+  Declaration,
+  Expression,
+  For,
+  Get,
+  Literal,
+  MapEntry,
+  ProgramNode,
+  Statement,
+  Step,
+  Type,
+} from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
 import { type Choices, chosen } from './choices.ts'
 import type { Case } from './naive.ts'
 import type { Kind } from './naive-values.ts'
 import { type LaidOut, layOut } from './print.ts'
 import { callOf } from './random-call.ts'
+import { kindOfType } from './random-type.ts'
 import {
   hostileStrings,
   keyKinds,
@@ -71,6 +85,9 @@ const VARIABLES: readonly (readonly [string, Kind])[] = [
   ['m', 'map'],
   ['__proto__', 'map'],
   ['t', 'bool'],
+  ['continue', 'bool'],
+  ['module', 'int'],
+  ['key', 'string'],
   ['constructor', 'null'],
 ]
 const PARAMETERS: readonly (readonly [string, Kind])[] = [
@@ -87,9 +104,17 @@ const PARAMETERS: readonly (readonly [string, Kind])[] = [
 const KINDS: readonly Kind[] = ['int', 'string', 'bool', 'list', 'map', 'float', 'bytes', 'null']
 const MEMBERS: readonly string[] = ['a', 'b', 'version', 'get', 'ttl', 'from', 'break', '__proto__', 'constructor']
 
+type Signature = Pick<Declaration, 'name' | 'parameters' | 'result'>
+
+/** What the programs of a module share. */
+interface ModuleContext {
+  readonly literals: Value[]
+  readonly callees: readonly Signature[]
+}
+
 /** Makes trees without places (`at` is 0): `layOut` gives them theirs, and numbers the literals. */
 export class TreeMaker {
-  readonly literals: Value[] = []
+  readonly literals: Value[]
   /** Those that the program names, with the kind that it expects. */
   readonly parameters = new Map<string, Kind>()
   readonly #choices: Choices
@@ -97,8 +122,12 @@ export class TreeMaker {
   /** Nodes that may still be made: bounds programs whatever their depth. */
   #left: number
   #loops = 0
+  readonly #module: ModuleContext | undefined
+  #result: Type | null = null
 
-  constructor(choices: Choices, size: number = SIZE) {
+  constructor(choices: Choices, size: number = SIZE, module?: ModuleContext) {
+    this.literals = module?.literals ?? []
+    this.#module = module
     this.#choices = choices
     this.#left = Math.ceil(size / 3) + choices.below(size)
   }
@@ -110,11 +139,30 @@ export class TreeMaker {
     return { type: 'program', body: [...first, ...rest, ...last], at: 0 }
   }
 
+  /** The body of a program in a module. */
+  body({ parameters, result }: Signature): Block {
+    this.#result = result
+    for (const { name, type } of parameters) this.#assign(name, kindOfType(type))
+    const body = this.#block(5, 2)
+    if (this.#choices.chance(result === null ? 20 : 3)) return body
+    if (result !== null) return [...body, this.#ending()]
+    // Returning all variables reveals conversions, and changes that leak from one variable into another.
+    const items = this.#assigned.map(([name]): Expression => ({ type: 'variable', name, at: 0 }))
+    return [...body, { type: 'return', value: { type: 'list', items, at: 0 }, at: 0 }]
+  }
+
   #block(most: number, depth: number): Block {
     return this.#choices.list(most, () => this.#statement(depth))
   }
 
   #statement(depth: number): Statement {
+    if (this.#loops > 0 && this.#choices.chance(10)) return { type: this.#choices.pick(['break', 'continue']), at: 0 }
+    const call = this.#programCall('null', 2)
+    if (call !== undefined) {
+      if (this.#choices.chance(40)) return { type: 'callStatement', call, at: 0 }
+      this.#assign('e', 'null')
+      return { type: 'assignment', name: 'e', steps: [], operator: '=', value: call, at: 0 }
+    }
     const choice = this.#left <= 0 ? 0 : this.#choices.below(depth > 0 ? 100 : 70)
     if (choice < 10) {
       const get = this.#get('get', 0)
@@ -126,10 +174,9 @@ export class TreeMaker {
       const ttl = this.#choices.chance(15) ? this.#ttl() : null
       return { type: 'put', key, value, ttl, at: 0 }
     }
-    if (choice < 46) return { type: 'delete', key: this.#choices.chance(15) ? this.#scan(1) : this.#key(1)[0], at: 0 }
+    if (choice < 46) return { type: 'delete', key: this.#choices.chance(30) ? this.#scan(1) : this.#key(1)[0], at: 0 }
     if (choice < 59) return this.#assignment(3)
     if (choice < 67) return this.#change(2)
-    if (choice < 68 && this.#loops > 0) return { type: 'break', at: 0 }
     if (choice < 70) return this.#ending()
     if (choice < 86) {
       const count = 1 + Math.min(this.#choices.below(3), this.#choices.below(3))
@@ -150,36 +197,86 @@ export class TreeMaker {
     return this.#literal(this.#choices.pick([1n, 60_000n, 315_576_000_000n, 315_576_000_001n, 0n]))
   }
 
-  #loop(names: For['names'], each: Expression, depth: number): Statement {
+  #for(depth: number): Statement {
+    const head = this.#loopHead(2)
     this.#loops += 1
     const body = this.#block(3, depth - 1)
     this.#loops -= 1
-    return { type: 'for', names, each, body, at: 0 }
+    return { type: 'for', ...head, body, at: 0 }
   }
 
-  #for(depth: number): Statement {
+  #loopHead(depth: number): Pick<For, 'names' | 'each'> {
     if (this.#choices.chance(50)) {
-      const each = this.expression('list', 2)
+      const each = this.expression('list', depth)
       this.#assign('e', 'null')
-      return this.#loop(['e'], each, depth)
+      return { names: ['e'], each }
     }
     if (this.#choices.chance(50)) {
-      const each = this.expression('map', 2)
+      const each = this.expression('map', depth)
       this.#assign('s', 'string')
-      return this.#loop(['s'], each, depth)
+      return { names: ['s'], each }
     }
     const each = this.#choices.chance(50)
-      ? this.#scan(1)
-      : this.expression(this.#choices.pick(['map', 'map', 'list']), 2)
+      ? this.#scan(depth - 1)
+      : this.expression(this.#choices.pick(['map', 'map', 'list']), depth)
     this.#assign('s', 'string')
     this.#assign('e', 'null')
-    const names: [string, string] = this.#choices.chance(2) ? ['s', 's'] : ['s', 'e']
-    return this.#loop(names, each, depth)
+    return { names: this.#choices.chance(2) ? ['s', 's'] : ['s', 'e'], each }
+  }
+
+  #comprehension(depth: number): Expression {
+    const outer = this.#assigned.length
+    const head = this.#loopHead(depth - 1)
+    const local: Expression = { type: 'variable', name: this.#choices.pick(head.names), at: 0 }
+    const item = this.#choices.chance(40) ? local : this.expression(this.#anyKind(), depth - 1)
+    const condition = this.#choices.chance(50) ? this.expression('bool', depth - 1) : null
+    // Occasionally, later code uses the names although they are out of scope.
+    if (!this.#choices.chance(5)) this.#assigned.length = outer
+    return { type: 'comprehension', ...head, item, condition, at: 0 }
   }
 
   #ending(): Statement {
-    const value = this.expression(this.#anyKind(), 2)
-    return { type: this.#choices.chance(30) ? 'abort' : 'return', value, at: 0 }
+    if (this.#choices.chance(5)) return { type: 'return', value: null, at: 0 }
+    const value = this.#result === null ? this.expression(this.#anyKind(), 2) : this.#typed(this.#result, 2)
+    return { type: this.#choices.chance(this.#module ? 10 : 30) ? 'abort' : 'return', value, at: 0 }
+  }
+
+  /** Sometimes returns a call, if the module has a program whose result is of this kind. */
+  #programCall(kind: Kind, depth: number): Call | undefined {
+    const fitting = this.#module?.callees.filter(
+      ({ result }) => kind === 'null' || (result && kindOfType(result)) === kind,
+    )
+    if (!fitting?.length || !this.#choices.chance(35)) return undefined
+    const { name, parameters } = this.#choices.pick(fitting)
+    const args = parameters.map(({ type }) => this.#typed(type, depth - 1))
+    if (this.#choices.chance(parameters.at(-1)?.type.kind === 'optional' ? 50 : 1)) args.pop()
+    else if (this.#choices.chance(1)) args.push(this.#constant('null'))
+    return { type: 'call', name, args, at: 0 }
+  }
+
+  /** An expression that usually has the type. */
+  #typed(type: Type, depth: number): Expression {
+    if (this.#choices.chance(15)) return this.#variable(kindOfType(type))
+    const entry = (name: string, of: Type): MapEntry => ({
+      key: this.#literal(name),
+      value: this.#typed(of, depth - 1),
+      at: 0,
+    })
+    switch (type.kind) {
+      case 'optional':
+        return this.#choices.chance(30) ? this.#constant('null') : this.#typed(type.of, depth)
+      case 'list':
+        return { type: 'list', items: this.#some(0, 2, () => this.#typed(type.of, depth - 1)), at: 0 }
+      case 'map':
+        return { type: 'map', entries: this.#some(0, 1, () => entry('a', type.of)), at: 0 }
+      case 'record': {
+        const fields = type.fields.filter((field) => !this.#choices.chance(field.type.kind === 'optional' ? 40 : 3))
+        const more = this.#some(0, 1, () => entry('more', { kind: 'int' }))
+        return { type: 'map', entries: [...fields.map((field) => entry(field.name, field.type)), ...more], at: 0 }
+      }
+      default:
+        return this.expression(type.kind === 'float' && this.#choices.chance(50) ? 'int' : kindOfType(type), depth)
+    }
   }
 
   #assignment(depth: number): Statement {
@@ -213,6 +310,8 @@ export class TreeMaker {
     this.#left -= 1
     const wanted = this.#choices.chance(2) ? this.#anyKind() : kind
     if (depth <= 0 || this.#left <= 0 || this.#choices.chance(25)) return this.#leaf(wanted)
+    const call = this.#programCall(wanted, depth)
+    if (call !== undefined) return call
     const choice = this.#choices.below(100)
     if (choice < 6) {
       const first = this.#choices.chance(50) ? this.#read(depth) : this.#leaf('null')
@@ -220,7 +319,15 @@ export class TreeMaker {
       return { type: 'logic', operator: '??', operands, at: 0 }
     }
     if (choice < 9) return this.#path(this.expression(this.#choices.pick(['map', 'list']), depth - 1), depth)
-    if (choice < 45)
+    if (choice < 12) {
+      return { type: 'logic', operator: '??', operands: [this.#optionalPath(depth), this.#leaf(wanted)], at: 0 }
+    }
+    if (choice < 16) {
+      const operand = (each: Kind) => this.expression(each, depth - 1)
+      const choices = this.#some(1, 2, () => ({ condition: operand('bool'), value: operand(wanted), at: 0 }))
+      return { type: 'conditional', choices, otherwise: operand(wanted), at: 0 }
+    }
+    if (choice < 48)
       return callOf(this.#choices, wanted, {
         expression: (each) => this.expression(each, depth - 1),
         literal: (value) => this.#literal(value),
@@ -236,6 +343,7 @@ export class TreeMaker {
       case 'bool':
         return this.#condition(depth)
       case 'list':
+        if (this.#choices.chance(30)) return this.#comprehension(depth)
         if (this.#choices.chance(20)) return this.#scan(depth - 1)
         if (this.#choices.chance(30)) return this.#sum(['+'], () => this.expression('list', depth - 1))
         return { type: 'list', items: this.#some(0, 3, () => this.expression(this.#anyKind(), depth - 1)), at: 0 }
@@ -243,10 +351,18 @@ export class TreeMaker {
         return { type: 'map', entries: this.#some(0, 3, () => this.#entry(depth)), at: 0 }
       case 'string':
       case 'bytes':
-        return this.#sum(['+'], () => this.expression(kind, depth - 1))
+        if (kind === 'string' && this.#choices.chance(35)) return this.#template(depth)
+        return this.#sum(['+'], () => this.expression(this.#choices.chance(5) ? 'null' : kind, depth - 1))
       case 'null':
         return this.#choices.chance(30) ? this.#read(depth) : this.expression(this.#anyKind(), depth - 1)
     }
+  }
+
+  #template(depth: number): Expression {
+    const kinds = ['string', 'string', 'int', 'float', 'bool', 'bytes'] as const
+    const values = this.#some(1, 3, () => this.expression(this.#choices.pick(kinds), depth - 1))
+    const texts = Array.from({ length: values.length + 1 }, () => this.#literal(randomString(this.#choices)))
+    return { type: 'template', texts, values, at: 0 }
   }
 
   #number(kind: 'int' | 'float', depth: number): Expression {
@@ -269,7 +385,14 @@ export class TreeMaker {
   }
 
   #condition(depth: number): Expression {
-    const choice = this.#choices.below(10)
+    const choice = this.#choices.below(12)
+    if (choice === 11)
+      return { type: 'comparison', operator: '==', left: this.#leaf('null'), right: this.#literal(''), at: 0 }
+    if (choice === 10) {
+      const kind = this.#choices.pick(['list', 'map', 'string'] as const)
+      const left = this.expression(kind === 'list' ? this.#anyKind() : 'string', depth - 1)
+      return { type: 'comparison', operator: 'in', left, right: this.expression(kind, depth - 1), at: 0 }
+    }
     if (choice < 2) {
       const operator = this.#choices.pick(['&&', '||'] as const)
       return { type: 'logic', operator, operands: this.#some(2, 3, () => this.expression('bool', depth - 1)), at: 0 }
@@ -296,6 +419,14 @@ export class TreeMaker {
     return { type: 'path', target, steps: this.#steps('int', depth), at: 0 }
   }
 
+  #optionalPath(depth: number): Expression {
+    const target = this.expression(this.#choices.pick(['null', 'map']), depth - 1)
+    const steps = this.#steps('string', depth).map(
+      (step): Step => (this.#choices.chance(80) ? { ...step, isOptional: true } : step),
+    )
+    return { type: 'path', target, steps, at: 0 }
+  }
+
   /** `kind`: that of most indexes. */
   #steps(kind: 'int' | 'string', depth: number): Step[] {
     return this.#some(1, 2, (): Step => {
@@ -318,7 +449,16 @@ export class TreeMaker {
   #key(depth: number): readonly [Expression, Kind] {
     const [key, kind] = this.#choices.pick(keyKinds)
     const choice = this.#choices.below(100)
-    if (choice < 70) return [this.#literal(key), kind]
+    if (choice < 63) return [this.#literal(key), kind]
+    if (choice < 67) {
+      return [{ type: 'call', name: 'key', args: key.split('/').map((part) => this.#literal(part)), at: 0 }, kind]
+    }
+    if (choice < 70) {
+      return [
+        { type: 'template', texts: [this.#literal('s/'), this.#literal('')], values: [this.#leaf('int')], at: 0 },
+        'int',
+      ]
+    }
     if (choice < 71) return [this.#leaf('null'), kind]
     if (choice < 80) return [this.#parameter('k', 'string'), kind]
     const name = this.#assigned.find(([, each]) => each === 'string')
@@ -333,8 +473,9 @@ export class TreeMaker {
     const prefix = this.#choices.chance(70)
       ? this.#literal(this.#choices.pick(['', 's/', 'a', '__', '\u0000']))
       : this.#key(depth)[0]
-    const from = this.#choices.chance(15) ? this.expression('string', depth) : null
-    const to = this.#choices.chance(15) ? this.expression('string', depth) : null
+    const bound = () => this.expression(this.#choices.chance(20) ? 'null' : 'string', depth)
+    const from = this.#choices.chance(15) ? bound() : null
+    const to = this.#choices.chance(15) ? bound() : null
     const after = this.#choices.chance(30) ? this.#key(depth)[0] : null
     const limit = this.#choices.chance(30) ? this.expression('int', depth) : null
     return { type: 'scan', prefix, from, to, after, isReverse: this.#choices.chance(30), limit, at: 0 }
@@ -366,6 +507,8 @@ export class TreeMaker {
   }
 
   #parameter(name: string, kind: Kind): Expression {
+    // A module that uses `$name` does not compile.
+    if (this.#module && !this.#choices.chance(1)) return this.#variable(kind)
     this.parameters.set(name, kind)
     return { type: 'parameter', name, at: 0 }
   }
@@ -398,7 +541,7 @@ export class TreeMaker {
     }
   }
 
-  #literal(value: string | bigint | number): Expression {
+  #literal(value: string | bigint | number): Literal {
     this.literals.push(value)
     return { type: 'literal', slot: this.literals.length - 1, at: 0 }
   }

@@ -61,6 +61,7 @@ export const hostileStrings: readonly string[] = [
     'aaa',
     'true',
   ],
+  ...["'", '{', '}', '{{a}}', '%2F', '00000000000000000007', '-00000000000000000007:5'],
 ]
 
 /** Few keys, so that programs meet their own writes. Each has a kind of value that it mostly holds. */
@@ -109,6 +110,9 @@ const FLOATS: readonly number[] = [
   2.5,
   1e3,
   0.1,
+  1.005,
+  9.995,
+  1.5e-7,
   0.49999999999999994,
   2 ** 53,
   2 ** 63,

@@ -5,6 +5,7 @@ import * as ohm from 'ohm-js'
 import { describe, expect, test } from 'vitest'
 import { builtins } from '../../lang/builtins/index.ts'
 import { grammar } from '../../lang/parse/grammar.ts'
+import { isModule } from '../../lang/parse/header.ts'
 import { reservedWords } from '../../lang/parse/words.ts'
 import { readCases } from '../conformance/read-cases.ts'
 import { rounds } from '../support/rounds.ts'
@@ -20,6 +21,11 @@ import { randomCase, randomCases } from './random-tree.ts'
 const RELEASES = [
   { file: '1.ohm', newer: ['ttl', 'expires'], words: ['after', 'limit'] },
   { file: '2.ohm', newer: ['from', 'to', 'reverse', 'break', 'keep'], words: ['after', 'limit', 'ttl', 'expires'] },
+  {
+    file: '3.ohm',
+    newer: ['continue', 'module', 'export', 'program', 'key'],
+    words: ['after', 'limit', 'ttl', 'expires', 'from', 'to', 'reverse', 'break', 'keep'],
+  },
 ].map(({ file, newer, words }) => {
   const grammar = ohm.grammar(readFileSync(new URL(`./released/${file}`, import.meta.url), 'utf8'))
   return { file, newer, words, read: reader(grammar) }
@@ -28,10 +34,16 @@ type Release = (typeof RELEASES)[number]
 
 type Tree = string | readonly Tree[]
 
+/** Nodes that only group their children: repetitions, optional parts, and the rules that list the forms of a key. */
+function isTransparent(node: ohm.Node): boolean {
+  return node.isIteration() || node.ctorName === 'Key' || node.ctorName === 'PlainKey'
+}
+
 /** What the grammar makes of a text: the rules that match, down to the words. Null: the text is no program. */
 function reader(of: ohm.Grammar): (text: string) => Tree | null {
   const semantics = of.createSemantics()
-  const trees = (nodes: readonly ohm.Node[]): readonly Tree[] => nodes.map((node): Tree => node.tree())
+  const trees = (nodes: readonly ohm.Node[]): readonly Tree[] =>
+    nodes.flatMap((node) => (isTransparent(node) ? trees(node.children) : [node.tree()]))
   semantics.addOperation<Tree>('tree', {
     _terminal() {
       return this.sourceString
@@ -44,9 +56,6 @@ function reader(of: ohm.Grammar): (text: string) => Tree | null {
       // Rules may have optional parts that older ones do not have, as long as these are absent.
       return [this.ctorName, ...trees(children).filter((child) => child.length > 0)]
     },
-    _iter(...children) {
-      return trees(children)
-    },
   })
   return (text) => {
     const match = of.match(text)
@@ -54,14 +63,18 @@ function reader(of: ohm.Grammar): (text: string) => Tree | null {
   }
 }
 
-const asToday = reader(grammar)
+const readToday = reader(grammar)
+/** Texts without names are the same for every release, so each text is parsed only once. */
+const treesToday = new Map<string, Tree | null>()
 
 /** Whether the text was a program, with the same tree. Calls of `expires` never ran, because no such function exists. */
 function keepsItsTree({ read }: Release, text: string): boolean {
   const tree = read(text)
   if (tree === null || JSON.stringify(tree).includes('["Call",["name","expires"]')) return false
-  const today = asToday(text)
+  const today = treesToday.get(text) ?? readToday(text)
+  treesToday.set(text, today)
   if (!isDeepStrictEqual(today, tree)) expect({ text, tree: today }).toEqual({ text, tree })
+  expect(isModule(text), text).toBe(false)
   return true
 }
 
@@ -136,6 +149,9 @@ test.each([
   'put "a" scan "b" after expires limit ttl; put "a" scan ttl limit expires;',
   'for ttl, expires in expires { expires = ttl.expires; }',
   'if expires { } else if ttl { } x = {ttl: expires, expires: ttl}; return $ttl ?? $expires;',
+  'module = 1; export = module; program = export; continue = program; for continue in continue { int = continue; }',
+  'put key(id) -1; put key(id) [0]; put key (id); put key(id).a; put key(id) [0] - 1;',
+  'x = scan key after (a) limit (1); y = a ?? b; for a in b { } return "{a} \'b\' }";',
 ])('%s', (text) => {
   for (const release of RELEASES) expect(keepsItsTree(release, text)).toBe(true)
 })

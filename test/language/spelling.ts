@@ -2,8 +2,23 @@ import type { Choices } from './choices.ts'
 
 /** Literals in one of the ways to write them; plainly without `style`, and then without line breaks. */
 export function spellString(value: string, style: Choices | null): string {
-  if (style === null) return JSON.stringify(value)
-  return `"${[...value].map((character) => spellCharacter(character, style)).join('')}"`
+  const quote = pickQuote(style)
+  if (style?.chance(10)) return `$${quote}${spellTemplateText(value, quote, style)}${quote}`
+  return quote + spellText(value, quote, style) + quote
+}
+
+export function pickQuote(style: Choices | null): string {
+  return style?.chance(30) ? "'" : '"'
+}
+
+/** A text of a template, without the quotes or braces around it. */
+export function spellTemplateText(value: string, quote: string, style: Choices | null): string {
+  return spellText(value, quote, style).replace(/[{}]/g, '$&$&')
+}
+
+function spellText(value: string, quote: string, style: Choices | null): string {
+  if (style === null) return JSON.stringify(value).slice(1, -1)
+  return [...value].map((character) => spellCharacter(character, quote, style)).join('')
 }
 
 export function spellInt(value: bigint, style: Choices | null): string {
@@ -34,8 +49,8 @@ export function spellFloat(value: number, style: Choices | null): string {
   return style.pick(ways)
 }
 
-function spellCharacter(character: string, style: Choices): string {
-  const mustEscape = character === '"' || character === '\\'
+function spellCharacter(character: string, quote: string, style: Choices): string {
+  const mustEscape = character === quote || character === '\\'
   if (!mustEscape && !style.chance(25)) return character
   const short = SHORT.get(character)
   if (short !== undefined && style.chance(50)) return short
@@ -48,6 +63,7 @@ function spellCharacter(character: string, style: Choices): string {
 const SHORT: ReadonlyMap<string, string> = new Map([
   ['"', '\\"'],
   ['\\', '\\\\'],
+  ["'", "\\'"],
   ['/', '\\/'],
   ['\b', '\\b'],
   ['\f', '\\f'],
@@ -64,6 +80,7 @@ const SPACES: readonly string[] = [
   '\r\n',
   '/**/',
   '/* " */',
+  "/* }' { */",
   '/*/ **/',
   '// "x" /*\n',
   '//\n',
@@ -88,5 +105,7 @@ export function render(tokens: readonly string[], style: Choices | null): string
 function needsSpace(before: string, next: string): boolean {
   if (/\w$/.test(before) && /^\w/.test(next)) return true
   if (/^\d/.test(before) && next.startsWith('.')) return true
+  // In a template, two opening braces are text.
+  if (/.\{$/s.test(before) && next.startsWith('{')) return true
   return before === '/' && next.startsWith('/')
 }

@@ -1,0 +1,16 @@
+/** The digits before and after the point in the shortest decimal text of a number, without its sign. */
+export function decimalDigits(value: number): readonly [whole: string, fraction: string] {
+  const [mantissa = '', exponent] = Math.abs(value).toExponential().split('e')
+  const digits = mantissa.replace('.', '')
+  const point = Number(exponent) + 1
+  if (point <= 0) return ['0', '0'.repeat(-point) + digits]
+  return [digits.slice(0, point).padEnd(point, '0'), digits.slice(point)]
+}
+
+/** Rounds as on paper: the first digit that is dropped decides. */
+export function roundDecimal(value: number, places: number): number {
+  const [whole, fraction] = decimalDigits(value)
+  const kept = BigInt(whole + fraction.slice(0, places).padEnd(places, '0'))
+  const carry = (fraction[places] ?? '0') >= '5' ? 1n : 0n
+  return Math.sign(value) * Number(`${kept + carry}e-${places}`)
+}

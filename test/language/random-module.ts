@@ -1,0 +1,58 @@
+import type fc from 'fast-check'
+import type { Declaration, Field, ModuleNode, Statement } from '../../lang/ast.ts'
+import type { Value } from '../../lang/value.ts'
+import { type Choices, chosen } from './choices.ts'
+import { layOut } from './print.ts'
+import { type RandomCase, TreeMaker } from './random-tree.ts'
+import { randomFields, randomType, valueOfType } from './random-type.ts'
+import { randomState } from './random-value.ts'
+import { render } from './spelling.ts'
+
+/** Two of these shadow built-in functions. */
+const HELPERS = ['helper', 'upper', 'program', 'append', '__proto__', 's']
+/** Most of these are also names that the bodies assign. */
+const PARAMETERS = ['i', 's', 'l', 'm', 'e', 'keep', 'export', 'int', '__proto__']
+
+/** Modules that export only `main`, with arguments for it. `size` is the approximate number of nodes in each program. */
+export function randomModules(styled: boolean, size = 24): fc.Arbitrary<RandomCase> {
+  return chosen((choices) => randomModule(choices, styled, size))
+}
+
+/** With `exportsHelpers`, the module is a source file that can have several exported programs. */
+export function randomModule(choices: Choices, styled: boolean, size: number, exportsHelpers = false): RandomCase {
+  const literals: Value[] = []
+  const programs: Declaration[] = []
+  const declare = (name: string, isExported: boolean): Declaration => {
+    const parameters = randomFields(choices, PARAMETERS, 2)
+    const signature = { name, parameters, result: choices.chance(60) ? randomType(choices, 2) : null }
+    const callees = choices.chance(2) ? [...programs, signature] : [...programs]
+    const body = new TreeMaker(choices, size, { literals, callees }).body(signature)
+    const uses = name === 'main' && !exportsHelpers ? programs.map(callThatNeverRuns) : []
+    const declaration = { ...signature, isExported, body: [...body, ...uses], at: 0, end: 0 }
+    programs.splice(choices.below(programs.length + 1), 0, declaration)
+    return declaration
+  }
+  for (const name of HELPERS) {
+    if (choices.chance(30)) declare(choices.chance(1) ? 'helper' : name, exportsHelpers && choices.chance(50))
+  }
+  const parameters = argumentsFor(choices, declare('main', true).parameters)
+  const module: ModuleNode = { type: 'module', name: choices.pick(['bank', 'module']), programs, at: 0 }
+  const style = styled ? choices : null
+  const laidOut = layOut(module, literals, style)
+  const text = render(laidOut.tokens, style)
+  return { ...laidOut, text, entry: 'main', state: randomState(choices), parameters, nowMs: 1_700_000_000_000 }
+}
+
+/** When a module is run directly, the literals of a helper are checked only if the exported program refers to the helper. */
+function callThatNeverRuns({ name, parameters }: Declaration): Statement {
+  const never = { type: 'constant', value: false, at: 0 } as const
+  const call = { type: 'call', name, args: parameters.map(() => never), at: 0 } as const
+  const branch = { condition: never, body: [{ type: 'callStatement', call, at: 0 }], at: 0 } as const
+  return { type: 'if', branches: [branch], otherwise: [], at: 0 }
+}
+
+function argumentsFor(choices: Choices, fields: readonly Field[]): ReadonlyMap<string, Value> {
+  const given = fields.filter(({ type }) => !choices.chance(type.kind === 'optional' ? 40 : 2))
+  const values = new Map(given.map(({ name, type }) => [name, valueOfType(choices, type)]))
+  return choices.chance(1) ? values.set('more', null) : values
+}

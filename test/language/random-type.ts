@@ -1,0 +1,55 @@
+import type { Field, Type } from '../../lang/ast.ts'
+import type { Value } from '../../lang/value.ts'
+import type { Choices } from './choices.ts'
+import { type Kind, mapOf } from './naive-values.ts'
+import { randomString, randomValue } from './random-value.ts'
+
+export function randomType(choices: Choices, depth: number): Type {
+  const type = requiredType(choices, depth)
+  return choices.chance(25) ? { kind: 'optional', of: type } : type
+}
+
+function requiredType(choices: Choices, depth: number): Type {
+  if (depth === 0 || !choices.chance(40)) {
+    return { kind: choices.pick(['int', 'string', 'float', 'bool', 'bytes', 'any']) }
+  }
+  const kind = choices.pick(['list', 'map', 'record'] as const)
+  if (kind === 'record') return { kind, fields: randomFields(choices, ['a', 'b', 'get', '__proto__'], depth - 1) }
+  return { kind, of: randomType(choices, depth - 1) }
+}
+
+/** Up to three fields. In rare cases, two have the same name. */
+export function randomFields(choices: Choices, names: readonly string[], depth: number): Field[] {
+  const picked = Array.from({ length: choices.below(4) }, () => choices.pick(names))
+  const used = choices.chance(3) ? picked : [...new Set(picked)]
+  return used.map((name) => ({ name, type: randomType(choices, depth), at: 0 }))
+}
+
+/** The kind of the type's values, where `null` stands for any kind. */
+export function kindOfType(type: Type): Kind {
+  if (type.kind === 'optional') return kindOfType(type.of)
+  if (type.kind === 'record') return 'map'
+  return type.kind === 'any' ? 'null' : type.kind
+}
+
+/** A value that usually has the type. It can be wrong at any depth. */
+export function valueOfType(choices: Choices, type: Type): Value {
+  if (type.kind === 'any' || choices.chance(2)) {
+    return randomValue(choices, choices.pick(['null', 'int', 'float', 'string', 'list', 'map']), 1)
+  }
+  switch (type.kind) {
+    case 'optional':
+      return choices.chance(30) ? null : valueOfType(choices, type.of)
+    case 'list':
+      return choices.list(4, () => valueOfType(choices, type.of))
+    case 'map':
+      return mapOf(choices.list(4, () => [randomString(choices), valueOfType(choices, type.of)] as const))
+    case 'record': {
+      const fields = type.fields.filter((field) => !choices.chance(field.type.kind === 'optional' ? 40 : 3))
+      const entries = fields.map((field) => [field.name, valueOfType(choices, field.type)] as const)
+      return mapOf(choices.chance(10) ? [...entries, ['more', 1n]] : entries)
+    }
+    default:
+      return randomValue(choices, type.kind === 'float' && choices.chance(50) ? 'int' : type.kind, 0)
+  }
+}
