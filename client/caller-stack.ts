@@ -36,6 +36,8 @@ export async function addCallerStack(error: unknown): Promise<unknown> {
   if (typeof stack !== 'string' || typeof current !== 'string') return error
   // The first two lines are the message and this function.
   const frames = current.split('\n').slice(2)
+  // An error that was created on behalf of the caller already has these frames.
+  if (stack.includes(frames.at(-1) ?? '')) return error
   error.stack = [stack, ...frames.filter((frame) => !stack.includes(frame))].join('\n')
   return error
 }
