@@ -111,7 +111,9 @@ export class ProgramCache {
   #learn(key: string, outcome = parseShape({ type: 'parse', shape: key })): KnownShape {
     try {
       const known: KnownShape = { key, shape: shapeOfTree(treeOf(outcome)), lastText: null }
-      this.#shapes.add(key, known, SHAPE_BYTES + key.length * SHAPE_BYTES_PER_UNIT)
+      // A module keeps its syntax tree as well as its closures.
+      const bytesPerUnit = SHAPE_BYTES_PER_UNIT * (known.shape.entry === undefined ? 1 : 2)
+      this.#shapes.add(key, known, SHAPE_BYTES + key.length * bytesPerUnit)
       return known
     } catch (error) {
       if (error instanceof TokenError) {

@@ -18,11 +18,13 @@ export const limits = {
   moduleBytesMax: 256 * KiB,
   moduleTokensMax: 32_000,
   /** The exported programs of a module. Each one gets a copy of the helpers that it calls. */
-  exportsMax: 500,
+  exportsMax: 128,
   /** The name of a module or of one of its programs. Names appear in keys, messages and traces. */
   nameLengthMax: 64,
   /** The number of programs in a chain of calls, including the first. Each call uses the stack. */
   callDepthMax: 16,
+  /** The depths of the syntax trees of these programs together, because evaluating each level uses the stack too. */
+  callNestingMax: 600,
   /**
    * The depth of brackets, blocks and prefix operators in a program. The parser and everything that walks the tree is
    * recursive, and the stack overflows at about 200 levels.

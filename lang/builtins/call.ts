@@ -4,7 +4,7 @@ import { limits } from '../limits.ts'
 import { opened, type Value } from '../value.ts'
 import { equalValues, isList, isMap, spendBytes, typeName } from '../values.ts'
 import type { Builtin, CallContext, OwnedPage } from './builtin.ts'
-import { entriesWeight, Meter } from './weights.ts'
+import { collisionWeight, entriesWeight, Meter } from './weights.ts'
 
 /** One call of a built-in function: the context, and checks with uniform error messages. */
 export class Call {
@@ -41,9 +41,9 @@ export class Call {
   }
 
   /** Call before building a map of this size from another one. */
-  buildEntries(count: number): void {
+  buildEntries(count: number, source: ReadonlyMap<string, Value>): void {
     this.checkCount(count)
-    this.weigh(entriesWeight(count))
+    this.weigh(entriesWeight(count) + collisionWeight(source))
   }
 
   equal(a: Value, b: Value): boolean {

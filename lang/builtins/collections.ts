@@ -3,7 +3,7 @@ import { opened, type Value } from '../value.ts'
 import { compareKeys, isList, isMap, typeName } from '../values.ts'
 import { type Call, define } from './call.ts'
 import { inKeyOrder } from './order.ts'
-import { entriesWeight, weights } from './weights.ts'
+import { collisionWeight, entriesWeight, weights } from './weights.ts'
 
 const append = define(
   'append(list, x)',
@@ -40,7 +40,7 @@ const unset = define('unset(map, k)', 'the map without the key k', ([map = null,
   const entries = call.map(map, 'map')
   const key = call.mapKey(k, 'k')
   if (!entries.has(key)) return entries
-  call.buildEntries(entries.size)
+  call.buildEntries(entries.size, entries)
   const rest = new Map(entries)
   rest.delete(key)
   return rest
@@ -75,7 +75,7 @@ const merge = define(
   'the map with the entries of both; where both have a key, with the value of b',
   ([a = null, b = null], call) => {
     const [first, second] = [call.map(a, 'a'), call.map(b, 'b')]
-    call.weigh(2 * entriesWeight(first.size + second.size))
+    call.weigh(2 * entriesWeight(first.size + second.size) + collisionWeight(first, second))
     const both = new Map([...first, ...second])
     call.checkCount(both.size)
     return both.size === first.size ? both : inKeyOrder(both, call.meter())
@@ -112,7 +112,7 @@ function withEntry(
 ): ReadonlyMap<string, Value> {
   const isThere = map.has(key)
   if (isThere && mayChange) return (map as Map<string, Value>).set(key, value)
-  call.buildEntries(isThere ? map.size : map.size + 1)
+  call.buildEntries(isThere ? map.size : map.size + 1, map)
   if (isThere) return new Map(map).set(key, value)
   const grown = new Map<string, Value>()
   let isBehind = true

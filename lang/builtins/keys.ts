@@ -21,7 +21,8 @@ function build(parts: readonly Value[], call: Call): string {
       const found = typeof part === 'number' ? problem : typeName(part)
       throw call.invalidKey(`part ${index + 1} is ${found}; it must be a string, or a number of at most 64 bits`)
     }
-    if (typeof part === 'string') call.weigh(weights.call + part.length * weights.visit)
+    if (typeof part === 'string')
+      call.weigh(weights.call + part.length * (/[%/\0]/.test(part) ? weights.call : weights.escaped))
     else call.weigh(typeof part === 'number' ? weights.decimal : weights.call)
   }
   return call.key(joinKey(parts as readonly KeyPart[]))

@@ -27,7 +27,7 @@ export const weights = {
   /** A date that is read or written. */
   date: 512,
   /** Exact arithmetic on the decimal digits of a float. */
-  decimal: 768,
+  decimal: 1_536,
   /** A SHA-256 hash, without the length of its input. */
   hash: 768,
   /** A value read from JSON. */
@@ -49,6 +49,22 @@ export function entriesWeight(count: number): number {
   return count * (count <= SMALL_ENTRIES ? weights.entry : weights.scatteredEntry)
 }
 
+/** The additional weight of copying maps with very long keys. V8 hashes such strings by length, so it may compare each with all others. */
+export function collisionWeight(...maps: readonly ReadonlyMap<string, unknown>[]): number {
+  let count = 0
+  let units = 0
+  for (const map of maps) {
+    for (const { length } of map.keys()) {
+      if (length <= HASHED_UNITS_MAX) continue
+      count += 1
+      units += length
+    }
+  }
+  return (Math.max(count - 1, 0) * units) / COMPARED_UNITS_PER_WEIGHT
+}
+
+const HASHED_UNITS_MAX = 16_383
+const COMPARED_UNITS_PER_WEIGHT = 128
 const SMALL_ENTRIES = 2_000
 
 /** Adds up the weights of small pieces of work, and reports whole units of cost before the work is done. */

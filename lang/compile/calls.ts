@@ -2,6 +2,8 @@ import type { Call, Declaration } from '../ast.ts'
 import { shown } from '../diagnostics/shown.ts'
 import { costs } from '../limits.ts'
 import { conform, type Expectation } from '../module/conform.ts'
+import type { Frame } from '../runtime/frame.ts'
+import type { Value } from '../value.ts'
 import type { Compile, Evaluate, Routine } from './evaluate.ts'
 
 /** Thrown by `abort` in a module, to unwind the callers. The frame contains the value. */
@@ -23,9 +25,23 @@ export function compileRoutineCall({ args, at }: Call, routine: Routine, compile
   return (frame) => {
     const values = compiled.map((arg) => arg(frame))
     frame.step(at, cost)
-    const checked = expectations.map((expectation, index) => conform(values[index] ?? null, expectation, frame.spend))
+    const checked = expectations.map((expectation, index) => checkArgument(values[index] ?? null, expectation, frame))
     return routine.run(frame, checked)
   }
+}
+
+/**
+ * A list or map that a loop passes repeatedly is checked only once. It cannot have changed, because a value that has been passed is
+ * shared, and shared values are never changed in place.
+ */
+function checkArgument(value: Value, expectation: Expectation, frame: Frame): Value {
+  if (typeof value !== 'object' || value === null) return conform(value, expectation, frame.spend)
+  frame.checkedArguments ??= new Map()
+  const last = frame.checkedArguments.get(expectation)
+  if (last?.value === value) return last.checked
+  const checked = conform(value, expectation, frame.spend)
+  frame.checkedArguments.set(expectation, { value, checked })
+  return checked
 }
 
 /** Adds the check of the declared result type, if there is one, to the value that a program returns at the token `at`. */

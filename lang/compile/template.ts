@@ -1,6 +1,7 @@
 import type { Template } from '../ast.ts'
 import { Call } from '../builtins/call.ts'
 import { toText } from '../builtins/conversions.ts'
+import { costs } from '../limits.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
 
 /** `$"text {value} text"`. */
@@ -23,7 +24,7 @@ export function compileTemplate({ texts, values, at }: Template, compile: Compil
       const placeholder = placeholders[index]
       if (placeholder === undefined) break
       const value = placeholder.evaluate(frame)
-      frame.step(placeholder.at)
+      frame.step(placeholder.at, value instanceof Uint8Array ? costs.call : costs.step)
       append(toText(value, new Call(SUBJECT, frame, placeholder.at)))
     }
     return text

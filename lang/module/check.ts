@@ -13,6 +13,8 @@ export interface CheckedProgram {
   readonly callees: ReadonlyMap<string, CheckedProgram>
   /** The number of programs in the longest chain of calls that begins with this one. */
   readonly depth: number
+  /** The greatest sum of the depths of the syntax trees in such a chain. */
+  readonly nesting: number
 }
 
 /** Checks the declarations of a module and the calls between them. Returns the programs in the order of the text. Throws a TokenError. */
@@ -29,6 +31,8 @@ export function checkModule(module: ModuleNode): readonly CheckedProgram[] {
     const facts = check(declaration, { declaration, programs })
     const chain = [...callers, declaration.name]
     const callees = new Map<string, CheckedProgram>()
+    const ownNesting = treeDepth(declaration.body)
+    let nesting = ownNesting
     let depth = 1
     for (const [called, at] of facts.calls) {
       if (chain.includes(called.name)) throw recursion(chain, called.name, at)
@@ -37,8 +41,12 @@ export function checkModule(module: ModuleNode): readonly CheckedProgram[] {
       callees.set(called.name, callee)
       depth = Math.max(depth, callee.depth + 1)
       checkDepth(depth, at)
+      nesting = Math.max(nesting, ownNesting + callee.nesting)
+      if (nesting > limits.callNestingMax) {
+        throw exceeded('callNestingMax', `nesting ${nesting} levels deep in a chain of calls`, nesting, at)
+      }
     }
-    const program = { declaration, facts, callees, depth }
+    const program = { declaration, facts, callees, depth, nesting }
     checked.set(declaration, program)
     return program
   }
@@ -111,6 +119,13 @@ function checkName({ name: { length }, at }: Named): void {
 
 function checkDepth(depth: number, at: number): void {
   if (depth > limits.callDepthMax) throw exceeded('callDepthMax', `a chain of ${depth} programs`, depth, at)
+}
+
+function treeDepth(part: unknown): number {
+  if (typeof part !== 'object' || part === null) return 0
+  let deepest = 0
+  for (const child of Object.values(part)) deepest = Math.max(deepest, treeDepth(child))
+  return 'type' in part ? deepest + 1 : deepest
 }
 
 function recursion(chain: readonly string[], name: string, at: number): TokenError {

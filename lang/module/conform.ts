@@ -1,8 +1,9 @@
 import type { Field, Type } from '../ast.ts'
-import { entriesWeight, Meter, weights } from '../builtins/weights.ts'
+import { collisionWeight, entriesWeight, Meter, weights } from '../builtins/weights.ts'
 import { shown } from '../diagnostics/shown.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { TokenError } from '../errors.ts'
+import { costs } from '../limits.ts'
 import { Encoded, opened, type Value } from '../value.ts'
 import { isList, isMap, type Spend, typeName } from '../values.ts'
 import { formatType } from './signature.ts'
@@ -20,8 +21,9 @@ export interface Expectation {
 /** Checks the type of a value. Returns the value, with ints converted where floats are expected. Throws a TokenError. */
 export function conform(value: Value, expectation: Expectation, spend: Spend): Value {
   const { type } = expectation
-  const isScalar = typeof value !== 'object'
-  return isScalar && typeName(value) === type.kind ? value : new TypeCheck(expectation, spend).value(value, type)
+  if (type.kind === 'any' || (typeof value !== 'object' && typeName(value) === type.kind)) return value
+  spend(costs.step)
+  return new TypeCheck(expectation, spend).value(value, type)
 }
 
 class TypeCheck {
@@ -70,6 +72,7 @@ class TypeCheck {
     for (const [key, item] of map) {
       const checked = this.#part(key, item, typeOf(key))
       if (checked === item) continue
+      if (copy === undefined) this.#meter.add(2 * collisionWeight(map))
       copy ??= new Map(map)
       copy.set(key, checked)
     }

@@ -114,6 +114,27 @@ describe('calls', () => {
     expect(() => run(chain(limits.callDepthMax, (call) => `return ${call} + ${call} + ${call};`))).toThrow('costMax')
   })
 
+  test('are limited in their total nesting', () => {
+    const nested = (call: string) => `return ${'['.repeat(50)}${call}${']'.repeat(50)};`
+    expect(() => run(chain(limits.callDepthMax, nested))).toThrow('callNestingMax')
+  })
+
+  test('check a repeated argument once, and again after it has changed', () => {
+    const loop = (change: string) => `f() { l = range(2000); for i in l { g(l); ${change} } } program g(l: [int]) {}`
+    expect(run(loop('')).status).toBe('committed')
+    expect(() => run(loop('l[0] = i < 2 ? i : "a";'))).toThrow('l[0] must be int')
+  })
+
+  test.each(['g(m);', 'x = set(m, "a", 1);', 'x = merge(m, {a: 1});'])(
+    '%s pays for very long map keys',
+    (statement) => {
+      const m = new Map(Array.from({ length: 100 }, (_, n) => [`${'k'.repeat(16_400)}${100 + n}`, 1n]))
+      expect(() => run(`f(m: any) { ${statement.repeat(10)} } program g(m: {[string]: float}) {}`, { m })).toThrow(
+        'costMax',
+      )
+    },
+  )
+
   test('are limited in depth', () => {
     expect(run(chain(limits.callDepthMax, (call) => `return ${call};`)).value).toBe(1n)
     expect(() => run(chain(limits.callDepthMax + 1, (call) => `return ${call};`))).toThrow('callDepthMax')

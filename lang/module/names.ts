@@ -24,6 +24,7 @@ const QUALIFIED_NAME = new RegExp(`\\b${NAME}\\.${NAME}`, 'y')
  * program of a module. Bare statements have no name.
  */
 export function programName(text: string): string | undefined {
+  if (text.length > limits.programBytesMax) return undefined
   if (!isModule(text)) return calledName(text)
   const tokens: string[] = []
   try {

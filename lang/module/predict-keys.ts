@@ -27,7 +27,9 @@ export function predictKeys(program: CheckedProgram, args: readonly Known[], lit
       if (callee !== undefined) return run(callee, parts)
       if (name === 'entry') return use(parts[0])
       if (name === 'str') return concatenate(parts)
-      return name === 'key' && parts.every(isPart) ? joinKey(parts) : undefined
+      if (name !== 'key' || !parts.every(isPart)) return undefined
+      stepsLeft -= parts.join('').length / KEY_UNITS_PER_STEP
+      return stepsLeft > 0 ? joinKey(parts) : undefined
     }
 
     function visit(node: Statement | Expression): Known {
@@ -48,6 +50,7 @@ export function predictKeys(program: CheckedProgram, args: readonly Known[], lit
           return typeof parts[0] === 'string' ? concatenate(parts) : undefined
         }
         case 'path':
+          stepsLeft -= node.steps.length
           return node.steps.reduce((value: Known, step) => {
             const map = opened(value ?? null)
             return step.type === 'member' && isMap(map) ? map.get(step.name) : undefined
@@ -106,3 +109,4 @@ function isPart(part: Known): part is string | bigint | number {
 
 /** The prediction stops after this many nodes, because calls and loops can multiply their number. */
 const STEPS_MAX = 5_000
+const KEY_UNITS_PER_STEP = 8

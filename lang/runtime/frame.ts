@@ -36,6 +36,8 @@ export class Frame implements CallContext {
   readonly deferred: Set<string> | undefined
   /** The number of keys that were deleted, or were about to be, because their owners were. */
   ownedDeleted = 0
+  /** The list or map that was last passed at each argument of a call, before and after its type was checked. */
+  checkedArguments: Map<object, { readonly value: Value; readonly checked: Value }> | undefined = undefined
   /** The cost so far. */
   cost = 0
   /** The value of `return` or `abort`; null without one. */

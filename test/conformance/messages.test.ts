@@ -65,6 +65,7 @@ const ELSEWHERE: Partial<Record<Limit, true>> = {
   moduleBytesMax: true,
   moduleTokensMax: true,
   exportsMax: true,
+  callNestingMax: true,
 }
 
 /** What the REPL shows. */

@@ -130,9 +130,9 @@ describe('the reference of the language', () => {
   })
 
   it('tells what costs how much', () => {
-    const rows = tableRows(page, 'Cost').map(([what = '', cost]) => [cost, /\d+ bytes/.exec(what)?.[0]])
+    const rows = tableRows(page, 'Cost').map(([what = '', cost]) => [cost, /^\d+/.exec(what)?.[0]])
     const units = Object.entries(costs).map(([name, n]) =>
-      name.endsWith('PerUnit') ? ['1', `${n} bytes`] : [`${n}`, undefined],
+      name.endsWith('PerUnit') ? ['1', `${n}`] : [`${n}`, undefined],
     )
     expect(rows).toEqual(units)
   })
