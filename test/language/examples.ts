@@ -57,6 +57,10 @@ export const examples: readonly Example[] = [
       program same(l: any) { return l; }`,
   },
   {
+    name: 'an argument is checked again after its list has changed',
+    text: 'module m; export program p() { l = []; for e in [1, 2, "a"] { l += [e]; f(l); } } program f(l: [int]) {}',
+  },
+  {
     name: 'converting an argument does not change the variable',
     text: 'module m; export program p() { m.a = [1]; return [f(m), m]; } program f(m: {a: [float]}) { return m; }',
   },

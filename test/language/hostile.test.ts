@@ -75,13 +75,27 @@ describe('a text too deeply nested', () => {
 })
 
 describe('a chain of calls', () => {
+  /** The longest chain, in which every call is nested `depth` times. */
+  const nestedChain = (open: string, close: string, depth: number) =>
+    callChain(
+      limits.callDepthMax,
+      (call) => `l = [1]; x = ${open.repeat(depth)}${call}${close.repeat(depth)}; return 1`,
+    )
+
   test.each([
-    ['comprehensions', '[', ' for a in l][0]'],
-    ['operators', '[', '] && l || l ? l : l'],
-  ])('does not overflow the stack if every call is nested in %s', (_name, open, close) => {
-    // This is about as deep as the limit on tokens allows.
-    const body = (call: string) => `l = [1]; return ${open.repeat(50)}${call}${close.repeat(50)}`
-    expect(runs(callChain(limits.callDepthMax, body), 1_000)).toBe(true)
+    ['comprehensions', '[', ' for a in l]'],
+    ['maps', '{a: ', '}'],
+    ['functions', 'abs(', ')'],
+    ['templates', '$"{', '}"'],
+  ])('does not overflow the stack at the limit if every call is nested in %s', (_name, open, close) => {
+    // The assignment and the call are two more levels. The last program has only two levels.
+    const text = nestedChain(open, close, Math.floor((limits.callNestingMax - 2) / (limits.callDepthMax - 1)) - 2)
+    expect(runs(text, 1_000)).toBe(true)
+    expect(new Memory().run(text).value).toBe(1n)
+  })
+
+  test('is rejected if operators make its trees too deep', () => {
+    expect(errorOf(() => compile(nestedChain('[', '] && l || l ? l : l', 10))).limit?.name).toBe('callNestingMax')
   })
 
   test('can be as long as the limit', () => {
