@@ -48,18 +48,23 @@ export interface AskOptions {
   readonly timeoutMs?: number | undefined
 }
 
+interface RequestOptions extends AskOptions {
+  /** Also request what each node is busy with, and its recent events. */
+  readonly load?: boolean
+}
+
 const ANSWER_MS = 2_000
 const HASH_MS = 60_000
 
 /** Requests the status of the known servers, and of all members and new nodes that they name. The result is sorted by address. */
 export async function askStatus(
   access: ClusterAccess,
-  { hash = false, timeoutMs }: AskOptions = {},
+  { hash = false, load = false, timeoutMs }: RequestOptions = {},
 ): Promise<readonly ServerStatus[]> {
   const found = new Map<string, ServerStatus>()
   let next = new Set(access.servers)
   while (next.size > 0) {
-    const asked = await Promise.all([...next].map((address) => askOne(access, address, { timeoutMs })))
+    const asked = await Promise.all([...next].map((address) => askOne(access, address, { load, timeoutMs })))
     for (const server of asked) found.set(server.address, server)
     const named = asked.flatMap((server) => (server.reached ? namedBy(server.status) : []))
     next = new Set(named.filter((address) => !found.has(address)))
@@ -105,17 +110,17 @@ export function oncePerNode(servers: readonly ServerStatus[]): ServerStatus[] {
 export async function askOne(
   { credentials, signal }: Omit<ClusterAccess, 'servers'>,
   address: string,
-  options: AskOptions = {},
+  options: RequestOptions = {},
 ): Promise<ServerStatus> {
   const client = new StoreClient(address, credentials, OWN_CONNECTION_OPTIONS)
   return askBy(client, address, options, signal).finally(() => client.close())
 }
 
-/** As `askOne`, with a connection that is used again. `load`: also what the node is busy with. */
+/** As `askOne`, with a connection that is used again. */
 export async function askBy(
   client: StoreClient,
   address: string,
-  { hash = false, load = false, timeoutMs = ANSWER_MS }: AskOptions & { readonly load?: boolean },
+  { hash = false, load = false, timeoutMs = ANSWER_MS }: RequestOptions,
   signal?: AbortSignal,
 ): Promise<ServerStatus> {
   try {

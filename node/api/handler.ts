@@ -1,4 +1,4 @@
-import type { LoadStatus } from '../../proto/gen/decree/v1/store.ts'
+import type { LoadStatus, RecentEvents } from '../../proto/gen/decree/v1/store.ts'
 import type { Gatekeeper } from '../access/index.ts'
 import type { Request, Respond } from '../exec/requests.ts'
 import type { History } from '../history/index.ts'
@@ -34,6 +34,8 @@ export interface ApiHandler {
   status(hash: boolean): Promise<NodeStatus>
   /** What the node is busy with; undefined: it does not tell. */
   load?(): LoadStatus | undefined
+  /** Events name only nodes, so every access token may read them. */
+  recentEvents?(): RecentEvents
   /** The node's monotonic clock in ms, which `Request.deadlineMs` refers to. */
   nowMs(): number
   /** The addresses to which callers should report their distances; empty: no reports are needed. */

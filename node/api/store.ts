@@ -45,9 +45,11 @@ export function serveClients(server: Server, handler: ApiHandler): Streams {
       const all = load ? handler.load?.() : undefined
       // Programs name keys.
       const loaded = all === undefined || isUnlimited ? all : { ...all, programs: [] }
+      const recent = load ? handler.recentEvents?.() : undefined
       // The hash would confirm guesses about the data.
       handler.status(hash && isUnlimited).then(
-        (found) => send(null, { ...encodeStatus(isUnlimited ? found : visibleTo(holder, found)), load: loaded }),
+        (found) =>
+          send(null, { ...encodeStatus(isUnlimited ? found : visibleTo(holder, found)), load: loaded, recent }),
         (error: unknown) => send({ code: status.INTERNAL, details: reasonOf(error) }),
       )
     })

@@ -22,6 +22,7 @@ import { after } from '../shared/event-loop.ts'
 import type { Store } from '../store/index.ts'
 import { administer } from './administration.ts'
 import { checkMembership, newIdentity, sha256 } from './identity.ts'
+import { RecentEvents, SAMPLE_MS, sampleOf } from './recent-events.ts'
 import { statusOf } from './status.ts'
 import { Ticker } from './ticker.ts'
 
@@ -65,6 +66,9 @@ export class Node implements ApiHandler {
   readonly #ticker: Ticker
   readonly #calls: CallTimes
   readonly #onMembership: (() => void)[] = []
+  readonly #recent: RecentEvents
+  readonly #wallClockMs: () => number
+  #sampledAtMs = 0
   #hasFailed = false
   #stopping: Promise<void> | null = null
 
@@ -91,6 +95,8 @@ export class Node implements ApiHandler {
     this.#options = options
     this.id = id
     this.#store = store
+    this.#wallClockMs = options.wallClockMs ?? (() => Date.now())
+    this.#recent = new RecentEvents(address, this.#wallClockMs())
     this.#calls = new CallTimes((response, ms) => options.observer?.answered(response, ms))
     this.#parser = new Parser((error) => log.error({ err: error }, 'the parser of large programs died'))
     const storage = storageOf(store, {
@@ -109,7 +115,7 @@ export class Node implements ApiHandler {
         later: (ms, run) => later(this.#observed(run), Math.ceil(ms)),
         wake: () => this.#ticker.wake(),
         nowMs: () => this.nowMs(),
-        wallClockMs: options.wallClockMs ?? (() => Date.now()),
+        wallClockMs: this.#wallClockMs,
         uuid: () => randomUUID(),
         parse: (job, done) => this.#parser.parse(job, done),
         reconfigured: () => {
@@ -130,7 +136,10 @@ export class Node implements ApiHandler {
       misbehaved: (peer, why) => log.error({ peer }, why),
     })
     this.#ticker = new Ticker({
-      tick: this.#observed(() => this.engine.tick()),
+      tick: this.#observed(() => {
+        this.engine.tick()
+        this.#sample()
+      }),
       restTicks: () => this.engine.restTicks,
     })
     this.engine.begin()
@@ -183,6 +192,10 @@ export class Node implements ApiHandler {
 
   load(): LoadStatus {
     return { ...this.#calls.summary, programs: [...this.engine.executor.loads] }
+  }
+
+  recentEvents(): Pick<RecentEvents, 'events'> {
+    return { events: this.#recent.events }
   }
 
   /** See `PassedOn.expect`. */
@@ -243,6 +256,13 @@ export class Node implements ApiHandler {
       act(...args)
       observer.look(this.engine.core)
     }
+  }
+
+  #sample(): void {
+    const { engine } = this
+    if (engine.core === null || this.nowMs() - this.#sampledAtMs < SAMPLE_MS) return
+    this.#sampledAtMs = this.nowMs()
+    this.#recent.add(sampleOf(engine, this.#options.address, this.lagSlots), this.#wallClockMs() - engine.time.aheadMs)
   }
 
   #end(): void {

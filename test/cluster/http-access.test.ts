@@ -14,6 +14,7 @@ const REQUESTS: readonly (readonly [string, string, object?])[] = [
   ['POST', '/v1/run', { program: 'get "shop/a";' }],
   ['GET', '/v1/status'],
   ['GET', '/v1/top'],
+  ['GET', '/v1/events'],
   ['GET', '/v1/tokens'],
   ['POST', '/v1/tokens', { name: 'more', admin: true }],
   ['DELETE', '/v1/tokens/shop'],
@@ -85,6 +86,9 @@ describe('access over HTTP', () => {
     const shop = caller(address, token)
     expect(await shop.ask('GET', '/v1/kv/shop%2Fa')).toMatchObject({ status: 200, body: { value: { a: 1 } } })
     expect(await shop.ask('GET', '/v1/status')).toMatchObject({ status: 200, body: { healthy: true } })
+    expect((await shop.ask('GET', '/v1/events')).body.events).toContainEqual(
+      expect.objectContaining({ type: 'started' }),
+    )
     const refusal = { status: 403, body: { code: 'not_allowed', readable: ['shop/'] } }
     expect(await shop.ask('GET', '/v1/kv/other')).toMatchObject(refusal)
     const headers = { authorization: `Bearer ${token}`, 'idempotency-key': 'a' }

@@ -1,3 +1,5 @@
+import { askStatus } from '../../admin/ask.ts'
+import { mergeEvents } from '../../admin/events.ts'
 import { askForLeader } from '../../admin/leader-client.ts'
 import { statusOf } from '../../admin/status.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
@@ -15,7 +17,7 @@ const QUERY = some({
   },
 })
 
-/** Adds the status of the cluster. */
+/** Adds the status and the recent events of the cluster. */
 export function addStatusRoute(app: Api, sessions: SessionPool): void {
   const schema = {
     operationId: 'getStatus',
@@ -27,6 +29,19 @@ export function addStatusRoute(app: Api, sessions: SessionPool): void {
     const { timeoutMs } = request.query
     return statusOf(await askForLeader(await sessions.accessOf(tokenOf(request)), { timeoutMs }))
   })
+
+  const eventsSchema = {
+    operationId: 'listEvents',
+    summary: 'List recent events, such as outages',
+    querystring: QUERY,
+    response: responses({
+      200: jsonResponse('The latest first.', object({ events: { type: 'array', items: EVENT } })),
+    }),
+  }
+  app.get('/v1/events', { schema: eventsSchema }, async (request) => {
+    const access = await sessions.accessOf(tokenOf(request))
+    return { events: mergeEvents(await askStatus(access, { load: true, timeoutMs: request.query.timeoutMs })) }
+  })
 }
 
 // Schemas for the description of the responses about the state of the cluster.
@@ -35,6 +50,14 @@ const ADDRESS = text('`host:port`')
 const ADDRESS_OR_NONE = { ...ADDRESS, type: ['string', 'null'] } as const
 const NUMBER_OR_UNKNOWN = { type: ['number', 'null'] } as const
 const OBJECT_OR_NONE = { type: ['object', 'null'], additionalProperties: true } as const
+
+const EVENT = object({
+  type: text('`started`, `added`, `removed`, `unreachable`, `leaderless`, `lagging`, `full` or `clock`.'),
+  address: ADDRESS_OR_NONE,
+  startMs: { type: 'number', description: 'Since 1970.' },
+  endMs: { ...NUMBER_OR_UNKNOWN, description: 'Null while the event lasts.' },
+  reportedBy: { type: 'array', items: ADDRESS },
+})
 
 /** What is common to both descriptions of the cluster. */
 const CLUSTER = {

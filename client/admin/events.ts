@@ -1,0 +1,43 @@
+import type { ServerStatus } from './ask.ts'
+
+/** An event of the cluster. See `ClusterEvent` in store.proto. */
+export interface ReportedEvent {
+  readonly type: string
+  readonly address: string | null
+  readonly startMs: number
+  /** Null while the event lasts. */
+  readonly endMs: number | null
+  /** The nodes that observed it. In a network partition, each side reports the other as unreachable. */
+  readonly reportedBy: readonly string[]
+}
+
+const EVENTS_MAX = 100
+/** Nodes observe an event at slightly different times, and their clocks differ. */
+const TOLERANCE_MS = 2_000
+
+/** Combines the nodes' recent events, the latest first. Overlapping reports from different nodes become one event. */
+export function mergeEvents(servers: readonly ServerStatus[]): readonly ReportedEvent[] {
+  const reports = servers.flatMap((server) => {
+    const events = server.reached ? (server.status.recent?.events ?? []) : []
+    return events.map((event) => ({ ...event, address: event.address || null, reporter: server.address }))
+  })
+  const merged: ReportedEvent[] = []
+  for (const { type, address, startMs, endMs = null, reporter } of reports.sort((a, b) => a.startMs - b.startMs)) {
+    const index = merged.findIndex((event) => event.type === type && event.address === address)
+    const latest = merged[index]
+    if (latest === undefined || !continues(latest, startMs, reporter)) {
+      merged.unshift({ type, address, startMs, endMs, reportedBy: [reporter] })
+      continue
+    }
+    merged[index] = {
+      ...latest,
+      endMs: latest.endMs === null || endMs === null ? null : Math.max(latest.endMs, endMs),
+      reportedBy: [...new Set([...latest.reportedBy, reporter])].sort(),
+    }
+  }
+  return merged.filter(({ endMs }, index) => index < EVENTS_MAX || endMs === null)
+}
+
+function continues({ endMs, reportedBy }: ReportedEvent, startMs: number, reporter: string): boolean {
+  return endMs === null || startMs <= endMs + (reportedBy.includes(reporter) ? 0 : TOLERANCE_MS)
+}

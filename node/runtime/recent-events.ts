@@ -1,0 +1,75 @@
+import type { ClusterEvent } from '../../proto/gen/decree/v1/store.ts'
+import type { Engine } from '../engine/engine.ts'
+
+/** The number of finished events that a node keeps. */
+export const EVENTS_MAX = 100
+export const SAMPLE_MS = 250
+/**
+ * A problem becomes an event when this many consecutive samples show it. That excludes elections and handoffs, and the stale
+ * view of a node that was suspended.
+ */
+const SAMPLES_MIN = 4
+/** Members answer a ping twice a second. */
+const SILENT_MS_MAX = 1_000
+/** Under load, every node is a few slots behind. */
+const LAG_SLOTS_MIN = 100
+
+type Problem = Pick<ClusterEvent, 'type' | 'address'>
+
+/** A node's view of the cluster at one moment. */
+export interface Sample {
+  readonly members: readonly string[]
+  readonly problems: readonly Problem[]
+}
+
+export function sampleOf(engine: Engine, address: string, lagSlots: number): Sample {
+  const members = engine.config?.members ?? []
+  const silent = members.filter(({ id }) => {
+    return id !== engine.core?.state.id && (engine.distanceTo(id).silentMs ?? Number.POSITIVE_INFINITY) > SILENT_MS_MAX
+  })
+  const problems = silent.map((member) => ({ type: 'unreachable', address: member.address }))
+  if (engine.leader === null) problems.push({ type: 'leaderless', address: '' })
+  if (lagSlots >= LAG_SLOTS_MIN) problems.push({ type: 'lagging', address })
+  if (engine.capacity.ownShortage !== null) problems.push({ type: 'full', address })
+  if (engine.time.aheadMs !== 0) problems.push({ type: 'clock', address })
+  return { members: members.map((member) => member.address), problems }
+}
+
+/** Turns samples into events for operators, and keeps the latest ones in memory. Times are in ms since 1970. */
+export class RecentEvents {
+  readonly #finished: ClusterEvent[] = []
+  #current = new Map<string, { readonly event: ClusterEvent; readonly samples: number }>()
+  #members: readonly string[] | null = null
+
+  constructor(address: string, startMs: number) {
+    this.#keep({ type: 'started', address, startMs, endMs: startMs })
+  }
+
+  get events(): ClusterEvent[] {
+    const ongoing = [...this.#current.values()].filter(({ samples }) => samples >= SAMPLES_MIN)
+    return [...this.#finished, ...ongoing.map(({ event }) => event)]
+  }
+
+  add({ members, problems }: Sample, nowMs: number): void {
+    const previous = this.#current
+    this.#current = new Map()
+    for (const problem of problems) {
+      const name = `${problem.type} ${problem.address}`
+      const { event = { ...problem, startMs: nowMs }, samples = 0 } = previous.get(name) ?? {}
+      this.#current.set(name, { event, samples: samples + 1 })
+    }
+    for (const [name, { event, samples }] of previous) {
+      if (!this.#current.has(name) && samples >= SAMPLES_MIN) this.#keep({ ...event, endMs: nowMs })
+    }
+
+    const before = this.#members ?? members
+    this.#members = members
+    const instant = { startMs: nowMs, endMs: nowMs }
+    for (const address of members) if (!before.includes(address)) this.#keep({ type: 'added', address, ...instant })
+    for (const address of before) if (!members.includes(address)) this.#keep({ type: 'removed', address, ...instant })
+  }
+
+  #keep(event: ClusterEvent): void {
+    if (this.#finished.push(event) > EVENTS_MAX) this.#finished.shift()
+  }
+}
