@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { waitFor } from '../support/wait.ts'
 import { barriers } from './accessibility.ts'
 import { Stage } from './stage.ts'
 
@@ -46,10 +47,10 @@ describe('the web console', () => {
     await stage.cluster.kill(last)
     await page.getByRole('heading', { name: /^2 of 3 nodes are up/ }).waitFor()
     await page.getByRole('row', { name: new RegExp(`^${last} lost`) }).waitFor()
-    await page.getByText(`${last} is lost`).waitFor()
+    await page.getByText(`${last} is unreachable`).waitFor()
 
     stage.cluster.start(last)
-    await page.getByText(`${last} is back`).waitFor()
+    await page.getByText(`${last} is unreachable`).waitFor({ state: 'detached' })
     await stage.leave(page)
   })
 
@@ -72,7 +73,7 @@ describe('the web console', () => {
     await Promise.all(others.map((address) => stage.cluster.kill(address)))
     const alert = page.getByRole('alert').getByText('No majority: 2 of 3 nodes are down')
     await alert.waitFor()
-    await page.getByRole('treeitem', { name: 'outage/' }).click()
+    await page.getByRole('treeitem', { name: 'outage/' }).dblclick()
     await page.getByRole('treeitem', { name: 'This comes when there is a majority again.' }).waitFor()
     expect(await barriers(page)).toEqual([])
     for (const name of ['Programs', 'Watch', 'Admin', 'Cluster', 'Data']) {
@@ -85,6 +86,32 @@ describe('the web console', () => {
     await page.getByText('still here').waitFor()
     expect(await alert.count()).toBe(0)
     await stage.leave(page)
+  })
+
+  it('shows an outage after a reload, even on a node that was down', async () => {
+    const [first = '', ...others] = stage.cluster.addresses
+    const page = await stage.visit('#/cluster/')
+    const ongoing = page.getByRole('listitem').filter({ hasText: 'There is no leader' })
+    await page.getByText(`${first} started`).waitFor()
+    await ongoing.waitFor({ state: 'detached' })
+    await Promise.all(others.map((address) => stage.cluster.kill(address)))
+    const start = String(await ongoing.locator('time').textContent())
+    for (const address of others) stage.cluster.start(address)
+    await ongoing.waitFor({ state: 'detached' })
+    await page.getByRole('heading', { name: /^3 of 3 nodes are up/ }).waitFor()
+    await page.reload()
+
+    const [restarted = ''] = others
+    await waitFor('HTTP', () => /serving HTTP(?![\s\S]*starting)/.test(stage.cluster.output(restarted)))
+    for (const each of [page, await stage.visit('#/cluster/', {}, restarted)]) {
+      const events = each.getByRole('region', { name: 'Events' }).getByRole('listitem')
+      await events
+        .filter({ hasText: start })
+        .getByText(/There was no leader for \d+ s/)
+        .waitFor()
+      await events.getByText(`${restarted} started`).waitFor()
+      await stage.leave(each)
+    }
   })
 
   it('causes no errors in the browser', () => {

@@ -14,8 +14,11 @@ type Place = readonly [name: string, url: string, text: string]
 
 const PLACES: readonly Place[] = [
   ['cluster', '#/cluster/', 'Programs by cost'],
-  ['data', '#/data/', 'All data'],
-  ['search', '#/data/ser', 'All data'],
+  ['data', '#/data/', 'Rows 1'],
+  ['search', '#/data/ser', 'Rows 1'],
+  ['table', '#/data/?folder=order/', 'refunded'],
+  ['row', '#/data/?folder=order/&filter=status:paid&key=order/10003', 'revision'],
+  ['owner', '#/data/?folder=lock/&key=worker/mailer', 'Owns'],
   ['value', '#/data/?key=user/ada', 'newsletter'],
   ['string', '#/data/?key=config/mail/welcome', 'Yours'],
   ['bytes', '#/data/?key=logo.png', '000010'],

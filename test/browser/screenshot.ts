@@ -5,7 +5,7 @@ import { Stage } from './stage.ts'
 // `node scripts/launch.mjs test/browser/screenshot` takes the screenshots of the web console in docs. With a directory, it takes those of
 // every page there.
 
-const VIEW = { viewport: { width: 1_280, height: 760 }, colorScheme: 'light' } as const
+const VIEW = { viewport: { width: 1_440, height: 800 }, colorScheme: 'light' } as const
 const ADDRESSES = ['127.40.0.1:50051', '127.40.0.2:50051', '127.40.0.3:50051']
 /** How long the cluster works before it is shown, in ms. */
 const WORK_MS = 75_000
@@ -21,15 +21,16 @@ async function illustrate(stage: Stage): Promise<void> {
   await stage.cluster.kill(last)
   await page.waitForTimeout(WORK_MS * 0.1)
   stage.cluster.start(last)
-  await page.getByText(`${last} is back`).waitFor()
+  await page.getByText(`${last} was unreachable`).first().waitFor()
   await page.waitForTimeout(startMs + WORK_MS * 0.95 - performance.now())
   await page.screenshot({ path: 'docs/operating/console.png' })
   await Promise.all(working)
 
   await fill(stage.db)
-  const data = await stage.visit('#/data/?key=user%2Fada', VIEW)
-  await data.getByRole('treeitem', { name: 'grace' }).waitFor()
-  await data.getByRole('textbox', { name: 'Value' }).getByText('"Ada Lovelace"').waitFor()
+  const data = await stage.visit('#/data/?folder=order/', VIEW)
+  await data.getByRole('treeitem', { name: 'order/ 15,000 keys' }).waitFor()
+  await data.getByText('+ keys').first().waitFor({ state: 'detached' })
+  await data.getByText('Rows 1–50').waitFor()
   await data.getByRole('status').getByText('3 of 3 nodes up').waitFor()
   await data.screenshot({ path: 'docs/console.png' })
 }

@@ -5,8 +5,28 @@ import { type Database, program } from '../../client/index.ts'
 const PEOPLE = ['Ada Lovelace', 'Alan Turing', 'Barbara Liskov', 'Grace Hopper', 'Leslie Lamport', 'Radia Perlman']
 const REGIONS = ['ap', 'eu', 'us']
 
-/** Writes a few hundred keys, among them long names, and large, nested and binary values. */
+/** Writes the customers from `$first` on, each with three orders. */
+const CUSTOMERS = `
+cities = ["London", "Lisbon", "Zürich", "Toronto", "Osaka", "Nairobi", "São Paulo"];
+states = ["delivered", "shipped", "paid", "delivered", "pending", "delivered", "refunded"];
+products = ["kettle", "teapot", "grinder", "mug", "scale"];
+for n in range($first, $first + 100) {
+  name = split($people[n % 6], " ")[0] + " " + split($people[n * n % 11 % 6], " ")[1];
+  email = lower(replace(name, " ", ".")) + "@example.org";
+  put $"customer/{1000 + n}" {name: name, email: email, city: cities[n % 7], newsletter: n % 3 == 0};
+  for id in [10000 + n, 15000 + n, 20000 + n] {
+    mix = id * id * 7919 % 7307;
+    items = slice(products, mix % 5, mix % 5 + 1 + mix % 2);
+    put $"order/{id}" {customer: name, city: cities[n % 7], status: states[mix % 7], total: round(9.95 + mix % 240, 2), items: items};
+  }
+}`
+
+/** Writes about 20,000 keys, among them long names, and large, nested and binary values. */
 export async function fill(db: Database): Promise<void> {
+  for (let first = 0; first < 5_000; first += 100) await db.run(CUSTOMERS, { first, people: PEOPLE })
+  await db.run(
+    `put "worker/mailer" {host: "app-2"} ttl 1h; for n in range(3) { put $"lock/outbox-{n}" true ttl "worker/mailer"; }`,
+  )
   for (const [index, name] of PEOPLE.entries()) {
     const address = { city: 'London', street: `${12 + index} St James Square` }
     const id = name.split(' ')[0]?.toLowerCase()
@@ -17,7 +37,7 @@ export async function fill(db: Database): Promise<void> {
       put (${`config/regions/${region}/service-`} + str(n) + "/flags/enable-the-new-checkout-for-returning-customers") n % 2 == 0;
     }`)
   }
-  await db.run(program`for n in range(150) { put ("session/" + uuid()) {user: "ada", started: now()}; }`)
+  await db.run(program`for n in range(150) { put ("session/" + uuid()) {user: "ada", started: now()} ttl 12h; }`)
   await db.put('config/mail/welcome', 'Dear {name},\n\nwelcome to the shop.\n\nYours,\nThe team\n'.repeat(20))
   await db.put('config/theme', 'dark')
   await db.put('greeting', 'Welcome to the shop.')
@@ -38,7 +58,7 @@ export async function work(db: Database, untilMs: number): Promise<void> {
     const page = `visits/${Math.floor(Math.random() * 50)}`
     await db.run(program`n = get ${page}; put ${page} (n ?? 0) + 1;`)
     await db.run(
-      program`stock = get ${item}; if (stock ?? 20) == 0 { abort "sold out"; } put ${item} (stock ?? 20) - 1; put ${`order/${Math.random()}`} ${item};`,
+      program`stock = get ${item}; if (stock ?? 20) == 0 { abort "sold out"; } put ${item} (stock ?? 20) - 1; put ${`sale/${Math.random()}`} ${item};`,
     )
     for (let reads = 0; reads < 4; reads += 1) await db.get(item)
   }

@@ -46,7 +46,7 @@ it('after npm start, the page runs a program, shows the value, and reports a nod
 
   await page.getByRole('link', { name: 'Data', exact: true }).click()
   await page.getByRole('treeitem', { name: 'planet/' }).click()
-  await page.getByRole('treeitem', { name: 'mars' }).click()
+  await page.getByRole('link', { name: 'mars', exact: true }).click()
   await page.getByLabel('Value', { exact: true }).getByText('"moons"').waitFor()
 
   await page.getByRole('link', { name: 'Cluster', exact: true }).click()
@@ -54,6 +54,6 @@ it('after npm start, the page runs a program, shows the value, and reports a nod
   const last = (await page.getByRole('rowheader').nth(2).textContent()) ?? ''
   process.kill(nodeAt(last), 'SIGKILL')
   await page.getByRole('heading', { name: /^2 of 3 nodes are up/ }).waitFor()
-  await page.getByText(`${last} is lost`).waitFor()
+  await page.getByText(`${last} is unreachable`).waitFor()
   expect(browser.errors).toEqual([])
 })

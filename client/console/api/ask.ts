@@ -64,6 +64,10 @@ export class Problem extends Error {
   }
 }
 
+export function isProblem(error: unknown, code: string): boolean {
+  return error instanceof Problem && error.code === code
+}
+
 /** Reads the problem that a response describes. */
 async function problemIn(response: Response): Promise<Problem> {
   const isDescribed = response.headers.get('content-type')?.startsWith('application/problem+json') === true

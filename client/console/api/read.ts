@@ -34,6 +34,11 @@ export async function read(
   }
 }
 
+/** Like `read`, but parses the returned value. That rounds large ints, so stored values must be returned as text. */
+export async function readValue<T>(program: string, parameters: object, signal?: AbortSignal): Promise<T> {
+  return JSON.parse((await read(program, parameters, signal)).get('value') ?? 'null')
+}
+
 async function outageEnd(): Promise<void> {
   let stop = () => {}
   await new Promise<void>((resolve) => {

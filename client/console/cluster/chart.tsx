@@ -2,6 +2,7 @@ import { useEffect, useRef } from 'preact/hooks'
 import uPlot from 'uplot'
 import 'uplot/dist/uPlot.min.css'
 import { clockText } from '../ui/format.ts'
+import { ticksUpTo } from './axis.ts'
 import { moments, shownTime } from './feed.ts'
 
 interface ChartProps {
@@ -9,16 +10,18 @@ interface ChartProps {
   /** What the lines show, by their names. */
   readonly lines: Readonly<Record<string, 'committed' | 'aborted' | 'p50Ms' | 'p99Ms' | 'usedBytes'>>
   readonly format: (value: number | null) => string
+  /** The ratio between the units of `format`. Default 1,000. */
+  readonly base?: number
 }
 
 /** Of the lines, see ui/theme.css. */
 const COLOURS = ['--series-1', '--series-2']
 const HEIGHT = 150
 /** The width of the numbers at the left, which is the same for all charts, so that their times are aligned. */
-const NUMBERS_WIDTH = 56
+const NUMBERS_WIDTH = 68
 
 /** Lines over the time that `shownTime` says, with the present values above them. Charts share the position of the pointer. */
-export function Chart({ title, lines, format }: ChartProps) {
+export function Chart({ title, lines, format, base = 1_000 }: ChartProps) {
   const names = Object.keys(lines)
   const values = Object.values(lines).map((name) => moments.value.map((moment) => moment[name]))
   const data: uPlot.AlignedData = [moments.value.map(({ timeMs }) => timeMs / 1_000), ...values]
@@ -33,7 +36,7 @@ export function Chart({ title, lines, format }: ChartProps) {
     if (element === null) return
     const draw = () => {
       chart.current?.destroy()
-      chart.current = new uPlot(optionsOf(element.clientWidth, names, format), latest.current, element)
+      chart.current = new uPlot(optionsOf(element.clientWidth, names, format, base), latest.current, element)
     }
     draw()
     const resized = new ResizeObserver(() => chart.current?.setSize({ width: element.clientWidth, height: HEIGHT }))
@@ -67,7 +70,7 @@ export function Chart({ title, lines, format }: ChartProps) {
   )
 }
 
-function optionsOf(width: number, names: readonly string[], format: ChartProps['format']): uPlot.Options {
+function optionsOf(width: number, names: readonly string[], format: ChartProps['format'], base: number): uPlot.Options {
   const style = getComputedStyle(document.documentElement)
   const colour = (name: string) => style.getPropertyValue(name)
   const font = `12px ${colour('--font-text')}`
@@ -80,16 +83,21 @@ function optionsOf(width: number, names: readonly string[], format: ChartProps['
   return {
     width,
     height: HEIGHT,
-    padding: [8, 12, 0, 0],
+    padding: [8, 28, 0, 0],
     legend: { show: false },
     cursor: { sync: { key: 'cluster' }, drag: { x: false, y: false }, points: { size: 6 } },
     scales: {
       x: { range: () => [shownTime.peek().fromMs / 1_000, shownTime.peek().toMs / 1_000] },
-      y: { range: (_chart, _min, max) => [0, Math.max(1, (max ?? 0) * 1.1)] },
+      y: { range: (_chart, _min, max) => [0, Math.max(...ticksUpTo(max ?? 0, base))] },
     },
     axes: [
       { ...axis, size: 28, space: 80, values: (_chart, times) => times.map(timeText) },
-      { ...axis, size: NUMBERS_WIDTH, space: 24, values: (_chart, values) => values.map((value) => format(value)) },
+      {
+        ...axis,
+        size: NUMBERS_WIDTH,
+        splits: (_chart, _axis, _min, max) => ticksUpTo(max, base),
+        values: (_chart, values) => values.map((value) => (value === 0 ? '0' : format(value))),
+      },
     ],
     series: [
       {},

@@ -2,7 +2,7 @@ import { computed, effect, signal } from '@preact/signals'
 import { Problem } from '../api/ask.ts'
 import { follow, type ServerEvent } from '../api/follow.ts'
 import { token } from '../api/token.ts'
-import { type Happening, happened, type Moment, momentOf } from './history.ts'
+import { type Moment, momentOf } from './history.ts'
 import { outageIn, type Top } from './top.ts'
 
 /** How far the charts go back, in ms, at most. */
@@ -11,8 +11,6 @@ const HISTORY_MS = 5 * 60_000
 const SHOWN_MS_MIN = 60_000
 /** A new stream begins with the last news once more, and what comes within this time, in ms, takes the place of the last. */
 const SAME_MS_MAX = 300
-/** Bounds the list of happenings. */
-const HAPPENINGS_MAX = 200
 
 /** The latest news; null: none yet. */
 export const top = signal<Top | null>(null)
@@ -25,8 +23,6 @@ export const shownTime = computed(() => {
   const [first, last] = [moments.value.at(0)?.timeMs ?? 0, moments.value.at(-1)?.timeMs ?? 0]
   return { fromMs: Math.min(first, last - SHOWN_MS_MIN), toMs: last }
 })
-/** The latest first. */
-export const happenings = signal<readonly Happening[]>([])
 /** Why there is no news at the moment. */
 export const feedProblem = signal<Problem | null>(null)
 
@@ -49,8 +45,6 @@ export function followCluster(): void {
 function hear({ data }: ServerEvent): void {
   const news = JSON.parse(data) as Top
   const timeMs = Date.now()
-  const before = moments.value.at(-1)
-  happenings.value = happened(happenings.value, before, news, timeMs).slice(0, HAPPENINGS_MAX)
   const kept = moments.value.filter((moment) => {
     return moment.timeMs > timeMs - HISTORY_MS && moment.timeMs < timeMs - SAME_MS_MAX
   })

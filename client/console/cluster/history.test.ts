@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { type Happening, happened, type Moment, momentOf, runsOf } from './history.ts'
+import { momentOf, runsOf } from './history.ts'
 import type { Top, TopNode } from './top.ts'
 
 const RATES = { committed: 0, aborted: 0, p50Ms: null, p99Ms: null }
@@ -16,46 +16,7 @@ function topOf(nodes: Readonly<Record<string, 'leader' | 'lost' | number>>): Top
   return { healthy: true, summary: '', leader, up: 0, members: 0, nodes: list, programs: null, ...RATES }
 }
 
-/** What has happened in so many seconds, the latest first, without the times. */
-function told(seconds: readonly Top[]): readonly unknown[] {
-  let happenings: readonly Happening[] = []
-  let before: Moment | undefined
-  for (const [second, top] of seconds.entries()) {
-    happenings = happened(happenings, before, top, second * 1_000)
-    before = momentOf(top, second * 1_000)
-  }
-  return happenings.map(({ timeMs: _, ...what }) => what)
-}
-
 describe('the history of a cluster', () => {
-  it('counts changes of the leader that follow each other', () => {
-    const seconds = [topOf({ a: 'leader', b: 1 }), topOf({ a: 1, b: 'leader' }), topOf({ a: 'leader', b: 1 })]
-    expect(told(seconds)).toEqual([{ type: 'leader', address: 'a', changes: 3 }])
-  })
-
-  it('names nodes that are lost, come back, and lag', () => {
-    const seconds = [
-      topOf({ a: 'leader', b: 1 }),
-      topOf({ a: 'leader', b: 'lost' }),
-      topOf({ a: 'leader', b: 5_000 }),
-      topOf({ a: 'leader', b: 2 }),
-    ]
-    expect(told(seconds)).toEqual([
-      { type: 'back', address: 'b' },
-      { type: 'lagging', address: 'b' },
-      { type: 'lost', address: 'b', why: 'nothing listens there' },
-      { type: 'leader', address: 'a', changes: 1 },
-    ])
-  })
-
-  it('tells when no node leads', () => {
-    expect(told([topOf({ a: 'leader', b: 1 }), topOf({ a: 'lost', b: 1 })])).toEqual([
-      { type: 'leaderless' },
-      { type: 'lost', address: 'a', why: 'nothing listens there' },
-      { type: 'leader', address: 'a', changes: 1 },
-    ])
-  })
-
   it('has runs of equal seconds, and nothing for a time without news', () => {
     const at = (second: number, state: 'leader' | number) => momentOf(topOf({ a: state }), second * 1_000)
     expect(runsOf('a', [at(0, 'leader'), at(1, 'leader'), at(2, 1), at(60, 1)])).toEqual([

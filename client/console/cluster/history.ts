@@ -12,13 +12,6 @@ export interface Moment extends Rates {
   readonly states: ReadonlyMap<string, NodeState>
 }
 
-/** Something that users want to know of, and when it was first seen. */
-export type Happening =
-  | { readonly type: 'leader'; readonly timeMs: number; readonly address: string; readonly changes: number }
-  | { readonly type: 'leaderless'; readonly timeMs: number }
-  | { readonly type: 'lost'; readonly timeMs: number; readonly address: string; readonly why: string }
-  | { readonly type: 'lagging' | 'back'; readonly timeMs: number; readonly address: string }
-
 /** Below this number of slots, a node is not called lagging. With many writes, each look finds it a few slots behind. */
 const LAG_SLOTS_MIN = 100
 
@@ -34,33 +27,6 @@ export function momentOf(top: Top, timeMs: number): Moment {
   const sizes = nodes.flatMap((node) => (node.reached ? (node.usedBytes ?? []) : []))
   const usedBytes = sizes.length === 0 ? null : Math.max(...sizes)
   return { timeMs, committed, aborted, p50Ms, p99Ms, usedBytes, states }
-}
-
-/**
- * Adds to `happenings`, whose first one is the latest, what is different in `top` from `before`. The leadership moves every few
- * seconds, so changes of the leader without anything between them are one happening, with their number.
- */
-export function happened(
-  happenings: readonly Happening[],
-  before: Moment | undefined,
-  top: Top,
-  timeMs: number,
-): readonly Happening[] {
-  const news = top.nodes.flatMap((node): readonly Happening[] => {
-    const { address } = node
-    const [old, now] = [before?.states.get(address), stateOf(node)]
-    if (old === now) return []
-    if (!node.reached) return [{ type: 'lost', timeMs, address, why: node.why }]
-    if (now === 'lagging') return [{ type: 'lagging', timeMs, address }]
-    return old === 'lost' || old === 'lagging' ? [{ type: 'back', timeMs, address }] : []
-  })
-  const leaderBefore = before === undefined ? undefined : leaderOf(before)
-  if (top.leader === leaderBefore) return [...news, ...happenings]
-  if (top.leader === null) return [{ type: 'leaderless', timeMs }, ...news, ...happenings]
-  const [last, ...others] = happenings
-  const isNext = news.length === 0 && last?.type === 'leader'
-  const changes = (isNext ? last.changes : 0) + 1
-  return [{ type: 'leader', timeMs, address: top.leader, changes }, ...news, ...(isNext ? others : happenings)]
 }
 
 export function leaderOf({ states }: Moment): string | null {

@@ -1,9 +1,9 @@
-import { bytesText, clockText, countText, durationText } from '../ui/format.ts'
+import { bytesText, countText, durationText } from '../ui/format.ts'
 import { Empty, ProblemMessage } from '../ui/message.tsx'
 import { Table } from '../ui/table.tsx'
 import { Chart } from './chart.tsx'
-import { feedProblem, happenings, outage, top } from './feed.ts'
-import type { Happening } from './history.ts'
+import { Events } from './events.tsx'
+import { feedProblem, outage, top } from './feed.ts'
 import { Nodes } from './nodes.tsx'
 import { Remarks } from './remarks.tsx'
 import './page.css'
@@ -27,14 +27,14 @@ export function ClusterPage() {
       <div class="stack charts">
         <Chart title="Transactions/s" lines={{ committed: 'committed', aborted: 'aborted' }} format={countText} />
         <Chart title="Latency" lines={{ median: 'p50Ms', '99 %': 'p99Ms' }} format={durationText} />
-        <Chart title="Data" lines={{ size: 'usedBytes' }} format={bytesText} />
+        <Chart title="Data" lines={{ size: 'usedBytes' }} format={bytesText} base={1_024} />
       </div>
       <div class="panel">
         <Nodes />
       </div>
       <div class="stack details">
         <CostlyPrograms />
-        <Happenings />
+        <Events />
       </div>
     </div>
   )
@@ -77,46 +77,4 @@ function CostlyPrograms() {
       )}
     </section>
   )
-}
-
-/** What has happened to the nodes while this page was open. */
-function Happenings() {
-  return (
-    <section class="panel happenings" aria-label="Events">
-      <h2>Events</h2>
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: without a focus, the keyboard could not scroll it */}
-      <ol tabIndex={0} aria-label="Events, the latest first">
-        {happenings.value.map((happening) => (
-          <li key={`${happening.timeMs} ${'address' in happening ? happening.address : ''} ${happening.type}`}>
-            <time>{clockText(happening.timeMs)}</time>
-            <span class={classOf(happening)}>{textOf(happening)}</span>
-          </li>
-        ))}
-      </ol>
-    </section>
-  )
-}
-
-function classOf({ type }: Happening): string {
-  if (type === 'lost' || type === 'leaderless') return 'bad'
-  return type === 'lagging' ? 'warn' : ''
-}
-
-function textOf(happening: Happening): string {
-  switch (happening.type) {
-    case 'leader': {
-      const { address, changes } = happening
-      return changes === 1 ? `${address} leads` : `${address} leads, after ${changes} changes of the leader`
-    }
-    case 'leaderless':
-      return 'No node leads'
-    case 'lost':
-      return `${happening.address} is lost: ${happening.why}`
-    case 'lagging':
-      return `${happening.address} is behind the others`
-    case 'back':
-      return `${happening.address} is back`
-    default:
-      return happening satisfies never
-  }
 }

@@ -1,6 +1,5 @@
-import { useEffect, useState } from 'preact/hooks'
 import type { ClusterStatus } from '../../admin/status.ts'
-import { ask, Problem } from '../api/ask.ts'
+import { usePolled } from '../api/poll.ts'
 import { durationText } from '../ui/format.ts'
 
 /** Pause between two looks, in ms. */
@@ -8,28 +7,9 @@ const PAUSE_MS = 5_000
 
 /** What an operator should know beyond the figures: a change of the members, a wrong clock, a full node, damaged data. */
 export function Remarks() {
-  const [remarks, setRemarks] = useState<readonly string[]>([])
-  useEffect(() => {
-    const stop = new AbortController()
-    let timer = 0
-    const look = async () => {
-      try {
-        const response = await ask('v1/status', { signal: stop.signal })
-        setRemarks(remarksOn((await response.json()) as ClusterStatus))
-      } catch (error) {
-        if (stop.signal.aborted) return
-        // The page says already that there is no news from the node.
-        if (!(error instanceof Problem)) throw error
-      }
-      timer = window.setTimeout(look, PAUSE_MS)
-    }
-    look()
-    return () => {
-      stop.abort()
-      clearTimeout(timer)
-    }
-  }, [])
-  return remarks.map((remark) => (
+  const status = usePolled<ClusterStatus>('v1/status', PAUSE_MS)
+  if (status === null) return null
+  return remarksOn(status).map((remark) => (
     <p key={remark} class="message warn" role="status">
       {remark}
     </p>

@@ -1,22 +1,21 @@
-import { useEffect, useMemo, useRef } from 'preact/hooks'
+import { useMemo, useState } from 'preact/hooks'
 import { HIDDEN_OWNER } from '../../../lang/keys.ts'
-import { indented } from '../api/json-text.ts'
+import { typeOf } from '../api/json-text.ts'
 import { beginningOf, formsWithWork, useForm } from '../forms.ts'
 import { onSubmitted } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
 import { Field } from '../ui/field.tsx'
 import { ProblemMessage } from '../ui/message.tsx'
+import { Conflict } from './conflict.tsx'
 import { type WholeEntry, writeEntry } from './entries.ts'
 import { expiryIn, expiryText } from './expiry.ts'
 import { remember } from './undo.tsx'
-import { ValueInput } from './value-input.tsx'
-import { faultIn, toEdit, toJson, type Written } from './value-text.ts'
+import { Conversions, FormatChoice, ValueInput } from './value-input.tsx'
+import { type Format, faultIn, toEdit, toJson, viewsOf, type Written } from './value-text.ts'
 
 interface EntryFields extends Written {
   /** What the key was when editing began. */
   readonly entry: WholeEntry
-  /** What somebody else has made of it since; undefined: nothing, as far as is known. */
-  readonly theirs: WholeEntry | null | undefined
   readonly expiry: string
 }
 
@@ -34,34 +33,43 @@ export function editedOf(key: string): WholeEntry | undefined {
 
 interface EntryFormProps {
   readonly entry: WholeEntry
-  readonly onSaved: () => void
+  readonly isDeleted: boolean
+  readonly reload: () => Promise<void>
 }
 
-/** Shows and edits a value. If somebody else has changed it in the meantime, shows both versions and asks. */
-export function EntryForm({ entry: latest, onSaved }: EntryFormProps) {
+/** Shows and edits a value. Warns as soon as another client changes the key. */
+export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) {
   // The same object for as long as the entry is the same, because changes are recognized by it.
   const initial = useMemo(() => fieldsOf(latest), [latest])
   const { fields, change, hasWork, isBusy, problem, act, end } = useForm(PREFIX + latest.key, initial)
-  const { entry, theirs, expiry } = fields
+  const { entry, expiry } = fields
   const fault = faultIn(fields)
-  const base = theirs === undefined ? entry : theirs
+  const stored = isDeleted ? null : latest
+  // While a save is in progress, the new revision may be the user's own.
+  const hasConflict = stored?.revision !== entry.revision && !isBusy
+  const [chosenView, setView] = useState<Format | null>(null)
+  const views = useMemo(() => viewsOf(fields), [fields.format, fields.text])
+  const view = chosenView !== null && views.includes(chosenView) ? chosenView : fields.format
+  const [oldType, newType] = [typeOf(latest.json), typeOf(toJson(fields).trim())]
   const expiresMs = expiry === expiryText(entry.expiresMs) ? entry.expiresMs : expiryIn(expiry, Date.now())
   const canSave = hasWork && fault === null && expiresMs !== undefined && !isBusy
 
-  const leave = () => {
+  const discard = () => {
+    setView(null)
     end()
-    onSaved()
   }
-  const save = async () => {
-    if (!canSave) return
-    const until = { expiresMs, owner: (base ?? entry).owner }
-    await act(async () => {
-      const outcome = await writeEntry(entry.key, toJson(fields), base?.revision ?? null, until, base)
-      if ('theirs' in outcome) return change({ theirs: outcome.theirs })
-      remember(entry.key, { done: 'Saved', before: base, revision: outcome.revision })
-      leave()
+  const write = () =>
+    act(async () => {
+      if (expiresMs === undefined) return
+      const until = { expiresMs, owner: latest.owner }
+      const outcome = await writeEntry(entry.key, toJson(fields), stored?.revision ?? null, until, stored)
+      await reload()
+      if ('theirs' in outcome) return
+      remember(entry.key, { done: 'Saved', before: stored, revision: outcome.revision })
+      end()
     })
-  }
+  // A conflict can appear just before a click or a key press, so only a separate button overwrites the other version.
+  const save = () => canSave && !hasConflict && write()
 
   return (
     <form
@@ -73,8 +81,28 @@ export function EntryForm({ entry: latest, onSaved }: EntryFormProps) {
         save()
       }}
     >
-      {theirs !== undefined && <Conflict theirs={theirs} />}
-      <ValueInput written={fields} fault={fault} isReadOnly={isBusy} onChange={change} />
+      {hasConflict && (
+        <Conflict theirs={stored} mine={fields}>
+          <Button disabled={!canSave} onClick={write}>
+            {isDeleted ? 'Create it again' : 'Replace their version'}
+          </Button>
+          <Button onClick={discard}>{isDeleted ? 'Leave it deleted' : 'Keep their version'}</Button>
+        </Conflict>
+      )}
+      <ValueInput written={fields} view={view} fault={fault} isReadOnly={isBusy} onChange={change}>
+        <FormatChoice legend="View" chosen={view} formats={views} onChoose={setView} />
+        <Conversions
+          written={fields}
+          disabled={isBusy}
+          onChange={(written) => {
+            setView(null)
+            change(written)
+          }}
+        />
+      </ValueInput>
+      {fault === null && newType !== oldType && (
+        <p class="message warn" role="status">{`Saving changes the type from ${oldType} to ${newType}.`}</p>
+      )}
       {problem !== null && <ProblemMessage error={problem} />}
       <div class="row ending">
         <Field
@@ -87,43 +115,15 @@ export function EntryForm({ entry: latest, onSaved }: EntryFormProps) {
           value={expiry}
           onText={(expiry) => change({ expiry })}
         />
-        <Button kind="main" type="submit" disabled={!canSave} aria-keyshortcuts="Control+S Meta+S">
-          {theirs === undefined ? 'Save' : theirs === null ? 'Create it again' : 'Replace their version'}
+        {hasWork && !hasConflict && <Button onClick={discard}>Discard</Button>}
+        <Button kind="main" type="submit" disabled={!canSave || hasConflict} aria-keyshortcuts="Control+S Meta+S">
+          Save
         </Button>
-        {hasWork && (
-          <Button onClick={leave}>
-            {theirs === undefined ? 'Discard' : theirs === null ? 'Leave it deleted' : 'Keep their version'}
-          </Button>
-        )}
       </div>
     </form>
   )
 }
 
 function fieldsOf(entry: WholeEntry): EntryFields {
-  return { entry, theirs: undefined, expiry: expiryText(entry.expiresMs), ...toEdit(entry.json) }
-}
-
-function Conflict({ theirs }: { readonly theirs: WholeEntry | null }) {
-  const place = useRef<HTMLDivElement>(null)
-  useEffect(() => place.current?.scrollIntoView({ block: 'nearest' }), [])
-  if (theirs === null) {
-    return (
-      <p class="message warn" role="alert">
-        Somebody has deleted this key since you began. Your version is below.
-      </p>
-    )
-  }
-  return (
-    <div ref={place} class="stack">
-      <p class="message warn" role="alert">
-        Somebody has changed this key since you began. Nothing is saved yet.
-      </p>
-      <section aria-label="Their version">
-        <h2>Their version</h2>
-        <pre class="panel">{indented(theirs.json)}</pre>
-      </section>
-      <h2>Your version</h2>
-    </div>
-  )
+  return { entry, expiry: expiryText(entry.expiresMs), ...toEdit(entry.json) }
 }

@@ -10,6 +10,8 @@ import { saveFile } from '../ui/save-file.ts'
 import { deleteEntry, deleteWithOwnedKeys, type OwnedKeys, readEntry, type WholeEntry } from './entries.ts'
 import { EntryForm, editedOf } from './entry-form.tsx'
 import { OwnerDialog } from './owner-dialog.tsx'
+import { KeyLink, OwnedKeyLinks } from './ownership.tsx'
+import { urlWith } from './place.ts'
 import { changes, remember, UndoMessage } from './undo.tsx'
 import { loadEditor } from './value-input.tsx'
 
@@ -73,24 +75,35 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
     <section class="column entry" aria-label={`Key ${name}`}>
       <header class="row">
         <h2 class="code">{name}</h2>
-        {entry && (
-          <div class="row">
-            <Button onClick={() => download(entry)}>Download</Button>
-            <Button kind="danger" onClick={() => removing.act(() => remove(entry))}>
-              Delete
-            </Button>
-          </div>
-        )}
+        <div class="row">
+          {entry && (
+            <>
+              <Button onClick={() => download(entry)}>Download</Button>
+              <Button kind="danger" onClick={() => removing.act(() => remove(entry))}>
+                Delete
+              </Button>
+            </>
+          )}
+          <a class="button" href={urlWith({ key: null })}>
+            Close
+          </a>
+        </div>
       </header>
       {entry === undefined && outage.value !== null && <p class="muted">{LATER}</p>}
       {problem !== null && <ProblemMessage error={problem} onRetry={load} />}
       {removing.problem !== null && <ProblemMessage error={removing.problem} />}
       {entry && <Facts entry={entry} />}
+      {entry?.owner && (
+        <p class="key-links">
+          Owned by <KeyLink name={entry.owner} />
+        </p>
+      )}
+      {entry?.owner === null && <OwnedKeyLinks owner={name} />}
       {isLast && <UndoMessage key={change} name={name} change={change} entry={entry} onDone={load} />}
       {entry === null && !edited && !isLast && (
         <Empty title="There is no such key">It may have been deleted, or it has expired.</Empty>
       )}
-      {edited && <EntryForm entry={edited} onSaved={load} />}
+      {edited && <EntryForm entry={edited} isDeleted={entry === null} reload={load} />}
       {owner !== null && (
         <OwnerDialog
           name={name}

@@ -1,25 +1,17 @@
 import { computed, signal } from '@preact/signals'
-import { Problem } from '../api/ask.ts'
-import { itemsOf } from '../api/json-text.ts'
-import { read } from '../api/read.ts'
+import { isProblem, Problem } from '../api/ask.ts'
+import { readValue } from '../api/read.ts'
 import { token } from '../api/token.ts'
 
-/** Length of what a row shows of a value. */
-export const PREVIEW_LENGTH = 120
-/** The number of keys that one request reads at most. It takes the leader about 10 ms. */
-const READS_MAX = 4_000
+/** The number of keys that one request reads. It takes the leader a few milliseconds. */
+const READS_MAX = 1_000
 const ITEMS_MAX = 200
-/** How many keys to read, and how much of each value to return. Large values cost more, and some cannot be shown at all. */
-const ATTEMPTS: readonly (readonly [number, number])[] = [
-  [READS_MAX, PREVIEW_LENGTH],
-  [50, PREVIEW_LENGTH],
-  [50, 0],
-]
 
 /** What the keys below it have in common, up to a separator; or one key. */
-export type Item =
-  | { readonly type: 'folder'; readonly name: string }
-  | { readonly type: 'key'; readonly name: string; readonly preview: string }
+export interface Item {
+  readonly type: 'folder' | 'key'
+  readonly name: string
+}
 
 /** Where to look for what. */
 export interface Search {
@@ -52,7 +44,7 @@ export interface Found {
  * used for the key itself: the few characters for which they differ make folders that end further down.
  */
 const FIND = `
-last = $after; start = $from; items = []; reads = 0; size = 10; next = null;
+last = $after; start = $from; items = []; reads = 0; size = min(10, $reads); next = null;
 for step in range(100) {
   entries = scan $prefix from start after last limit size;
   folder = null;
@@ -64,9 +56,8 @@ for step in range(100) {
       parts = split(slice(key, at), $separator);
       if len(parts) > 1 {
         folder = slice(key, 0, at) + parts[0] + $separator;
-        items += [[folder]];
-      } else if $preview > 0 { items += [[key, slice(text(value), 0, $preview)]]; }
-      else if !$foldersOnly { items += [[key, ""]]; }
+        items += [{type: "folder", name: folder}];
+      } else if !$foldersOnly { items += [{type: "key", name: key}]; }
     }
   }
   reads += len(entries);
@@ -76,10 +67,10 @@ for step in range(100) {
     start = slice(folder, len($prefix), -1) + $behind;
     size = min(10, $reads);
   } else { last = entries[size - 1][0]; start = null; size = min(500, $reads); }
-  next = [last, start];
+  next = {"after": last, "from": start};
   if reads >= $reads || len(items) >= $items { break; }
 }
-return [items, reads, next];`
+return {items: items, reads: reads, next: next};`
 
 /** Finds keys and folders. The work is bounded, so `next` can be set although nothing was found. */
 export async function find(
@@ -91,27 +82,13 @@ export async function find(
   const end = separator === '' ? '\0' : separator
   const behind = String.fromCharCode(end.charCodeAt(0) + 1)
   const parameters = { prefix, text: text.toLowerCase(), separator: end, behind, foldersOnly, ...place }
-  const previews = foldersOnly ? 0 : PREVIEW_LENGTH
-  for (let attempt = 0; ; attempt += 1) {
-    const [reads, preview] = ATTEMPTS[attempt] ?? [1, 0]
-    const bounds = { reads, items: Math.min(ITEMS_MAX, reads), preview: Math.min(preview, previews) }
+  // Large values cost more, so fewer of them fit into a request.
+  for (let reads = READS_MAX; ; reads = Math.ceil(reads / 20)) {
     try {
-      return foundIn((await read(FIND, { ...parameters, ...bounds }, signal)).get('value') ?? '[]')
+      return await readValue<Found>(FIND, { ...parameters, reads, items: ITEMS_MAX }, signal)
     } catch (error) {
-      if (!(error instanceof Problem) || error.code !== 'limit_exceeded' || attempt === ATTEMPTS.length) throw error
+      if (!isProblem(error, 'limit_exceeded') || reads === 1) throw error
     }
-  }
-}
-
-function foundIn(json: string): Found {
-  const [items = '[]', reads, next] = itemsOf(json)
-  const [after, from] = JSON.parse(next ?? 'null') ?? []
-  return {
-    items: (JSON.parse(items) as readonly (readonly string[])[]).map(([name = '', preview]) =>
-      preview === undefined ? { type: 'folder', name } : { type: 'key', name, preview },
-    ),
-    reads: Number(reads),
-    next: after === undefined ? null : { after, from },
   }
 }
 

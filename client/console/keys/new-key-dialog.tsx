@@ -4,8 +4,8 @@ import { FormDialog } from '../ui/dialog.tsx'
 import { Field } from '../ui/field.tsx'
 import { writeEntry } from './entries.ts'
 import { remember } from './undo.tsx'
-import { ValueInput } from './value-input.tsx'
-import { faultIn, guessed, toJson, type Written } from './value-text.ts'
+import { FormatChoice, ValueInput } from './value-input.tsx'
+import { conversionsOf, converted, faultIn, guessed, toJson, type Written } from './value-text.ts'
 
 interface NewKeyFields extends Written {
   readonly key: string
@@ -59,11 +59,15 @@ export function NewKeyDialog({ prefix, onDone, onClose }: NewKeyDialogProps) {
         written={fields}
         fault={fields.text === '' ? null : fault}
         isReadOnly={isBusy}
-        onChange={(written) => {
-          if (written.format !== fields.format) change({ ...written, isChosen: true })
-          else change(fields.isChosen ? written : guessed(written.text))
-        }}
-      />
+        onChange={(written) => change(fields.isChosen ? written : guessed(written.text))}
+      >
+        <FormatChoice
+          legend="Type"
+          formats={conversionsOf(fields)}
+          chosen={fields.format}
+          onChoose={(to) => change({ ...converted(fields, to), isChosen: true })}
+        />
+      </ValueInput>
     </FormDialog>
   )
 }

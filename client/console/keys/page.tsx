@@ -1,29 +1,29 @@
 import { useEffect, useMemo, useReducer, useRef, useState } from 'preact/hooks'
-import { go, route, urlOf } from '../route.ts'
+import { token } from '../api/token.ts'
+import { go } from '../route.ts'
 import { Button } from '../ui/button.tsx'
 import { Field } from '../ui/field.tsx'
 import { Empty } from '../ui/message.tsx'
+import { Counts } from './counts.tsx'
 import { keysWithWork } from './entry-form.tsx'
 import { EntryPanel } from './entry-panel.tsx'
-import { readable } from './find.ts'
-import { useChanges } from './live.ts'
+import { type Item, readable } from './find.ts'
+import { FolderTable } from './folder-table.tsx'
+import { useChangeListener, useWatch } from './live.ts'
 import { NewKeyDialog } from './new-key-dialog.tsx'
-import { SizeMap } from './size-map.tsx'
+import { KeyLink } from './ownership.tsx'
+import { currentPlace, urlWith } from './place.ts'
+
 import { Tree } from './tree.ts'
 import { TreeView } from './tree-view.tsx'
 import './page.css'
 
 const SEPARATORS = ['/', ':', '.', '-']
-const DEFAULT_SEPARATOR = '/'
 
-/** The keys as a tree, and one of them with its value. The URL has the search and the selected key. */
+/** The keys as a tree, a folder as a table, and a key with its value. */
 export function DataPage() {
-  const { path: text, query } = route.value
-  const selected = query.get('key')
-  const separator = query.get('separator') ?? DEFAULT_SEPARATOR
+  const { text, separator, folder, key: selected } = currentPlace()
   const [isNew, setNew] = useState(false)
-  /** The sizes on the page are those in this folder. */
-  const folder = separator !== '' && text.endsWith(separator) ? text : ''
   const unsaved = keysWithWork().filter((key) => key !== selected)
   // The tree stays as it is when another key is selected.
   const [gaps, countGap] = useReducer((count: number) => count + 1, 0)
@@ -40,28 +40,22 @@ export function DataPage() {
     return () => next.stop()
   }, [next])
   useEffect(() => {
-    if (selected !== null) tree.reveal(selected)
+    if (selected !== null && folder === null) tree.reveal(selected)
   }, [tree, selected])
   /** How often the selected key was changed. */
   const [changes, countChange] = useReducer((count: number) => count + 1, 0)
-  useChanges(readable.value, {
-    onChanges: (changes) => {
-      tree.update(changes)
-      if (changes.some(({ key }) => key === selected)) countChange(undefined)
-    },
-    onGap: () => countGap(undefined),
+  const counts = useMemo(() => new Counts(), [gaps, token.value])
+  useWatch(readable.value, () => countGap(undefined))
+  useChangeListener((changes) => {
+    tree.update(changes)
+    counts.update(changes)
+    if (changes.some(({ key }) => key === selected)) countChange(undefined)
   })
-
-  const url = (changed: { readonly text?: string; readonly separator?: string; readonly key?: string | null }) => {
-    const place = { text, separator, key: selected, ...changed }
-    return urlOf('data', place.text, {
-      ...(place.separator !== DEFAULT_SEPARATOR && { separator: place.separator }),
-      ...(place.key !== null && { key: place.key }),
-    })
-  }
+  const select = ({ type, name }: Item) =>
+    go(urlWith(type === 'folder' ? { folder: name, filter: '', key: null } : { folder: null, key: name }))
 
   return (
-    <div class={selected === null ? 'data whole' : 'data whole with-entry'}>
+    <div class={`data whole${folder === null ? '' : ' with-folder'}${selected === null ? '' : ' with-entry'}`}>
       <h1 class="unseen">Data</h1>
       <div class="panel keys">
         <div class="tools">
@@ -71,7 +65,7 @@ export function DataPage() {
             type="search"
             placeholder="part of a name"
             value={text}
-            onText={(text) => go(url({ text }), false)}
+            onText={(text) => go(urlWith({ text }), false)}
             onKeyDown={({ key, currentTarget }) => {
               if (key !== 'ArrowDown' && key !== 'Enter') return
               currentTarget.closest('.keys')?.querySelector<HTMLElement>('[role=tree]')?.focus()
@@ -81,7 +75,7 @@ export function DataPage() {
             label="Folders end at"
             as="select"
             value={separator}
-            onText={(separator) => go(url({ separator }), false)}
+            onText={(separator) => go(urlWith({ separator }), false)}
           >
             {SEPARATORS.map((each) => (
               <option key={each}>{each}</option>
@@ -90,12 +84,10 @@ export function DataPage() {
           </Field>
           <Button onClick={() => setNew(true)}>New key</Button>
           {unsaved.length > 0 && (
-            <p class="unsaved">
+            <p class="key-links">
               Not saved:{' '}
               {unsaved.map((key) => (
-                <a key={key} class="code" href={url({ key })}>
-                  {key}
-                </a>
+                <KeyLink key={key} name={key} />
               ))}
             </p>
           )}
@@ -103,41 +95,39 @@ export function DataPage() {
         {tree.rows.value.length === 0 ? (
           <NoKeys text={tree.text} />
         ) : (
-          <TreeView key={tree} tree={tree} selected={selected} onSelect={(key) => go(url({ key }))} />
+          <TreeView
+            key={tree}
+            tree={tree}
+            counts={counts}
+            isSelected={({ type, name }) => name === (type === 'folder' ? folder : selected)}
+            onSelect={select}
+          />
         )}
       </div>
-      {selected === null ? (
-        <div class="panel beside">
-          {readable.value.includes('') ? (
-            <SizeMap
-              key={`${folder} ${separator}`}
-              prefix={folder}
-              separator={separator}
-              urlOf={(name) =>
-                name.endsWith(separator) && separator !== '' ? url({ text: name }) : url({ key: name })
-              }
-            />
+      {(folder !== null || selected === null) && (
+        <div class="panel folder-table">
+          <a class="back" href={urlWith({ folder: null })}>
+            All folders
+          </a>
+          {folder !== null || readable.value.includes('') ? (
+            <FolderTable folder={folder ?? ''} counts={counts} />
           ) : (
-            <Empty title="No key selected">
-              Choose a key to see its value. In the tree, the arrow keys move, and Enter opens.
-            </Empty>
+            <Empty title="Nothing is selected">Choose a folder to see its entries.</Empty>
           )}
         </div>
-      ) : (
+      )}
+      {selected !== null && (
         <div class="panel beside">
-          <a class="back" href={url({ key: null })}>
-            All keys
-          </a>
-          <EntryPanel key={selected} name={selected} changes={changes} />
+          <EntryPanel key={selected} name={selected} changes={changes + gaps} />
         </div>
       )}
       {isNew && (
         <NewKeyDialog
-          prefix={text}
+          prefix={folder || text}
           onClose={() => setNew(false)}
           onDone={(key) => {
             setNew(false)
-            go(url({ key }))
+            go(urlWith({ key }))
           }}
         />
       )}

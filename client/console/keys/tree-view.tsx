@@ -2,6 +2,8 @@ import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hook
 import { LATER } from '../api/read.ts'
 import { outage } from '../cluster/feed.ts'
 import { countText } from '../ui/format.ts'
+import { type Counts, KeyCount } from './counts.tsx'
+import type { Item } from './find.ts'
 import { MARKED_MS, type Row, type Tree } from './tree.ts'
 
 /** The heights in page.css. Fingers need more room than a pointer. */
@@ -11,13 +13,13 @@ const MORE = 10
 
 interface TreeViewProps {
   readonly tree: Tree
-  /** The key that is shown beside the tree; null: none. */
-  readonly selected: string | null
-  readonly onSelect: (key: string) => void
+  readonly counts: Counts
+  readonly isSelected: (item: Item) => boolean
+  readonly onSelect: (item: Item) => void
 }
 
 /** Shows a tree. The arrow keys move through it, and open and close folders. */
-export function TreeView({ tree, selected, onSelect }: TreeViewProps) {
+export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) {
   const id = useId()
   const scroller = useRef<HTMLDivElement>(null)
   const rows = tree.rows.value
@@ -46,10 +48,11 @@ export function TreeView({ tree, selected, onSelect }: TreeViewProps) {
     const start = next * ROW_HEIGHT
     element.scrollTop = Math.max(start + ROW_HEIGHT - element.clientHeight, Math.min(element.scrollTop, start))
   }
-  const use = (row: Row) => {
+  /** A folder is selected first, and expands only on request, because its keys would push the other folders out of sight. */
+  const use = (row: Row, toggles = false) => {
     if (row.type === 'more') tree.load(row.parent, true)
-    else if (row.item.type === 'folder') tree.toggle(row.item.name)
-    else onSelect(row.item.name)
+    else if (row.item.type === 'folder' && (toggles || isSelected(row.item))) tree.toggle(row.item.name)
+    else onSelect(row.item)
   }
   const onKeyDown = (event: KeyboardEvent) => {
     const row = rows[current]
@@ -64,8 +67,8 @@ export function TreeView({ tree, selected, onSelect }: TreeViewProps) {
       PageUp: () => move(current - page),
       Home: () => move(0),
       End: () => move(rows.length - 1),
-      ArrowRight: () => (isFolder && !isOpen ? use(row) : isOpen && move(current + 1)),
-      ArrowLeft: () => (isOpen ? use(row) : move(parentOf(rows, current))),
+      ArrowRight: () => (isFolder && !isOpen ? use(row, true) : isOpen && move(current + 1)),
+      ArrowLeft: () => (isOpen ? use(row, true) : move(parentOf(rows, current))),
       Enter: () => use(row),
       ' ': () => use(row),
     }
@@ -102,18 +105,22 @@ export function TreeView({ tree, selected, onSelect }: TreeViewProps) {
               role="treeitem"
               tabIndex={-1}
               aria-level={row.depth + 1}
-              aria-selected={row.type === 'item' && row.item.type === 'key' && name === selected}
+              aria-selected={row.type === 'item' && isSelected(row.item)}
               {...(row.type === 'item' && row.item.type === 'folder' && { 'aria-expanded': row.isOpen })}
               class={`line code${index === current ? ' active' : ''}${isMarked ? ' changed' : ''}`}
               style={{ transform: `translateY(${index * ROW_HEIGHT}px)`, '--depth': row.depth }}
-              onClick={() => {
+              onClick={({ target, detail: clicks }) => {
                 // Rows come and go with scrolling, and would take the focus with them.
                 scroller.current?.focus({ preventScroll: true })
                 setActive(index)
-                use(row)
+                use(row, clicks > 1 || (target instanceof Element && target.matches('.expander')))
               }}
             >
-              {row.type === 'more' ? <More row={row} tree={tree} /> : <Line row={row} text={tree.text} />}
+              {row.type === 'more' ? (
+                <More row={row} tree={tree} />
+              ) : (
+                <Line row={row} text={tree.text} counts={counts} />
+              )}
             </div>
           )
         })}
@@ -126,9 +133,10 @@ interface LineProps {
   readonly row: Extract<Row, { readonly type: 'item' }>
   /** What was searched for. */
   readonly text: string
+  readonly counts: Counts
 }
 
-function Line({ row: { item, parent }, text }: LineProps) {
+function Line({ row: { item, parent }, text, counts }: LineProps) {
   const name = item.name.slice(parent.length)
   const at = parent === '' && text !== '' ? name.toLowerCase().indexOf(text.toLowerCase()) : -1
   const label =
@@ -141,11 +149,13 @@ function Line({ row: { item, parent }, text }: LineProps) {
         {name.slice(at + text.length)}
       </>
     )
-  if (item.type === 'folder') return <span class="key folder">{label}</span>
   return (
     <>
-      <span class="key">{name === '' ? '(the folder itself)' : label}</span>
-      <span class="preview">{item.preview}</span>
+      <span class="expander" />
+      <span class="key" title={item.name}>
+        {name === '' ? '(the folder itself)' : label}
+      </span>
+      {item.type === 'folder' && <KeyCount query={counts.of(item.name)} />}
     </>
   )
 }

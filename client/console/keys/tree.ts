@@ -1,7 +1,8 @@
 import { computed, type ReadonlySignal, signal } from '@preact/signals'
 import { Problem } from '../api/ask.ts'
+import { paced } from '../api/pace.ts'
 import type { KeyChange } from '../watch/batch.ts'
-import { type Found, find, type Item, learnFrom, type Place, PREVIEW_LENGTH, type Search, START } from './find.ts'
+import { type Found, find, type Item, learnFrom, type Place, type Search, START } from './find.ts'
 
 /** The first look at a large folder finds its subfolders among this number of keys. */
 const FOLDER_READS_MAX = 50_000
@@ -84,7 +85,8 @@ export class Tree {
       for (;;) {
         const [search, ...others] = level.searches
         if (search === undefined) break
-        const found = await find(search, level.place, this.#stop.signal)
+        const request = () => find(search, level.place, this.#stop.signal)
+        const found = await (level.place === START ? request() : paced(request))
         this.#add(level, found)
         this.#change(level, found.next === null ? { searches: others, place: START } : { place: found.next })
         const news = level.items.size - sizeBefore
@@ -121,8 +123,7 @@ export class Tree {
         const level = this.#levels.get(folder)
         if (level === undefined) break
         this.#changed.set(name, nowMs)
-        const preview = value?.slice(0, PREVIEW_LENGTH) ?? ''
-        const item: Item = isKey ? { type: 'key', name, preview } : { type: 'folder', name }
+        const item: Item = { type: isKey ? 'key' : 'folder', name }
         const isShown = isKey && value === undefined ? level.items.delete(name) : put(level, item)
         isOther ||= isShown
         if (!isKey && value === undefined) this.#emptied.add(name)
@@ -144,7 +145,8 @@ export class Tree {
   async #findFolders(level: Level, search: Search): Promise<void> {
     let place: Place | null = level.place
     for (let reads = 0; place !== null && reads < FOLDER_READS_MAX; ) {
-      const found: Found = await find({ ...search, foldersOnly: true }, place, this.#stop.signal)
+      const from: Place = place
+      const found = await paced(() => find({ ...search, foldersOnly: true }, from, this.#stop.signal))
       this.#add(level, found)
       reads += found.reads
       place = found.next

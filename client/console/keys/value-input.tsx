@@ -1,9 +1,9 @@
-import { useId, useMemo, useRef } from 'preact/hooks'
+import type { ComponentChildren } from 'preact'
+import { useId, useMemo } from 'preact/hooks'
 import { limits } from '../../../lang/limits.ts'
 import { sizeText } from '../../../proto/util/size.ts'
-import { bytesIn } from '../api/json-text.ts'
 import { late } from '../ui/late.tsx'
-import { bytesJson, converted, type Fault, type Format, hexText, type Written } from './value-text.ts'
+import { bytesJson, conversionsOf, converted, type Fault, type Format, viewOf, type Written } from './value-text.ts'
 
 /** Loads what editors need. An editor does so itself, but may be shown only when there is a value. */
 export const loadEditor = async () => (await import('./value-editor.tsx')).ValueEditor
@@ -12,6 +12,10 @@ const ValueEditor = late(loadEditor, <div class="panel value-editor" />)
 
 interface ValueInputProps {
   readonly written: Written
+  /** The format that is shown. The value can be edited only in its own format, which is the default. */
+  readonly view?: Format
+  /** The controls above the editor. */
+  readonly children: ComponentChildren
   /** Why it cannot be written; null: it can. */
   readonly fault: Fault | null
   readonly isReadOnly?: boolean
@@ -21,30 +25,22 @@ interface ValueInputProps {
 const NAMES: Readonly<Record<Format, string>> = { text: 'Text', json: 'JSON', bytes: 'Bytes' }
 
 /** Where a value is edited, as text or as JSON. Bytes are shown, and replaced by a file. */
-export function ValueInput({ written, fault, isReadOnly = false, onChange }: ValueInputProps) {
+export function ValueInput({
+  written,
+  view = written.format,
+  fault,
+  isReadOnly = false,
+  onChange,
+  children,
+}: ValueInputProps) {
   const { format, text } = written
   const id = useId()
-  const before = useRef<Written | null>(null)
-  const shown = useMemo(() => (format === 'bytes' ? hexText(bytesIn(text)) : text), [format, text])
-  const choose = (to: Format) => {
-    const last = before.current
-    before.current = written
-    // Whoever only looks at the other format gets back what it was.
-    if (last?.format === to && converted(last, format).text === text) onChange(last)
-    else onChange(text === '' && to !== 'bytes' ? { format: to, text } : converted(written, to))
-  }
+  const shown = useMemo(() => viewOf(written, view), [format, text, view])
+  const isEditable = view === format && format !== 'bytes'
   return (
     <div class="column value-input">
       <div class="row">
-        <fieldset class="formats">
-          <legend class="unseen">Format</legend>
-          {(['text', 'json', 'bytes'] as const).map((to) => (
-            <label key={to}>
-              <input type="radio" name={id} checked={format === to} disabled={isReadOnly} onChange={() => choose(to)} />
-              {NAMES[to]}
-            </label>
-          ))}
-        </fieldset>
+        {children}
         {format === 'bytes' && (
           <label class="button file">
             Replace by a file
@@ -67,15 +63,18 @@ export function ValueInput({ written, fault, isReadOnly = false, onChange }: Val
         )}
       </div>
       <ValueEditor
+        // A new editor has no undo history, which would bring back the text of another view.
+        key={String(isEditable)}
         text={shown}
-        format={format}
-        isReadOnly={isReadOnly || format === 'bytes'}
+        format={view}
+        isReadOnly={isReadOnly || !isEditable}
         fault={fault}
         hintId={id}
-        onChange={(now) => onChange({ format, text: now })}
+        onChange={(now) => isEditable && onChange({ format, text: now })}
       />
       <p id={id} class={fault === null ? 'hint' : 'hint bad'}>
-        {fault?.message ?? HINTS[format]}
+        {fault?.message ??
+          (view === format ? HINTS[format] : `This view is read-only. Choose ${NAMES[format]} to change the value.`)}
       </p>
     </div>
   )
@@ -84,5 +83,57 @@ export function ValueInput({ written, fault, isReadOnly = false, onChange }: Val
 const HINTS: Readonly<Record<Format, string>> = {
   text: 'A string, exactly as it stands here.',
   json: '1 is an int, 1.0 a float, and {"$bytes": "…"} bytes in Base64.',
-  bytes: 'To change single bytes, choose JSON.',
+  bytes: 'To change single bytes, convert the value to JSON.',
+}
+
+interface FormatChoiceProps {
+  readonly legend: string
+  readonly formats: readonly Format[]
+  readonly chosen: Format
+  readonly onChoose: (format: Format) => void
+}
+
+export function FormatChoice({ legend, formats, chosen, onChoose }: FormatChoiceProps) {
+  const name = useId()
+  if (formats.length === 1) return <span class="formats muted">{NAMES[chosen]}</span>
+  return (
+    <fieldset class="formats">
+      <legend class="muted">{legend}</legend>
+      {formats.map((format) => (
+        <label key={format}>
+          <input type="radio" name={name} checked={format === chosen} onChange={() => onChoose(format)} />
+          {NAMES[format]}
+        </label>
+      ))}
+    </fieldset>
+  )
+}
+
+/** A menu that changes the type of the value that is being edited. */
+export function Conversions({
+  written,
+  disabled,
+  onChange,
+}: Pick<ValueInputProps, 'written' | 'onChange'> & { readonly disabled: boolean }) {
+  const targets = useMemo(
+    () => conversionsOf(written).filter((to) => to !== written.format),
+    [written.format, written.text],
+  )
+  return (
+    <select
+      aria-label="Convert to"
+      value=""
+      disabled={disabled}
+      onChange={({ currentTarget }) => onChange(converted(written, currentTarget.value as Format))}
+    >
+      <option value="" disabled>
+        Convert to…
+      </option>
+      {targets.map((to) => (
+        <option key={to} value={to}>
+          {NAMES[to]}
+        </option>
+      ))}
+    </select>
+  )
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { converted, faultIn, guessed, toEdit, toJson } from './value-text.ts'
+import { conversionsOf, converted, faultIn, guessed, toEdit, toJson, viewOf, viewsOf } from './value-text.ts'
 
 describe('the text of a value that is edited', () => {
   it.each(['"a\\nb"', '"a\\r\\nb"', '9007199254740993', '1.0', '{"a":[1,1.0],"b":{"$bytes":"AQI="}}'])(
@@ -13,8 +13,27 @@ describe('the text of a value that is edited', () => {
     expect(toEdit('"a\\r\\nb"')).toEqual({ format: 'json', text: '"a\\r\\nb"' })
   })
 
-  it('stays the same string in the other format', () => {
-    expect(converted({ format: 'text', text: '12' }, 'json')).toEqual({ format: 'json', text: '"12"' })
+  it('can be viewed in every format that fits its type', () => {
+    const string = toEdit('"12"')
+    expect(viewsOf(string).map((view) => viewOf(string, view))).toEqual([
+      '12',
+      '"12"',
+      expect.stringContaining('31 32'),
+    ])
+    expect(viewsOf(toEdit('12'))).toEqual(['json'])
+  })
+
+  it('is converted between strings and bytes only without loss', () => {
+    const string = toEdit('"\\ufeffé"')
+    const bytes = converted(string, 'bytes')
+    expect(conversionsOf(bytes)).toContain('text')
+    expect(converted(bytes, 'text')).toEqual(string)
+    expect(converted(converted(bytes, 'json'), 'bytes')).toEqual(bytes)
+    expect(conversionsOf(toEdit('{"$bytes":"/w=="}'))).not.toContain('text')
+  })
+
+  it('is converted between strings and JSON', () => {
+    expect(converted({ format: 'text', text: '12' }, 'json')).toEqual({ format: 'json', text: '12' })
     expect(converted({ format: 'json', text: ' "a" ' }, 'text')).toEqual({ format: 'text', text: 'a' })
     const withReturn = { format: 'json', text: '"a\\rb"' } as const
     expect(converted(withReturn, 'text')).toEqual(withReturn)

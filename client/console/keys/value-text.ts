@@ -1,8 +1,10 @@
 import { readJson } from '../../../lang/json/read.ts'
-import { indented, typeOf } from '../api/json-text.ts'
+import { bytesIn, indented, typeOf } from '../api/json-text.ts'
 
 /** How a value is written in an input: a string as it is, or any value as JSON. Bytes have JSON text, too, but are shown as a table. */
-export type Format = 'text' | 'json' | 'bytes'
+export type Format = (typeof FORMATS)[number]
+
+export const FORMATS = ['text', 'json', 'bytes'] as const
 
 export interface Written {
   readonly format: Format
@@ -21,30 +23,42 @@ export function toEdit(json: string): Written {
     : { format: 'text', text: string }
 }
 
-/**
- * A string is the same value in the other format, or unchanged if a text cannot have it. Anything else becomes a string as it stands,
- * whether it is valid JSON or not. Only strings become bytes.
- */
-export function converted({ format, text }: Written, to: Format): Written {
-  if (format === to) return { format, text }
-  const json = toJson({ format, text }).trim()
-  const type = faultIn({ format, text }) === null ? typeOf(json) : undefined
-  switch (to) {
-    case 'json':
-      return { format: to, text: json }
-    case 'bytes':
-      if (type === 'bytes') return { format: to, text: json }
-      return type === 'string'
-        ? { format: to, text: bytesJson(new TextEncoder().encode(JSON.parse(json))) }
-        : { format, text }
-    case 'text': {
-      if (type !== 'string') return { format: to, text }
-      const written = toEdit(json)
-      return written.format === to ? written : { format, text }
-    }
-    default:
-      return to satisfies never
-  }
+/** The formats in which a value can be shown. */
+export function viewsOf(written: Written): readonly Format[] {
+  return written.format === 'json' && !isString(written) ? ['json'] : FORMATS
+}
+
+/** Shows a value in a format, without changing it. */
+export function viewOf(written: Written, view: Format): string {
+  if (view === 'json') return toJson(written)
+  return view === 'text' ? textOf(written) : hexText(bytesOf(written))
+}
+
+/** The formats to which a value can be converted without loss. Bytes become text only if they are valid UTF-8. */
+export function conversionsOf(written: Written): readonly Format[] {
+  const isBinary = written.format === 'bytes' && bytesJson(new TextEncoder().encode(textOf(written))) !== written.text
+  return isBinary ? ['json', 'bytes'] : FORMATS
+}
+
+/** Changes the type of a value: the string `12` becomes the JSON `12`, which is an int, or the bytes of its UTF-8. */
+export function converted(written: Written, to: Format): Written {
+  if (to === 'json') return { format: to, text: written.text }
+  return toEdit(to === 'text' ? JSON.stringify(textOf(written)) : bytesJson(bytesOf(written)))
+}
+
+function isString(written: Written): boolean {
+  return written.text.trimStart().startsWith('"') && faultIn(written) === null
+}
+
+function textOf(written: Written): string {
+  const { format, text } = written
+  if (format === 'bytes') return new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytesIn(text))
+  return format === 'json' && isString(written) ? JSON.parse(text) : text
+}
+
+function bytesOf(written: Written): Uint8Array {
+  const json = toJson(written).trim()
+  return typeOf(json) === 'bytes' ? bytesIn(json) : new TextEncoder().encode(textOf(written))
 }
 
 /** The JSON text of bytes. */
@@ -56,7 +70,7 @@ export function bytesJson(bytes: Uint8Array): string {
 }
 
 /** Lines of 16 bytes: their position, their digits, and their ASCII characters. */
-export function hexText(bytes: Uint8Array): string {
+function hexText(bytes: Uint8Array): string {
   const lines: string[] = []
   for (let at = 0; at < bytes.length; at += 16) {
     const line = [...bytes.subarray(at, at + 16)]

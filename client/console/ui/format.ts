@@ -11,9 +11,11 @@ export function bytesText(bytes: number | null): string {
   return bytes === null ? '–' : sizeText(bytes)
 }
 
-/** `1.9 ms`, `2.4 s`. Null: `–`. */
+/** `1.9 ms`, `2.4 s`, `5 min`, `3.5 h`. Null: `–`. */
 export function durationText(ms: number | null): string {
   if (ms === null) return '–'
+  if (ms >= 7_200_000) return `${countText(ms / 3_600_000)} h`
+  if (ms >= 120_000) return `${countText(ms / 60_000)} min`
   if (ms >= 1_000) return `${(ms / 1_000).toLocaleString('en-US', { maximumFractionDigits: 1 })} s`
   return `${ms.toLocaleString('en-US', { maximumSignificantDigits: ms < 10 ? 2 : 3 })} ms`
 }

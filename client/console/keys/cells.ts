@@ -1,0 +1,55 @@
+import { typeOf, type ValueType } from '../api/json-text.ts'
+
+/** The JSON text of a cell is cut after this many characters. */
+export const CELL_LENGTH = 120
+export const COLUMNS_MAX = 40
+
+/** An entry in a folder's table. */
+export interface TableRow {
+  readonly key: string
+  /** The beginning of the value's JSON text. */
+  readonly json: string
+  /** The same for each field. Empty unless the value is a map with at most `COLUMNS_MAX` fields. */
+  readonly fields: readonly (readonly [name: string, json: string])[]
+  /** In bytes. Null if the value is too large for a program to convert to text. */
+  readonly size: number | null
+  readonly expiresMs: number | null
+  readonly owner: string | null
+}
+
+export interface Column {
+  readonly name: string
+  readonly isNumeric: boolean
+}
+
+/** A column for each field, with lists and maps last because they are wide. None if there are too many different fields. */
+export function columnsOf(rows: readonly Pick<TableRow, 'fields'>[]): readonly Column[] {
+  const types = new Map<string, ValueType[]>()
+  for (const [name, json] of rows.flatMap(({ fields }) => fields)) {
+    types.set(name, [...(types.get(name) ?? []), cellType(json)])
+  }
+  if (types.size > COLUMNS_MAX) return []
+  return Array.from(types, ([name, found]) => ({
+    name,
+    isNumeric: found.every((type) => type === 'int' || type === 'float' || type === 'null'),
+    isNested: found.includes('map') || found.includes('list'),
+  })).sort((a, b) => Number(a.isNested) - Number(b.isNested) || a.name.localeCompare(b.name))
+}
+
+const BYTES = /\{"\$bytes":"[\w+/=]*(?:"\}|"?$)/g
+/** A string, which may be cut off inside of an escape, or a separator. */
+const TOKEN = /"((?:[^"\\]|\\u\w{4}|\\[^u])*)(?:"|\\?\w*$)|[,:]/g
+
+export function cellType(json: string): ValueType {
+  return json.search(BYTES) === 0 ? 'bytes' : typeOf(json)
+}
+
+/** Formats the beginning of a JSON text for reading: without quotes, escapes or Base64. */
+export function cellText(json: string): string {
+  const text = json
+    .replace(BYTES, 'bytes')
+    .replace(TOKEN, (token, content?: string) =>
+      content === undefined ? `${token} ` : JSON.parse(`"${content}"`) || '""',
+    )
+  return [...json].length < CELL_LENGTH || cellType(json) === 'bytes' ? text : `${text}…`
+}

@@ -1,0 +1,54 @@
+import type { ComponentChildren } from 'preact'
+import { countText } from '../ui/format.ts'
+import { diffLines } from './diff.ts'
+import type { WholeEntry } from './entries.ts'
+import { expiryText } from './expiry.ts'
+import { toEdit, viewOf, type Written } from './value-text.ts'
+
+const LINES_MAX = 200
+const ELEMENTS = { same: 'span', gap: 'span', removed: 'del', added: 'ins' } as const
+
+interface ConflictProps {
+  /** Null if the key was deleted. */
+  readonly theirs: WholeEntry | null
+  readonly mine: Written & { readonly expiry: string }
+  /** The buttons that resolve the conflict. */
+  readonly children: ComponentChildren
+}
+
+/** Warns that a key has changed while it was being edited, and shows what saving would replace. */
+export function Conflict({ theirs, mine, children }: ConflictProps) {
+  return (
+    <div class="stack conflict">
+      <p role="alert">{`This key was ${theirs === null ? 'deleted' : 'changed'} while you were editing it.`}</p>
+      {theirs !== null && <Differences theirs={theirs} mine={mine} />}
+      <div class="row">{children}</div>
+    </div>
+  )
+}
+
+function Differences({ theirs, mine }: Pick<ConflictProps, 'mine'> & { readonly theirs: WholeEntry }) {
+  const stored = toEdit(theirs.json)
+  const view = stored.format === mine.format ? mine.format : 'json'
+  const lines = [
+    ...diffLines(`Expires: ${expiryText(theirs.expiresMs) || 'never'}`, `Expires: ${mine.expiry || 'never'}`),
+    ...diffLines(viewOf(stored, view), viewOf(mine, view)),
+  ]
+  if (lines.length === 0) return <p>Their version is the same as yours.</p>
+  return (
+    <>
+      <p class="row">
+        <del>theirs</del>
+        <ins>yours</ins>
+      </p>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: without a focus, the keyboard could not scroll it */}
+      <section class="panel code diff" aria-label="Differences" tabIndex={0}>
+        {lines.slice(0, LINES_MAX).map(({ type, text }, index) => {
+          const Line = ELEMENTS[type]
+          return <Line key={index}>{text}</Line>
+        })}
+        {lines.length > LINES_MAX && <span>{`… and ${countText(lines.length - LINES_MAX)} more lines`}</span>}
+      </section>
+    </>
+  )
+}

@@ -1,0 +1,41 @@
+export interface DiffLine {
+  /** A `gap` stands for unchanged lines that are left out. */
+  readonly type: 'same' | 'removed' | 'added' | 'gap'
+  readonly text: string
+}
+
+/** Unchanged lines that are shown on each side of a change. */
+const CONTEXT_LINES = 1
+/** If the texts do not agree again within this many lines, the rest counts as replaced. This bounds the work. */
+const DISTANCE_MAX = 1_000
+
+/** Compares two texts line by line. The result is empty if they are equal. It is not always the shortest possible one. */
+export function diffLines(before: string, after: string): readonly DiffLine[] {
+  if (before === after) return []
+  const [old, now] = [before.split('\n'), after.split('\n')]
+  const lines: DiffLine[] = []
+  for (let [i, j] = [0, 0]; i < old.length || j < now.length; ) {
+    const [nextI, nextJ] = nearestMatch(old, now, i, j)
+    for (const text of old.slice(i, nextI)) lines.push({ type: 'removed', text })
+    for (const text of now.slice(j, nextJ)) lines.push({ type: 'added', text })
+    const text = old[nextI]
+    if (text !== undefined) lines.push({ type: 'same', text })
+    i = nextI + 1
+    j = nextJ + 1
+  }
+  const isShown = (at: number) =>
+    lines.slice(Math.max(0, at - CONTEXT_LINES), at + CONTEXT_LINES + 1).some(({ type }) => type !== 'same')
+  return lines.flatMap((line, at) =>
+    isShown(at) ? line : at === 0 || isShown(at - 1) ? { type: 'gap', text: '…' } : [],
+  )
+}
+
+/** The positions of the next equal lines, or else the ends of both texts. */
+function nearestMatch(old: readonly string[], now: readonly string[], i: number, j: number): [number, number] {
+  for (let distance = 0; distance <= DISTANCE_MAX; distance++) {
+    for (let removed = 0; removed <= distance && i + removed < old.length; removed++) {
+      if (old[i + removed] === now[j + distance - removed]) return [i + removed, j + distance - removed]
+    }
+  }
+  return [old.length, now.length]
+}

@@ -1,0 +1,48 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { LiveQuery } from './live-query.ts'
+
+beforeEach(() => vi.useFakeTimers())
+afterEach(() => vi.useRealTimers())
+
+/** Each run has ten steps of 20 ms. The result is the number of steps of all runs. */
+function counter(): LiveQuery<number> {
+  let steps = 0
+  return new LiveQuery(async function* () {
+    for (;;) {
+      await new Promise((resolve) => setTimeout(resolve, 20))
+      if (++steps % 10 === 0) return steps
+      yield steps
+    }
+  })
+}
+
+it('pauses while it is hidden, and continues where it was', async () => {
+  const query = counter()
+  query.show()()
+  await vi.runAllTimersAsync()
+  expect([query.result.value, query.isComplete.value]).toEqual([1, false])
+  query.show()
+  await vi.runAllTimersAsync()
+  expect([query.result.value, query.isComplete.value]).toEqual([10, true])
+})
+
+it('runs once more after any number of changes, after a rest, and keeps its result meanwhile', async () => {
+  const query = counter()
+  query.show()
+  query.refresh()
+  query.refresh()
+  await vi.advanceTimersByTimeAsync(2_300)
+  expect(query.result.value).toBe(10)
+  await vi.runAllTimersAsync()
+  expect(query.result.value).toBe(20)
+})
+
+it('can skip its rest', async () => {
+  const query = counter()
+  query.show()
+  await vi.advanceTimersByTimeAsync(300)
+  query.refresh()
+  query.skipRest()
+  await vi.advanceTimersByTimeAsync(300)
+  expect(query.result.value).toBe(20)
+})
