@@ -77,7 +77,7 @@ const MAY_IMPORT = {
   [POSTGRES]: [...LIBRARY, IN_PROCESS, 'client/admin/modules', 'node/postgres/index.ts'],
   [ADMIN]: [...LIBRARY, 'type node/api/status.ts'],
   [FRONTENDS]: [...LIBRARY, ADMIN],
-  [CLI]: [...LIBRARY, ADMIN, FRONTENDS, IN_PROCESS, POSTGRES],
+  [CLI]: [...LIBRARY, ADMIN, FRONTENDS, IN_PROCESS, POSTGRES, 'node/shared/version.ts'],
   'client/console': [...LIBRARY, ADMIN, CLI, `type ${FRONTENDS}`],
 }
 

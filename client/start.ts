@@ -5,18 +5,16 @@ import { Command } from 'commander'
 import readlineSync from 'readline-sync'
 import { whyDeaf } from '../proto/util/deaf.ts'
 import { sentence } from './admin/words.ts'
-import { type LocalServer, LocalServers, logFiles, probe, START_COMMAND } from './cli/local-servers.ts'
+import { type LocalServer, LocalServers, logFiles, probe, START_COMMAND, START_MS_MAX } from './cli/local-servers.ts'
 import { endWithOutput } from './cli/output-errors.ts'
 import { historyFile } from './cli/repl/history.ts'
+import { NodeCommands } from './cli/repl/nodes.ts'
 import { repl } from './cli/repl/repl.ts'
 import { SIGNALS } from './cli/signals.ts'
 import { exitWithUsage, parseArguments, parseCount, UsageError } from './cli/usage.ts'
 import { connectSession } from './connect.ts'
 import { DecreeError } from './errors.ts'
 import type { Session } from './session/session.ts'
-
-/** How long three new nodes may take to find each other and elect a leader, in milliseconds. */
-const START_MS_MAX = 20_000
 
 interface StartOptions {
   readonly memory?: boolean
@@ -101,7 +99,8 @@ async function runCluster(servers: readonly LocalServer[]): Promise<number> {
     isReady = true
     say(greeting(servers))
     const { stdin: input, stdout: output } = process
-    await repl({ session, input, output, terminal: input.isTTY && output.isTTY, signal: ending.signal })
+    const nodes = new NodeCommands(cluster, servers)
+    await repl({ session, nodes, input, output, terminal: input.isTTY && output.isTTY, signal: ending.signal })
     return 0
   } catch (error) {
     const [death] = deaths

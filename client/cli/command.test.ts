@@ -158,8 +158,8 @@ describe('client', () => {
 
   test.each([
     [['--frobnicate'], /unknown option '--frobnicate'/],
-    [['get', 'greeting'], /"get" is no command, but a program does it: -e 'get "key";'/],
-    [['--server-ip', '127.0.0.1', 'SET', 'a', 'b'], /-e 'put "key" "value";'/],
+    [['del', 'greeting'], /"del" is no command; did you mean -e 'delete "key";'/],
+    [['--server-ip', '127.0.0.1', 'SET', 'a', 'b'], /did you mean put/],
     [['frobnicate'], /"frobnicate" is no command \(there is: .*status.*\)/],
     [['--server-ip', '127.0.0.1', 'statsu'], /"statsu" is no command; did you mean status\?/],
     [['--server-ip', '127.0.0.1', '127.0.0.2', 'frobnicate', '--json'], /"frobnicate" is no command/],
@@ -296,9 +296,31 @@ describe('client status', () => {
     return { leader, follower, gone }
   }
 
-  test('shows every member in a table, those out of reach too, and sums up', async () => {
+  test('shows one row for each member, and a summary', async () => {
+    const { leader, follower } = await cluster()
+    const { stdout } = await run(['status', '--server-ip', follower.address])
+    const lines = stdout
+      .trim()
+      .split('\n')
+      .map((line) => line.trim().split(/ {2,}/))
+    expect(lines).toHaveLength(5)
+    expect(lines[0]).toEqual(['address', 'role', 'lag', 'keys', 'in use', 'on disk', 'memory', 'version'])
+    expect(lines).toContainEqual([
+      `* ${leader.address}`,
+      'leader',
+      '0',
+      '100000',
+      '28 MiB',
+      '9.5 GiB',
+      '95 MiB',
+      '1.2.3',
+    ])
+    expect(lines).toContainEqual([follower.address, 'follower', '4', '-', '-', '-', '-', '1.2.3'])
+  })
+
+  test('--verbose shows the internal counters', async () => {
     const { leader, follower, gone } = await cluster()
-    const { status, stdout } = await run(['status', '--server-ip', follower.address])
+    const { status, stdout } = await run(['status', '--verbose', '--server-ip', follower.address])
     expect(status).toBe(0)
     const lines = stdout.split('\n').map((line) => line.trim().split(/ {2,}|(?<=^\*) /))
     expect(lines[0]).toEqual(['address', 'role', 'ballot', 'applied', 'complete', 'lag', 'revision', 'version', 'id'])

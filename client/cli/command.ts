@@ -1,6 +1,7 @@
 import type { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { nearestName } from '../../lang/diagnostics/suggestion.ts'
+import { VERSION } from '../../node/shared/version.ts'
 import { withConnection } from '../admin/diagnosis.ts'
 import { handOff } from '../admin/hand-off.ts'
 import { askForLeader } from '../admin/leader-client.ts'
@@ -17,16 +18,20 @@ import { addDeleteCommand } from './admin/prefix.ts'
 import { statusTable } from './admin/status-table.ts'
 import { addTokenCommands } from './admin/tokens.ts'
 import { addCertificateCommands } from './certificates/commands.ts'
+import { addCompletionCommand, COMPLETE, completeArguments } from './completion.ts'
 import { connecting } from './connect-aloud.ts'
 import { addCopyCommand } from './copy/copy.ts'
 import { tellDone } from './done.ts'
+import { addEntryCommands } from './entries/commands.ts'
 import { addressOf, clusterOf, commandsOf, type SharedOptions, type Streams, timeoutOf } from './given.ts'
+import { extendHelp, needsServer } from './help.ts'
 import { addCallCommand } from './modules/call.ts'
 import { addCheckCommand } from './modules/check.ts'
 import { addDeployCommand, addModuleCommands } from './modules/deploy.ts'
 import { addTypesCommand } from './modules/types.ts'
 import { describeAnswer, describeNotes, tellFailure } from './output.ts'
 import { parseParameters } from './parameters.ts'
+import { displayOf, prettyAnswer } from './pretty.ts'
 import { historyFile } from './repl/history.ts'
 import { repl } from './repl/repl.ts'
 import { checkArgument, parseEncoding, readInput, readText } from './text-input.ts'
@@ -35,9 +40,6 @@ import { addTopCommand } from './top/index.ts'
 import { addTransferCommands } from './transfer/commands.ts'
 import { parseArguments, UsageError } from './usage.ts'
 import { addWatchCommand } from './watch/command.ts'
-
-/** Commands that ask no server. They work although the variables for certificates and tokens are wrong where they run. */
-const WITHOUT_SERVER: ReadonlySet<string> = new Set(['cert', 'check', 'explain', 'format', 'types'])
 
 /** Options that only make sense for a program that runs. */
 const OF_PROGRAMS = ['param', 'text', 'repl'] as const
@@ -50,6 +52,21 @@ const WITH_TEXT = ['execute', 'file', ...OF_PROGRAMS] as const
  */
 export async function clientCommand(args: readonly string[], streams: Streams): Promise<number> {
   let exitStatus = 0
+  const command = defineClient(streams, (status) => {
+    exitStatus = status
+  })
+  if (args[0] === COMPLETE) {
+    for (const line of completeArguments(command, args.slice(1))) streams.stdout.write(`${line}\n`)
+    return 0
+  }
+  const misspelled = misspelledVariable()
+  if (misspelled !== undefined) throw new UsageError(misspelled)
+  await parseArguments(command, joinServers(args))
+  return exitStatus
+}
+
+/** Defines all options and commands. `exit` receives the exit status of the command that runs. */
+function defineClient(streams: Streams, exit: (status: number) => void): Command {
   const collect = (text: string, before: readonly string[] = []) => [...before, text]
   const command = new Command('decree-client')
     .description('Runs programs on a Decree cluster: typed at a prompt, or given by -e, --file or standard input.')
@@ -87,9 +104,10 @@ export async function clientCommand(args: readonly string[], streams: Streams): 
     )
     .option('--ask-token', 'ask for the access token, without showing it')
     .option('--repl', 'read line by line, with prompts, also where standard input is no terminal')
+    .version(VERSION, '--version', 'print the version of this client')
     .hook('preAction', async (program, action) => {
       const given = program.opts<SharedOptions>()
-      if ([action, action.parent].some((each) => WITHOUT_SERVER.has(each?.name() ?? ''))) return
+      if (!needsServer(action)) return
       if (action !== program && action.opts().from !== undefined) return
       // The `--key` of `import` names the column with the keys.
       const isFile = action === program || action.options.every(({ long }) => long !== '--key')
@@ -97,12 +115,9 @@ export async function clientCommand(args: readonly string[], streams: Streams): 
     })
     .action(async ([word]: readonly string[], given: SharedOptions) => {
       if (word !== undefined) throw new UsageError(notACommand(word, command))
-      exitStatus = await run(given, streams)
+      exit(await run(given, streams))
     })
-  const defining = (group: Command, ...refused: readonly (keyof SharedOptions)[]) =>
-    commandsOf(group, refused, (status) => {
-      exitStatus = status
-    })
+  const defining = (group: Command, ...refused: readonly (keyof SharedOptions)[]) => commandsOf(group, refused, exit)
   const group = (name: string, description: string, ...refused: readonly (keyof SharedOptions)[]) =>
     defining(command.command(name).description(description), ...WITH_TEXT, ...refused)
   const define = defining(command, ...WITH_TEXT)
@@ -110,13 +125,40 @@ export async function clientCommand(args: readonly string[], streams: Streams): 
   const defineWithoutText = defining(command, ...WITH_TEXT, 'encoding')
   const defineTool = defining(command, ...OF_PROGRAMS)
 
-  const status = 'shows the nodes and how far they are; succeeds if programs can be run'
+  command.commandsGroup('Data commands:')
+  addEntryCommands(defineWithoutText, streams)
+  addDeleteCommand(define, streams)
+  addTransferCommands(define, streams)
+  addWatchCommand(defineWithoutText, streams)
+
+  command.commandsGroup('Program commands:')
+  addDeployCommand(define, streams)
+  addModuleCommands(group('modules', 'lists, shows and removes stored modules'), streams)
+  addCallCommand(defining(command, 'execute', 'file', 'repl'), streams)
+  const explain = 'tells what a program (-e, --file or standard input) would read, write and cost; runs nothing'
+  defineTool('explain', explain, async (given) =>
+    explainCommand(await programText(given, streams.stdin), given.json ?? false, streams),
+  )
+  const format = 'prints a program (of a file, -e or standard input) as it is best read; runs nothing'
+  defineTool<FormatGiven>('format [files...]', format, async (given, files) => {
+    if (given.file !== undefined) throw new UsageError('--file is not for format, which runs nothing.')
+    return formatCommand(files, given, streams)
+  })
+    .option('--check', 'only name the files that are not formatted, and fail if there are any')
+    .option('--write', 'set the files so')
+  addCheckCommand(define, streams)
+  addTypesCommand(define, streams)
+
+  command.commandsGroup('Cluster commands:')
+  const status = 'shows the nodes of the cluster; succeeds if programs can be run'
   defineStatus<SharedOptions & { readonly hash?: boolean }>('status', status, async (given) => {
     const servers = await askForLeader(clusterOf(given), { hash: given.hash, timeoutMs: timeoutOf(given) })
     const found = statusOf(servers)
-    streams.stdout.write(`${given.json ? JSON.stringify(found) : statusTable(servers)}\n`)
+    streams.stdout.write(`${given.json ? JSON.stringify(found) : statusTable(servers, given.verbose)}\n`)
     return found.healthy ? 0 : 1
-  }).option('--hash', 'also compare the states of the nodes, each of which reads all its data for it')
+  })
+    .option('--hash', 'also compare the states of the nodes, each of which reads all its data for it')
+    .option('--verbose', 'also show ballots, slots, tombstones, sessions and the program cache')
   addTopCommand(defineWithoutText, streams)
   addDoctorCommands(define, streams)
   define('handoff', 'transfers the leadership to a member, or to any other one', async (given, [address]) => {
@@ -136,33 +178,18 @@ export async function clientCommand(args: readonly string[], streams: Streams): 
   }).argument('[address]', 'ip or ip:port of the member')
   addMemberCommands(group('member', 'lists the members of the cluster, and adds, removes or replaces one'), streams)
   addTokenCommands(group('token', 'adds, lists and revokes access tokens'), streams)
-  addDeployCommand(define, streams)
-  addModuleCommands(group('modules', 'lists, shows and removes stored modules'), streams)
-  addCallCommand(defining(command, 'execute', 'file', 'repl'), streams)
   addBackupCommands(define, streams)
-  addDeleteCommand(define, streams)
-  addTransferCommands(define, streams)
   addCopyCommand(defining(command, ...WITH_TEXT, 'serverIp'), streams)
-  addWatchCommand(defineWithoutText, streams)
   const cert = 'makes a small CA in the current directory, and certificates for nodes and clients'
   addCertificateCommands(group('cert', cert, 'encoding'), streams)
-  const explain = 'tells what a program (-e, --file or standard input) would read, write and cost; runs nothing'
-  defineTool('explain', explain, async (given) =>
-    explainCommand(await programText(given, streams.stdin), given.json ?? false, streams),
+
+  command.commandsGroup('Other commands:')
+  addCompletionCommand(define, streams)
+  define('help [command...]', 'shows the options and examples of a command', async (_given, words) =>
+    words.reduce(subcommandOf, command).help(),
   )
-  const format = 'prints a program (of a file, -e or standard input) as it is best read; runs nothing'
-  defineTool<FormatGiven>('format [files...]', format, async (given, files) => {
-    if (given.file !== undefined) throw new UsageError('--file is not for format, which runs nothing.')
-    return formatCommand(files, given, streams)
-  })
-    .option('--check', 'only name the files that are not formatted, and fail if there are any')
-    .option('--write', 'set the files so')
-  addCheckCommand(define, streams)
-  addTypesCommand(define, streams)
-  const misspelled = misspelledVariable()
-  if (misspelled !== undefined) throw new UsageError(misspelled)
-  await parseArguments(command, joinServers(args))
-  return exitStatus
+  extendHelp(command)
+  return command
 }
 
 /** Runs the program that is given, or those that are typed. Returns the exit status: 0 if committed, 1 if aborted or failed. */
@@ -193,7 +220,9 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
     const answer = await withConnection(await connect(willWrite), (session) =>
       session.execute(program, willWrite, { timeoutMs }),
     )
-    stdout.write(`${given.json ? answerJson(answer) : describeAnswer(answer).join('\n')}\n`)
+    const display = displayOf(stdout)
+    const describe = () => (display ? prettyAnswer(answer, text, display) : describeAnswer(answer).join('\n'))
+    stdout.write(`${given.json ? answerJson(answer) : describe()}\n`)
     // JSON contains the notes.
     if (!given.json) for (const note of describeNotes(notesIn(answer.value), text)) stderr.write(`${note}\n`)
     return answer.$case === 'committed' ? 0 : 1
@@ -208,19 +237,23 @@ async function programText({ execute: program, file, encoding }: SharedOptions, 
   return file === undefined || file === '-' ? readInput(stdin, encoding) : readText(file, encoding).text
 }
 
-/** Programs that do what clients of other stores do with a command. */
-const PROGRAMS: ReadonlyMap<string, string> = new Map([
-  ['get', 'get "key";'],
-  ...['put', 'set'].map((word) => [word, 'put "key" "value";'] as const),
-  ...['del', 'rm'].map((word) => [word, 'delete "key";'] as const),
-  ...['scan', 'keys', 'list', 'ls'].map((word) => [word, 'return scan "prefix";'] as const),
+function subcommandOf(parent: Command, word: string): Command {
+  const command = parent.commands.length === 0 ? parent : parent.commands.find((each) => each.name() === word)
+  if (command === undefined) throw new UsageError(notACommand(word, parent))
+  return command
+}
+
+/** The equivalents of commands that clients of other stores have. */
+const EQUIVALENTS: ReadonlyMap<string, string> = new Map([
+  ['set', 'put'],
+  ['version', '--version'],
+  ...['del', 'rm'].map((word) => [word, `-e 'delete "key";'`] as const),
+  ...['keys', 'list', 'ls'].map((word) => [word, 'scan'] as const),
 ])
 
 function notACommand(word: string, { commands }: Command): string {
-  const program = PROGRAMS.get(word.toLowerCase())
-  if (program !== undefined) return `${JSON.stringify(word)} is no command, but a program does it: -e '${program}'`
   const names = commands.map((each) => each.name())
-  const meant = nearestName(word, names)
+  const meant = EQUIVALENTS.get(word.toLowerCase()) ?? nearestName(word, names)
   if (meant !== undefined) return `${JSON.stringify(word)} is no command; did you mean ${meant}?`
   const ways = 'programs are given by -e, --file or standard input, several servers with commas between them'
   return `${JSON.stringify(word)} is no command (there is: ${names.join(', ')}); ${ways}.`

@@ -44,10 +44,13 @@ export interface Streams {
 /** Rejects options that only make sense for a program that runs. */
 export function refuse(command: string, given: SharedOptions, names: readonly (keyof SharedOptions)[]): void {
   const name = names.find((each) => given[each] !== undefined)
-  if (name !== undefined && command === 'call') throw new UsageError(`--${name} cannot be combined with call.`)
+  if (name === undefined) return
+  if (['call', 'get', 'put', 'scan'].includes(command)) {
+    throw new UsageError(`--${name} cannot be combined with ${command}.`)
+  }
   if (name === 'execute' || name === 'file') throw new UsageError(`${command} runs no program.`)
   if (name === 'serverIp') throw new UsageError(`--server-ip is not for ${command}; its arguments name the clusters.`)
-  if (name !== undefined) throw new UsageError(`--${name} is not for ${command}, which runs nothing.`)
+  throw new UsageError(`--${name} is not for ${command}, which runs nothing.`)
 }
 
 /** Adds a command to its group. `run` receives the options and the arguments, and returns the exit status. */

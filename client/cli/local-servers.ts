@@ -6,6 +6,9 @@ import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { hostOf, portOf } from '../../proto/transport/address.ts'
 
+/** How long three new nodes may take to find each other and elect a leader, in milliseconds. */
+export const START_MS_MAX = 20_000
+
 /** How long a server may take to stop before it is killed, in milliseconds. */
 const STOP_MS_MAX = 5_000
 
@@ -50,7 +53,7 @@ export class LocalServers {
   readonly #onDeath: (server: LocalServer, why: string) => void
   #stopping = false
 
-  /** `onDeath` is called for every server that ends without `stop`. */
+  /** `onDeath` is called for every server that ends without `stop` or `kill`. */
   constructor(onDeath: (server: LocalServer, why: string) => void) {
     this.#onDeath = onDeath
   }
@@ -87,6 +90,17 @@ export class LocalServers {
       this.#ended(server, signal === null ? `exit status ${code}` : `signal ${signal}`),
     )
     this.#running.set(address, child)
+  }
+
+  isRunning({ address }: LocalServer): boolean {
+    return this.#running.has(address)
+  }
+
+  /** Kills a server with SIGKILL, and waits until it has exited. */
+  async kill({ address }: LocalServer): Promise<void> {
+    const child = this.#running.get(address)
+    this.#running.delete(address)
+    if (child?.kill('SIGKILL')) await once(child, 'close')
   }
 
   /** The last lines that a server has printed since it was started. */

@@ -102,6 +102,15 @@ describe('npm start', () => {
     expect(() => readFileSync(join(directory, 'data'))).toThrow(/ENOENT/)
   })
 
+  it('replaces a killed node with --memory, and never kills a majority there', async () => {
+    const kills = ['.kill 4', '.start 2', '.kill 2', '.kill 2', '.kill 3', '.start 2', '.kill 3']
+    const said = await type(['put "a" 1;', ...kills, 'get "a";'], '--memory')
+    expect(said).toMatch(
+      /from 1 to 3.*already running.*killed node 2.*not running.*destroy.*started node 2.*killed node 3/s,
+    )
+    expect(results(said)).toEqual(['{}', '{"a": 1}'])
+  })
+
   it('takes its nodes along when it is killed', async () => {
     const { child, said } = launch('--memory')
     await waitFor('the prompt', () => said().includes('> '))

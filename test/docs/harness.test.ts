@@ -120,7 +120,6 @@ describe('what carries commands out', () => {
       await expect(given("npm run client -- --server-ip 127.0.0.1 -e 'put'")).rejects.toThrow('expected')
       await expect(given('npm run server -- --my-ip 127.0.0.1')).rejects.toThrow('node-ips')
       await expect(given('grpcurl -plaintext 127.0.0.1:50051 describe decree.v1.Shop')).rejects.toThrow('no service')
-      await expect(given("pkill -9 -f 'my-ip 127.0.0.2'")).rejects.toThrow('whom')
       await given('npm run client -- --server-ip 127.0.0.1 -e \'get "a";\'')
     } finally {
       await stage.close()

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
-import { CLIENT, runCommand } from '../support/commands.ts'
+import { runCommand } from '../support/commands.ts'
 import { IS_SHORT } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 import { type Block, ROOT } from './blocks.ts'
@@ -68,7 +68,6 @@ export function commandsOf({ text }: Block): readonly string[] {
 export async function carryOut(command: string, stage: Stage, cwd: string): Promise<void> {
   if (RUN_ELSEWHERE.some((pattern) => pattern.test(command))) return checkOptions(command)
   if (command.startsWith('grpcurl ')) return callAsGrpcurl(stage.localize(command))
-  if (command.startsWith('pkill ')) return killNode(command, stage, cwd)
   const script = /\bnpm run (?:--silent )?([\w-]+)/.exec(command)?.[1]
   if (script === undefined) throw new Error(`the test does not know how to run: ${command}`)
   if (script === 'server' && !command.includes('--help')) return startServer(command, cwd)
@@ -112,18 +111,6 @@ async function startServer(command: string, cwd: string): Promise<void> {
   }
   const [status] = (await ended) as [number | null]
   if (status !== 0 || !said.includes('stopped')) throw new Error(`${command}: exit status ${status}\n${said}`)
-}
-
-/** `pkill -9 -f 'my-ip <address>'`: that node of the stage's cluster; nobody notices, and it comes back. */
-async function killNode(command: string, stage: Stage, cwd: string): Promise<void> {
-  const address = /^pkill -9 -f 'my-ip (\S+)'$/.exec(stage.localize(command))?.[1]
-  if (address === undefined || !stage.cluster.addresses.includes(address))
-    throw new Error(`whom does this kill: ${command}`)
-  await stage.cluster.kill(address)
-  const others = stage.cluster.addresses.join(',')
-  const asked = await runCommand([process.execPath, CLIENT, '--server-ip', others, '-e', 'get "a";'], { cwd })
-  expect(asked.stderr).toBe('')
-  stage.cluster.start(address)
 }
 
 /** The output of commands that print their help. It is the same for all pages. */

@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { startServer } from '../../client/server.ts'
+import { runClient } from '../../client/testing/run-client.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { TestAuthority } from '../support/certificates.ts'
 import { ProcessCluster } from '../support/cluster.ts'
@@ -52,8 +53,11 @@ test('a server on PostgreSQL serves HTTP, metrics and access tokens, and has no 
   // The number of keys is that of a moment ago.
   await waitFor('the status', () => {
     const { status, said } = client(address, 'status')
-    return status === 0 && / keys .*\n\S+ \S+ +1 /.test(said)
+    return status === 0 && / keys .*\n\S+ \S+ +leader +0 +1 /.test(said)
   })
+  const command = async (line: string) => (await runClient(['--server-ip', address, ...line.split(' ')])).stdout
+  await command('put guest ann --ttl 1h')
+  expect([await command('get guest'), await command('scan g')]).toEqual(['ann', 'greeting\thello\nguest\tann\n'])
   expect(client(address, 'handoff').said).toContain('This server keeps its data in PostgreSQL and has no members.')
   expect(client(address, 'backup', join(directory, 'backup')).status).toBe(0)
   const { said } = client(address, 'token', 'add', 'ops', '--admin')

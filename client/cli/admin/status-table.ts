@@ -16,18 +16,21 @@ const HELD_COLUMNS = ['data', 'keys', 'tombstones', 'sessions', 'expired', 'in u
 
 const CACHE_COLUMNS = ['program cache', 'shapes', 'bytes', 'text hits', 'shape hits', 'misses']
 
-const COLUMNS = ['address', 'role', 'ballot', 'applied', 'complete', 'lag', 'revision', 'version', 'id']
+const COLUMNS = ['address', 'role', 'lag', 'keys', 'in use', 'on disk', 'memory', 'version']
 
-/** Formats the status as tables for people, with `*` at the leader and a summary at the end. */
-export function statusTable(servers: readonly ServerStatus[]): string {
+const VERBOSE_COLUMNS = ['address', 'role', 'ballot', 'applied', 'complete', 'lag', 'revision', 'version', 'id']
+
+/** Formats the status for people, with `*` at the leader and a summary at the end. `isVerbose` adds internal counters. */
+export function statusTable(servers: readonly ServerStatus[], isVerbose = false): string {
   const hasHashes = servers.some((server) => server.reached && server.status.stateHash.length > 0)
   const change = changeOf(servers)
   const progress = joiningText(servers)
-  const rows = servers.map((server) => row(server, highestApplied(servers), change?.add?.id))
-  const nodes = table(hasHashes ? [...COLUMNS, 'state'] : COLUMNS, rows)
-  const tables = [nodes, table(HELD_COLUMNS, servers.flatMap(heldRow)), table(CACHE_COLUMNS, servers.flatMap(cacheRow))]
+  const rows = servers.map((server) => row(server, highestApplied(servers), change?.add?.id, isVerbose))
+  const columns = isVerbose ? VERBOSE_COLUMNS : COLUMNS
+  const details = [table(HELD_COLUMNS, servers.flatMap(heldRow)), table(CACHE_COLUMNS, servers.flatMap(cacheRow))]
   return [
-    ...tables.flat(),
+    ...table(hasHashes ? [...columns, 'state'] : columns, rows),
+    ...(isVerbose ? details.flat() : []),
     ...servers.flatMap((server) => (server.reached ? faultRemarks(server.status) : [])).map(({ text }) => text),
     ...servers.flatMap(deletedFilesFault).map(({ text }) => `${text}; run client doctor`),
     ...heldRemarks(servers),
@@ -39,12 +42,18 @@ export function statusTable(servers: readonly ServerStatus[]): string {
   ].join('\n')
 }
 
-function row(server: ServerStatus, highest: number, joining: string | undefined): Row {
+function row(server: ServerStatus, highest: number, joining: string | undefined, isVerbose: boolean): Row {
   if (!server.reached) return { cells: [server.address], remark: absenceText(server) }
-  const { address, id, role, ballot, applied, complete, revision, version, stateHash, hashSlot } = server.status
-  const numbers = [ballot, applied, complete, highest - complete, revision].map(String)
+  const { address, id, role, ballot, applied, complete, revision, version, stateHash, hashSlot, held } = server.status
+  const lag = highest - complete
+  const sizes = [held?.usedBytes, held?.fileBytes, held?.memoryBytes].map((bytes) =>
+    bytes === undefined ? '-' : sizeText(bytes),
+  )
+  const facts = isVerbose
+    ? [ballot, applied, complete, lag, revision, version, id]
+    : [lag, held?.entries ?? '-', ...sizes, version]
   const state = stateHash.length === 0 ? '' : `${stateHash.toString('hex').slice(0, 12)} @${hashSlot}`
-  return { mark: markOf(role), cells: [address, id === joining ? 'joining' : role, ...numbers, version, id, state] }
+  return { mark: markOf(role), cells: [address, id === joining ? 'joining' : role, ...facts.map(String), state] }
 }
 
 /** Empty for an older node, which does not report this. */

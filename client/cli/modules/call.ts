@@ -12,6 +12,7 @@ import { connecting } from '../connect-aloud.ts'
 import { type Define, type SharedOptions, type Streams, timeoutOf } from '../given.ts'
 import { describeCallResult, describeNotes, tellFailure } from '../output.ts'
 import { parseParameters, split } from '../parameters.ts'
+import { displayOf, prettyAnswer } from '../pretty.ts'
 import { UsageError } from '../usage.ts'
 
 /** An argument as the user typed it. */
@@ -25,7 +26,7 @@ type Arguments = ReadonlyMap<string, Argument>
 
 /** Adds `call`. */
 export function addCallCommand(define: Define, streams: Streams): void {
-  const description = 'calls a stored program, as in: call bank.transfer from=ann to=ben cents=30'
+  const description = 'calls a stored program'
   define('call <program> [name=value...]', description, async (given, [name = '', ...words]) => {
     const args = parseCallArguments(words, given)
     const connect = connecting(given, streams)
@@ -34,7 +35,9 @@ export function addCallCommand(define: Define, streams: Streams): void {
       const answer = await withConnection(await connect(false), (session) =>
         callProgram(session, name, args, { timeoutMs }),
       )
-      streams.stdout.write(`${given.json ? answerJson(answer) : describeCallResult(answer)}\n`)
+      const display = displayOf(streams.stdout)
+      const describe = () => (display ? prettyAnswer(answer, callText(name), display) : describeCallResult(answer))
+      streams.stdout.write(`${given.json ? answerJson(answer) : describe()}\n`)
       if (!given.json) for (const note of describeNotes(notesIn(answer.value))) streams.stderr.write(`${note}\n`)
       return answer.$case === 'committed' ? 0 : 1
     } catch (error) {

@@ -3,8 +3,8 @@ import { completionOf } from '../../../lang/tools/completion.ts'
 import { highlight, type Span } from '../../../lang/tools/highlight.ts'
 import { COMMANDS, helpWords } from './help.ts'
 
-/** The result of a completion for node:readline: the candidates, and the text that they replace. */
-export type Completion = [candidates: string[], replaced: string]
+/** The result of a completion: the candidates, and the text that they replace. */
+type Completion = [candidates: string[], replaced: string]
 
 /**
  * Completes the line at its end: keys where a key can stand, elsewhere names and words of the language. `before`: the previous

@@ -2,12 +2,15 @@ import { builtins } from '../../../lang/builtins/index.ts'
 
 export const COMMANDS = [
   ['.help', '[word]', 'this text, or what a word of the language means'],
-  ['.status', '', 'the servers and how far they are'],
+  ['.status', '[verbose]', 'shows the nodes of the cluster'],
+  ['.edit', '', 'opens the current or previous program in $EDITOR'],
   ['.explain', '[program]', 'what a program (this, or the lines that follow) would read, write, cost'],
   ['.param', '[name value]', 'sets $name for the programs that follow; a value is JSON, or else text'],
   ['.call', 'name [a=1 …]', 'calls a stored program, such as bank.transfer from=ann to=ben cents=30'],
   ['.keys', '[prefix]', 'keys that are there, the first hundred; Tab completes them from then on'],
   ['.time', '', 'says how long each program took, or stops saying it'],
+  ['.kill', 'node', 'kills node 1, 2 or 3 of npm start, as a crash would'],
+  ['.start', 'node', 'starts that node again'],
   ['.quit', '', 'ends, as Ctrl-D does'],
 ] as const
 
@@ -47,11 +50,13 @@ export function help(): string {
   put "a" "AAA";
   get "a";
 
+On a terminal, Enter evaluates an expression immediately, such as get "a" or scan "user/".
+
 ${table(COMMANDS.map(([name, takes, meaning]) => [`${name} ${takes}`.trimEnd(), meaning]))}
 
 Ctrl-C abandons what was typed, or the wait for an answer.
-The up arrow recalls programs, the one that is being typed first.
-Tab completes; twice, it shows what there is.
+The arrow keys move through the lines of a program, and then through the history.
+Ctrl-R searches the history. Tab completes. Alt-Enter sends the program from any line.
 
 Statements and keys:
 ${indented(table(CONSTRUCTS))}

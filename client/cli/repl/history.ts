@@ -6,7 +6,7 @@ import { VARIABLES, variable } from '../../environment.ts'
 import { UsageError } from '../usage.ts'
 
 /** The number of entries kept in the history file. */
-export const HISTORY_ENTRIES_MAX = 1_000
+const HISTORY_ENTRIES_MAX = 1_000
 
 /** The file with the REPL's history: `DECREE_HISTORY`, or `~/.decree_history`. Throws `UsageError`. */
 export function historyFile(): string {
@@ -19,38 +19,39 @@ export function historyFile(): string {
   }
 }
 
-/**
- * The history of the prompt, with one entry per program, however many lines it has. node:readline uses `list` and adds
- * each line to it as an entry of its own; `restore` removes those.
- */
+/** The history of the prompt, with one entry per program, however many lines it has. */
 export class History {
   /** The latest entry comes first. */
-  readonly list: string[]
-  #entries: readonly string[]
+  entries: readonly string[]
   readonly #file: string
+  /** The texts that the arrow keys step through: what was typed, and then the entries that start with it. */
+  #matches: readonly string[] = []
+  #position = 0
 
   constructor(file: string) {
     this.#file = file
-    this.#entries = load(file)
-    this.list = [...this.#entries]
-  }
-
-  /** Adds an entry until the REPL ends. */
-  hold(text: string): void {
-    this.#entries = [text, ...this.#entries.filter((each) => each !== text)].slice(0, HISTORY_ENTRIES_MAX)
-    this.restore()
+    this.entries = [...new Set(load(file))]
   }
 
   add(text: string): void {
-    this.hold(text)
+    this.#matches = []
+    if (text === '') return
+    this.entries = [...new Set([text, ...this.entries])].slice(0, HISTORY_ENTRIES_MAX)
     // Works without a file if it cannot be written.
     try {
       appendFileSync(this.#file, `${text.replaceAll('\n', LINE_END)}\n`, { mode: 0o600 })
     } catch {}
   }
 
-  restore(): void {
-    this.list.splice(0, this.list.length, ...this.#entries)
+  /** Returns the next older (1) or newer (-1) match, if any. A text that was edited starts over, so it is never lost. */
+  recall(text: string, step: number): string | undefined {
+    if (text !== this.#matches[this.#position]) {
+      this.#matches = [text, ...this.entries.filter((entry) => entry !== text && entry.startsWith(text))]
+      this.#position = 0
+    }
+    const match = this.#matches[this.#position + step]
+    if (match !== undefined) this.#position += step
+    return match
   }
 }
 

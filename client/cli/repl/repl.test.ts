@@ -118,7 +118,7 @@ describe('the REPL', () => {
     }
     for (const help of ['help', 'HELP', 'help;', '?', '  .help'])
       expect(await transcript([help])).toContain('an empty line sends it')
-    for (const status of [' .status', 'status']) expect(await transcript([status])).toMatch(/address +role +ballot/)
+    for (const status of [' .status', 'status']) expect(await transcript([status])).toMatch(/address +role +lag/)
     expect(await transcript(['help slice'])).toMatch(/^> slice\(/)
     // The names of commands are also valid variables.
     expect(await transcript(['time = now();', ''])).toBe('> . sending request...\nresult: {}\n')
@@ -155,6 +155,14 @@ describe('the REPL', () => {
     )
   })
 
+  test('a piped expression is still a program, which waits for its empty line', async () => {
+    expect(await transcript(['get "a"', ';', ''])).toBe('> . . sending request...\nresult: {}\n')
+  })
+
+  test('commands that are not available explain why', async () => {
+    expect(await transcript(['.kill 2', '.edit'])).toMatch(/only at the prompt of npm start.*needs a terminal/s)
+  })
+
   test('.quit ends it, whatever follows', async () => {
     expect(await transcript(['.quit', 'put "a" 1;', ''])).toBe('> ')
   })
@@ -176,7 +184,7 @@ describe('the REPL', () => {
   })
 
   test('.status shows the servers', async () => {
-    expect(await transcript(['.status'])).toMatch(/address +role +ballot/)
+    expect(await transcript(['.status verbose'])).toMatch(/address +role +ballot/)
   })
 
   test('.explain explains what follows it, or the lines up to an empty one, and sends nothing', async () => {

@@ -4,10 +4,11 @@ import { keysSpelled } from '../../../lang/tools/completion.ts'
 import { parametersIn } from '../../../lang/tools/parameters.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
-import { askStatus } from '../../admin/ask.ts'
 import { accessOf, type Connection, diagnose } from '../../admin/diagnosis.ts'
+import { askForLeader } from '../../admin/leader-client.ts'
 import { DecreeError } from '../../errors.ts'
 import { formatValue } from '../../json/value.ts'
+import { callText } from '../../program/named.ts'
 import { notesIn } from '../../program/notes.ts'
 import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
 import { explain } from '../../program/tools.ts'
@@ -21,11 +22,14 @@ import type { OutputStream } from '../given.ts'
 import { callProgram, parseCallArguments } from '../modules/call.ts'
 import { describeAnswer, describeCallResult, describeError, describeNotes } from '../output.ts'
 import { readValue } from '../parameters.ts'
+import { displayOf, prettyAnswer } from '../pretty.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
 import { splitWords, type TypedCommand, unknownCommand } from './commands.ts'
+import { Editor } from './editor/editor.ts'
 import { help, helpOn } from './help.ts'
-import { ReplReader } from './reader.ts'
+import type { NodeCommands } from './nodes.ts'
+import { LineReader, type Reader, type Typed } from './reader.ts'
 
 interface ReplOptions {
   readonly session: Session
@@ -33,12 +37,14 @@ interface ReplOptions {
   readonly credentials?: ChannelCredentials
   readonly input: Readable
   readonly output: OutputStream
-  /** Enables line editing, history and completion. Default false: lines are read as they arrive. */
+  /** Enables expressions, editing, history and completion. Default false: lines are read as they arrive. */
   readonly terminal?: boolean
   /** The timeout of each program, in milliseconds. Default 5,000. */
   readonly timeoutMs?: number | undefined
   /** The initial parameters of programs. Default: none. */
   readonly parameters?: Parameters | undefined
+  /** Enables `.kill` and `.start`. */
+  readonly nodes?: NodeCommands
   /** Ends the REPL when it fires. */
   readonly signal?: AbortSignal
 }
@@ -60,7 +66,7 @@ export function repl(options: ReplOptions): Promise<void> {
 class Repl {
   readonly #options: ReplOptions
   readonly #connection: Connection
-  readonly #reader: ReplReader
+  readonly #reader: Reader
   /** Whether the next program is explained instead of sent. */
   #explaining = false
   #timing = false
@@ -74,17 +80,14 @@ class Repl {
     this.#connection = { session: options.session, credentials: options.credentials ?? PLAIN_CREDENTIALS }
     this.#parameters = new Map(Object.entries(options.parameters ?? {}))
     const { input, output, terminal = false } = options
-    this.#reader = new ReplReader({
-      input,
-      output,
-      terminal,
-      keys: () => [...this.#keys].sort(),
-      interrupted: () => {
-        this.#explaining = false
-        this.#running?.abort()
-        return this.#running !== undefined
-      },
-    })
+    const keys = () => [...this.#keys].sort()
+    const interrupt = () => {
+      this.#explaining = false
+      this.#running?.abort()
+      return this.#running !== undefined
+    }
+    const canEdit = terminal && process.env.TERM !== 'dumb'
+    this.#reader = canEdit ? new Editor({ input, output, keys, interrupt }) : new LineReader(input, output, terminal)
   }
 
   async run(): Promise<void> {
@@ -99,7 +102,7 @@ class Repl {
         if (signal?.aborted) break
         if ('command' in typed && typed.command.name === '.quit') break
         try {
-          await ('program' in typed ? this.#take(typed.program) : this.#command(typed.command))
+          await this.#take(typed)
         } catch (error) {
           if (!(error instanceof UsageError)) throw error
           this.#say(`error: ${error.message}`)
@@ -111,11 +114,14 @@ class Repl {
     }
   }
 
-  async #take(program: string): Promise<void> {
+  async #take(typed: Typed): Promise<void> {
+    if ('command' in typed) return this.#command(typed.command)
+    // `return` gets a separate line, so that errors quote only what was typed.
+    const program = 'program' in typed ? typed.program : `return\n${typed.expression}`
     const isToExplain = this.#explaining
     this.#explaining = false
     checkArgument(program, 'the program')
-    await (isToExplain ? this.#explain(program) : this.#send(program))
+    await (isToExplain ? this.#explain(program) : this.#send(program, 'expression' in typed))
   }
 
   async #command({ name, rest }: TypedCommand): Promise<void> {
@@ -123,7 +129,12 @@ class Repl {
       case '.help':
         return this.#say(rest === '' ? help() : helpOn(rest))
       case '.status':
-        return this.#say(statusTable(await askStatus(accessOf(this.#connection))))
+        return this.#say(statusTable(await askForLeader(accessOf(this.#connection)), rest.endsWith('verbose')))
+      case '.edit':
+        return this.#say('.edit needs a terminal with line editing')
+      case '.kill':
+      case '.start':
+        return this.#controlNode(name, rest)
       case '.explain':
         this.#explaining = rest === ''
         if (!this.#explaining) return this.#explain(rest)
@@ -151,8 +162,15 @@ class Repl {
     }
   }
 
+  async #controlNode(name: '.kill' | '.start', node: string): Promise<void> {
+    const { nodes } = this.#options
+    if (nodes === undefined) return this.#say(`${name} works only at the prompt of npm start or decree-start`)
+    await this.#request(async ({ signal }) => [await (name === '.kill' ? nodes.kill(node) : nodes.start(node, signal))])
+  }
+
   async #showKeys(prefix: string): Promise<void> {
-    await this.#execute(KEYS_PROGRAM, { prefix: unquoted(prefix) }, ({ value: { value } }) => {
+    await this.#request(async (options) => {
+      const { value } = (await this.#execute(KEYS_PROGRAM, { prefix: unquoted(prefix) }, options)).value
       const keys = (asList(value) ?? []).flatMap((item) => asString(item) ?? [])
       this.#know(keys)
       if (keys.length === 0) return ['no key starts so']
@@ -161,13 +179,22 @@ class Repl {
     })
   }
 
-  async #send(text: string): Promise<void> {
-    this.#say('sending request...')
+  async #send(text: string, isExpression: boolean): Promise<void> {
+    if (!isExpression) this.#say('sending request...')
     this.#know(keysSpelled(text))
-    await this.#execute(text, parametersOf(this.#parameters, text), (answer) => {
-      this.#know(answer.value.reads.map(({ key }) => key))
-      return [...describeAnswer(answer, this.#columns), ...describeNotes(notesIn(answer.value), text)]
-    })
+    const located = (message: string) => (isExpression ? withoutFirstLine(message) : message)
+    await this.#request(
+      async (options) => {
+        const answer = await this.#execute(text, parametersOf(this.#parameters, text), options)
+        this.#know(answer.value.reads.map(({ key }) => key))
+        const notes = describeNotes(notesIn(answer.value), text).map(located)
+        return [this.#pretty(answer, text) ?? describeAnswer(answer).join('\n'), ...notes]
+      },
+      (error) => {
+        const advice = error.code === 'missing_parameter' ? '\n.param sets one: .param name value' : ''
+        return located(describeError(error, text)) + advice
+      },
+    )
   }
 
   async #call([name, ...words]: readonly string[]): Promise<void> {
@@ -175,36 +202,32 @@ class Repl {
     const args = parseCallArguments(words)
     await this.#request(async (options) => {
       const answer = await callProgram(this.#options.session, name, args, options)
-      return [describeCallResult(answer, this.#columns), ...describeNotes(notesIn(answer.value))]
+      return [
+        this.#pretty(answer, callText(name)) ?? describeCallResult(answer),
+        ...describeNotes(notesIn(answer.value)),
+      ]
     })
   }
 
   /** Undefined without a terminal, so that scripts receive each value on one line. */
-  get #columns(): number | undefined {
-    return this.#options.terminal ? this.#options.output.columns : undefined
+  #pretty(answer: ProgramResult, text: string): string | undefined {
+    const display = displayOf(this.#options.output)
+    return display && prettyAnswer(answer, text, display)
   }
 
-  #execute(
-    text: string,
-    parameters: Parameters,
-    describe: (answer: ProgramResult) => readonly string[],
-  ): Promise<void> {
-    return this.#request(async (options) => {
-      return describe(await this.#options.session.execute(encodeProgram(text, parameters), mayWrite(text), options))
-    }, text)
+  #execute(text: string, parameters: Parameters, options: CallOptions): Promise<ProgramResult> {
+    return this.#options.session.execute(encodeProgram(text, parameters), mayWrite(text), options)
   }
 
-  /** Prints the lines that `send` returns, or its error. Ctrl-C cancels the request. `text` is the program, unless it is stored. */
-  async #request(send: (options: CallOptions) => Promise<readonly string[]>, text?: string): Promise<void> {
+  /** Prints the lines that `send` returns, or its error. Ctrl-C cancels the request. */
+  async #request(send: (options: CallOptions) => Promise<readonly string[]>, describe = describeError): Promise<void> {
     const { timeoutMs } = this.#options
     this.#running = new AbortController()
     const startedMs = performance.now()
     try {
       for (const line of await send({ timeoutMs, signal: this.#running.signal })) this.#say(line)
     } catch (thrown) {
-      const error = await diagnose(thrown, this.#connection)
-      this.#say(describeError(error, text))
-      if (error.code === 'missing_parameter' && text !== undefined) this.#say('.param sets one: .param name value')
+      this.#say(describe(await diagnose(thrown, this.#connection)))
     }
     this.#running = undefined
     if (this.#timing) this.#say(`time: ${(performance.now() - startedMs).toFixed(1)} ms`)
@@ -224,6 +247,11 @@ class Repl {
   #say(line: string): void {
     this.#options.output.write(`${line}\n`)
   }
+}
+
+/** Corrects the line numbers in a message about a program whose first line the user did not type. */
+function withoutFirstLine(message: string): string {
+  return message.replace(/(?<=\(line )\d+(?=, column \d+\))/g, (line) => String(Math.max(1, Number(line) - 1)))
 }
 
 /** Parses quoted text, such as `"a\tb"`, as JSON. Returns other text unchanged. */

@@ -12,18 +12,16 @@ import { History } from './history.ts'
 import { repl } from './repl.ts'
 
 const open: (() => void)[] = []
-let history: string | undefined
 
 beforeEach(() => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-repl-'))
   open.push(() => rmSync(directory, { recursive: true }))
-  history = process.env.DECREE_HISTORY
-  process.env.DECREE_HISTORY = join(directory, 'history')
+  vi.stubEnv('DECREE_HISTORY', join(directory, 'history'))
+  vi.stubEnv('TERM', 'xterm')
 })
 
 afterEach(() => {
-  if (history === undefined) delete process.env.DECREE_HISTORY
-  else process.env.DECREE_HISTORY = history
+  vi.unstubAllEnvs()
   for (const close of open.splice(0).reverse()) close()
 })
 
@@ -96,15 +94,44 @@ describe('the REPL on a terminal', () => {
     await quit()
   })
 
-  test('a line that fills the screen stays plain', async () => {
-    const { screen, type, until, quit } = await start({ columns: 20, rows: 3 })
-    type('put "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa')
-    await until(() => expect(screen.lines.join('')).toHaveLength(67))
-    type(LEFT)
-    await until(() => expect(screen.cursor).toEqual([3, 6]))
-    expect(screen.styles(3)).toEqual([])
-    type('\x05\x15')
+  test('keys join, split and cross lines, and changes can be undone', async () => {
+    const { screen, type, until, quit } = await start()
+    const steps = [
+      ['a = 1;\r\nb = 2;', '> a = 1;|. b = 2;'],
+      ['\x01\x7f', '> a = 1;b = 2;'],
+      ['\x1f', '> a = 1;|. b = 2;'],
+      [`${LEFT}\r\tc`, '> a = 1;|.   c|. b = 2;'],
+      ['\x02\x0b\x06\x19', '> a = 1;|.|. cb = 2;'],
+      [`${UP}\x15\x04\x04`, '> a = 1;|. cb = 2;'],
+    ] as const
+    for (const [keys, lines] of steps) {
+      type(keys)
+      await until(() => expect(screen.lines.join('|')).toBe(lines))
+    }
+    type(CTRL_C)
     await quit()
+  })
+
+  test('a paste can arrive in chunks or begin with a command, and Ctrl-C ends one without an end', async () => {
+    const { type, shows, quit } = await start()
+    for (const chunk of [PASTE, '.param a 1\r', 'get $a;\x1b[20', '1~\r']) type(chunk)
+    await shows('$a = 1')
+    await shows('> get $a;')
+    type(`${PASTE}lost${CTRL_C}`)
+    await quit()
+  })
+
+  test('Ctrl-C cancels a request, and discards what was typed ahead', async () => {
+    const { server, screen, type, until, quit } = await start(
+      {},
+      programs(() => {}),
+    )
+    type('get "a";\r\rget "b";\r\r')
+    await until(() => expect(sentTo(server)).toHaveLength(1))
+    type(CTRL_C)
+    await quit()
+    expect(screen.lines.join()).toMatch(/error: .*cancelled/)
+    expect(sentTo(server)).toEqual(['get "a";'])
   })
 
   test('pasted lines are coloured before they are taken', async () => {
@@ -142,8 +169,8 @@ describe('the REPL on a terminal', () => {
     )
     type('return scan "";\r\r')
     await shows(']')
-    expect(screen.lines.slice(screen.lines.indexOf('result: {"k": "x"}') + 1).slice(0, 8)).toEqual([
-      'value: [',
+    expect(screen.lines.slice(screen.lines.indexOf('sending request...') + 1).slice(0, 8)).toEqual([
+      '[',
       '  ["user/ann", {"city": "Oslo", "name": "Ann"}],',
       '  [',
       '    "a long key that does not fit",',
@@ -167,8 +194,8 @@ describe('the REPL on a terminal', () => {
     const { screen, type, until, last, quit } = await start()
     type('x = sli\t')
     await until(() => expect(screen.lines.some((line) => line.startsWith('slice(x, from, to?): '))).toBe(true))
-    await until(() => expect(screen.lines[last()]).toBe('> x = slice('))
-    await until(() => expect(screen.styles(last())).toContain('36 slice'))
+    await until(() => expect(screen.lines[0]).toBe('> x = slice('))
+    await until(() => expect(screen.styles(0)).toContain('36 slice'))
     type('a, 1')
     await until(() => expect(screen.lines[last()]).toBe('> x = slice(a, 1'))
     type('\x05\x15')
@@ -214,40 +241,29 @@ describe('the REPL on a terminal', () => {
     await quit()
   })
 
-  test('the up arrow recalls whole programs, and the one that is being typed first', async () => {
+  test('the up arrow recalls whole programs, which can be edited', async () => {
     const { server, screen, type, until, last, shows, quit } = await start()
-    // From version 24 on, Node.js marks all lines but the first.
-    const recalled = (count: number) =>
-      screen.lines.slice(last() + 1 - count, last() + 1).map((line) => line.replace(/^\| /, ''))
-    type('get "a";\r// why\rget "b";\r\r')
-    await shows('result: {}')
-    type('put "c"\r1')
-    await until(() => expect(screen.lines[last()]).toBe('. 1'))
-    type(UP)
-    await until(() => expect(recalled(2)).toEqual(['> put "c"', '1']))
-    // From version 24 on, the cursor first moves up in the text that was recalled.
-    type(Number.parseInt(process.versions.node, 10) < 24 ? UP : UP + UP)
-    await until(() => expect(recalled(3)).toEqual(['> get "a";', '// why', 'get "b";']))
+    type('get "a";\r// why\rget "b";\r\rget "c";\r\r')
+    await shows('> get "c";')
+    type(UP + UP)
+    await until(() => expect(screen.lines.slice(last() - 2)).toEqual(['> get "a";', '. // why', '. get "b";']))
     type(DOWN)
-    await until(() => expect(recalled(2)).toEqual(['> put "c"', '1']))
-    type(';\r\r')
-    await until(() => expect(sentTo(server)).toEqual(['get "a";\n// why\nget "b";', 'put "c"\n1;']))
+    await until(() => expect(screen.lines[last()]).toBe('> get "c";'))
+    type(`${UP}${UP} not${DOWN}\r\r`)
     await quit()
-    expect(new History(process.env.DECREE_HISTORY ?? '').list).toEqual([
-      '.quit',
-      'put "c"\n1;',
-      'get "a";\n// why\nget "b";',
-    ])
+    const sent = ['get "a";\n// why\nget "b";', 'get "c";', 'get "a";\n// why not\nget "b";']
+    expect(sentTo(server)).toEqual(sent)
+    expect(new History(process.env.DECREE_HISTORY ?? '').entries).toEqual(['.quit', ...sent.toReversed()])
   })
 
   test('the up arrow leaves alone what it finds nothing for, and Ctrl-C lets it find what it abandons', async () => {
     const { screen, type, until, last, quit } = await start()
     type(`get "abc";${LEFT}${LEFT}${UP}x`)
-    await until(() => expect(screen.lines[last()]).toBe('> get "abc";x'))
+    await until(() => expect(screen.lines[last()]).toBe('> get "abcx";'))
     type(CTRL_C)
     await until(() => expect(screen.lines[last()]).toBe('>'))
     type(UP)
-    await until(() => expect(screen.lines[last()]).toBe('> get "abc";x'))
+    await until(() => expect(screen.lines[last()]).toBe('> get "abcx";'))
     type('\x15')
     await quit()
   })

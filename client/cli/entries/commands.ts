@@ -1,0 +1,109 @@
+import { Option } from 'commander'
+import { quoted } from '../../../lang/tools/visible.ts'
+import { withConnection } from '../../admin/diagnosis.ts'
+import { formatValue } from '../../json/value.ts'
+import { asking, programOf, type Request, readKey, stateOf } from '../../program/requests.ts'
+import { needingTtl } from '../../program/ttl.ts'
+import { encodeValue } from '../../value.ts'
+import { asBytes, asString, NULL_VALUE } from '../../wire/parts.ts'
+import { connecting } from '../connect-aloud.ts'
+import { type Define, type SharedOptions, type Streams, timeoutOf } from '../given.ts'
+import { tellFailure } from '../output.ts'
+import { displayOf, prettyJson } from '../pretty.ts'
+import { checkArgument } from '../text-input.ts'
+import { parseCount, UsageError } from '../usage.ts'
+import { entryJson, printScan, type ScanOptions, TERMINAL_ROWS } from './scan.ts'
+import { readPutValue, VALUE_TYPES, type ValueType } from './value-input.ts'
+
+/** The exit status of `get` for a key that does not exist. */
+const MISSING_KEY = 4
+
+interface PutOptions extends SharedOptions {
+  readonly type?: ValueType
+  readonly ttl?: number
+  readonly owner?: string
+}
+
+/** Adds `get`, `put` and `scan`. */
+export function addEntryCommands(define: Define, streams: Streams): void {
+  const description = `prints the value of a key; exits with ${MISSING_KEY} if the key does not exist`
+  define('get <key>', description, (given, [key = '']) => get(checkArgument(key, 'the key'), given, streams))
+
+  define<PutOptions>(
+    'put <key> [value]',
+    'stores a value, from the argument or standard input',
+    (given, [key = '', value]) => put(checkArgument(key, 'the key'), value, given, streams),
+  )
+    .addOption(
+      new Option('--type <type>', 'how to read the value; by default, as the first type that fits').choices(
+        VALUE_TYPES,
+      ),
+    )
+    .option('--ttl <time>', 'delete the key after this time, such as 30s, 12h or 7d', parseTtl)
+    .addOption(new Option('--owner <key>', 'delete the key together with this other key').conflicts('ttl'))
+
+  define<ScanOptions>('scan [prefix]', 'lists the entries whose keys start with PREFIX', (given, [prefix = '']) => {
+    checkArgument(prefix, 'the prefix')
+    return withRequests(given, streams, false, (request) => printScan(request, prefix, given, streams).then(() => 0))
+  })
+    .option('--keys-only', 'omit the values')
+    .option('--limit <number>', `list at most this many (default: all, or ${TERMINAL_ROWS} on a terminal)`, (text) =>
+      parseCount(text, '--limit', Number.MAX_SAFE_INTEGER),
+    )
+    .option('--after <key>', 'continue after this key')
+    .option('--reverse', 'list the last keys first')
+}
+
+function get(key: string, given: SharedOptions, streams: Streams): Promise<number> {
+  const { stdout, stderr } = streams
+  return withRequests(given, streams, false, async (request) => {
+    const { value, revision } = await readKey(request, encodeValue(key, 'the key'))
+    const display = displayOf(stdout)
+    if (given.json) stdout.write(`${entryJson(key, value ?? NULL_VALUE, revision)}\n`)
+    else if (value === undefined) stderr.write(`the key ${quoted(key)} does not exist\n`)
+    else if (display !== undefined) stdout.write(`${prettyJson(value, display)}\n`)
+    else stdout.write(asBytes(value) ?? asString(value) ?? `${formatValue(value, 'compact')}\n`)
+    return value === undefined ? MISSING_KEY : 0
+  })
+}
+
+async function put(key: string, argument: string | undefined, given: PutOptions, streams: Streams): Promise<number> {
+  const value = await readPutValue(argument, given.type, streams.stdin)
+  const ttl = given.ttl ?? given.owner
+  return withRequests(given, streams, true, async (request) => {
+    const entry = { key: encodeValue(key, 'the key'), value }
+    const answer = await (ttl === undefined
+      ? request(programOf('put $key $value;', entry))
+      : needingTtl(request(programOf('put $key $value ttl $ttl;', { ...entry, ttl: encodeValue(ttl, 'ttl') }))))
+    if (given.json) streams.stdout.write(`{"status":"done","revision":${stateOf(answer).at}}\n`)
+    else if (streams.stdout.isTTY) streams.stdout.write('OK\n')
+    return 0
+  })
+}
+
+/** Connects, and returns the exit status of `act`. Prints the error if a request fails. */
+async function withRequests(
+  given: SharedOptions,
+  streams: Streams,
+  willWrite: boolean,
+  act: (request: Request) => Promise<number>,
+): Promise<number> {
+  const connect = connecting(given, streams)
+  const timeoutMs = timeoutOf(given)
+  try {
+    return await withConnection(await connect(willWrite), (session) =>
+      act((program) => asking(session)(program, { timeoutMs })),
+    )
+  } catch (error) {
+    return tellFailure(error, given.json, streams)
+  }
+}
+
+const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }
+
+function parseTtl(text: string): number {
+  const [, count, unit = ''] = /^(\d+)([a-z]+)$/.exec(text) ?? []
+  const ms = Number(count) * (UNITS_MS[unit] ?? 0)
+  if (Number.isSafeInteger(ms) && ms > 0) return ms
+  throw new UsageError(`--ttl takes a time such as 30s, 12h or 7d, not ${quoted(text)}.`)
+}

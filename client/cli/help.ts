@@ -1,0 +1,102 @@
+import type { Command, Option } from 'commander'
+import { clientLine } from '../admin/command-lines.ts'
+
+/** The arguments of example invocations, by command. A group such as `member` shows those of its commands. */
+const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
+  '': ['--server-ip 10.0.0.1', `-e 'put "visits" get "visits" + $n;' --param n=1`, 'get visits', 'help scan'],
+  get: ['user/1', 'logo > logo.png'],
+  put: [`user/1 '{"name": "Ann"}'`, 'session/7f3a ann --ttl 30m', 'logo --type bytes < logo.png'],
+  scan: ['order/ --reverse --limit 10', 'user/ --keys-only | wc -l'],
+  delete: ['session/'],
+  watch: ['order/'],
+  import: ['users.csv --key id --prefix user/'],
+  export: ['user/ --format csv > users.csv'],
+  call: ['bank.transfer from=ann to=ben cents=30'],
+  deploy: ['bank.decree'],
+  'modules list': [''],
+  'modules show': ['bank'],
+  'modules remove': ['bank'],
+  check: ['bank.decree'],
+  types: ['bank.decree'],
+  explain: [`-e 'return scan "user/" limit 10;'`],
+  format: ['--write bank.decree'],
+  status: ['--server-ip 10.0.0.1', '--verbose'],
+  top: ['--once'],
+  doctor: ['--server-ip 10.0.0.1'],
+  'ready-to-stop': ['10.0.0.2'],
+  handoff: ['10.0.0.2'],
+  'member list': [''],
+  'member add': ['10.0.0.4'],
+  'member remove': ['10.0.0.4'],
+  'member replace': ['10.0.0.3 10.0.0.4'],
+  'token add': ['ops --admin', 'shop --read shop/ --write shop/ --expires 90d'],
+  'token list': [''],
+  'token revoke': ['shop'],
+  'cert init': [''],
+  'cert node': ['10.0.0.1 10.0.0.2 10.0.0.3'],
+  'cert client': ['shop'],
+  backup: ['monday.backup', '--every 1h backups'],
+  restore: ['monday.backup', 'monday.backup user/ --check'],
+  copy: ['./app-data 10.0.0.1'],
+  completion: ['bash > ~/.local/share/bash-completion/completions/decree-client', 'fish | source'],
+  help: ['member add'],
+}
+
+const WITHOUT_SERVER = ['cert', 'check', 'completion', 'explain', 'format', 'help', 'types']
+
+/** Whether the command connects. Other commands work even if the variables for certificates and tokens are wrong. */
+export function needsServer(command: Command): boolean {
+  return !WITHOUT_SERVER.includes(pathOf(command)[0] ?? '')
+}
+
+/** Adds examples and the relevant global options to the help of a command, and of all commands below it. */
+export function extendHelp(command: Command): void {
+  command.configureHelp({
+    showGlobalOptions: true,
+    visibleGlobalOptions: globalOptionsOf,
+    subcommandTerm: (each) => `${each.name()} ${each.usage().replace(/^\[options\] ?/, '')}`.trimEnd(),
+  })
+  command.addHelpText('after', () => ['\nExamples:', ...examplesOf(command)].join('\n  '))
+  command.commands.forEach(extendHelp)
+}
+
+function examplesOf(command: Command): readonly string[] {
+  const name = pathOf(command).join(' ')
+  return EXAMPLES[name]?.map((args) => clientLine([], `${name} ${args}`.trim())) ?? command.commands.flatMap(examplesOf)
+}
+
+/** The options of the whole program that have an effect on a command, unless the command redefines them. */
+function globalOptionsOf(command: Command): Option[] {
+  const program = command.parent?.parent ?? command.parent
+  const own = command.options.map(({ long }) => long)
+  return program?.options.filter((option) => !own.includes(option.long) && appliesTo(command, option)) ?? []
+}
+
+function appliesTo(command: Command, option: Option): boolean {
+  const isOneOf = (...names: readonly string[]) => names.includes(command.name())
+  switch (option.name()) {
+    case 'repl':
+    case 'version':
+      return false
+    case 'execute':
+      return isOneOf('explain', 'format')
+    case 'file':
+      return isOneOf('explain')
+    case 'param':
+    case 'text':
+      return isOneOf('call')
+    case 'encoding':
+      return isOneOf('call', 'check', 'deploy', 'explain', 'format', 'import', 'types')
+    case 'json':
+      return !isOneOf('completion', 'help')
+    case 'server-ip':
+      return needsServer(command) && !isOneOf('copy')
+    default:
+      return needsServer(command)
+  }
+}
+
+/** The words that select a command, such as `member` and `add`. */
+function pathOf(command: Command): readonly string[] {
+  return command.parent === null ? [] : [...pathOf(command.parent), command.name()]
+}

@@ -1,0 +1,52 @@
+import { expect, test } from 'vitest'
+import { encodeValue, type Input } from '../value.ts'
+import { prettyAnswer } from './pretty.ts'
+
+function lines(value: Input, text = 'return x;'): readonly string[] {
+  const reads = [{ key: 'k', value: encodeValue(1, 'read') }]
+  const result = { revision: 1, complete: true, reads, value: encodeValue(value, 'value') }
+  return prettyAnswer({ $case: 'committed', value: result }, text, { columns: 30, hasColours: false }).split('\n')
+}
+
+test.each([
+  ['return get "k";', 'null'],
+  ['get "k"; if x { return } return /* nothing */;', 'result: {"k": 1}'],
+  ['x = {return: get "k"}.return + "return 1"; // return 2', 'result: {"k": 1}'],
+  ['call bank.ping', 'committed'],
+])('%s without a value prints %s', (text, shown) => {
+  expect(lines(null, text)).toEqual([shown])
+})
+
+test('similar maps are a table, with aligned numbers and shortened values', () => {
+  expect(
+    lines([
+      { a: '日本', n: 5, z: 'x'.repeat(50) },
+      { a: '', n: 100 },
+    ]),
+  ).toEqual([
+    'a         n  z',
+    '──────  ───  ─────────────────',
+    '"日本"    5  "xxxxxxxxxxxxxxx…',
+    '""      100',
+    '(2 rows)',
+  ])
+})
+
+test('a scan keeps its keys whole, and has one column for values whose fields do not fit', () => {
+  const key = 'k'.repeat(28)
+  expect(lines([[key, { a: 1, b: 2 }]])[2]).toBe(`${key}  {"a": 1, …`)
+})
+
+test('keys, field names and values cannot control the terminal', () => {
+  expect(
+    lines([['\x1b', { '\x1b': '\x1b' }]])
+      .join()
+      .match(/\\u001b/g),
+  ).toHaveLength(3)
+})
+
+test('other lists stay JSON', () => {
+  expect(lines([])).toEqual(['[]'])
+  expect(lines([{}, {}])).toEqual(['[{}, {}]'])
+  expect(lines([{ a: 1 }, { b: 2 }])).toEqual(['[{"a": 1}, {"b": 2}]'])
+})

@@ -1,0 +1,67 @@
+import { calledName } from '../../lang/module/names.ts'
+import { highlight } from '../../lang/tools/highlight.ts'
+import { quoted } from '../../lang/tools/visible.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
+import { countText } from '../admin/words.ts'
+import { formatValue } from '../json/value.ts'
+import type { ProgramResult } from '../session/call.ts'
+import { asList, asPairs, isNull, mapValue } from '../wire/parts.ts'
+import type { OutputStream } from './given.ts'
+import { describeAnswer } from './output.ts'
+import { colouredJson, showsColours } from './repl/colours.ts'
+import { type Display, listTable } from './value-table.ts'
+
+/** Undefined if the output is not a terminal. */
+export function displayOf(output: OutputStream): Display | undefined {
+  // A terminal that does not know its size reports 0.
+  return output.isTTY ? { columns: output.columns || 80, hasColours: showsColours(output) } : undefined
+}
+
+/** Formats one answer for a terminal: the value of the program `text`, or its reads if it does not return a value. */
+export function prettyAnswer(answer: ProgramResult, text: string, display: Display): string {
+  const { value, reads } = answer.value
+  if (answer.$case === 'aborted') return prettyJson(value, display, 'aborted: ')
+  if (!answer.value.complete) return describeAnswer(answer).join('\n')
+  if (isNull(value) && !returnsValue(text)) {
+    return calledName(text) === undefined ? prettyJson(mapValue(reads), display, 'result: ') : 'committed'
+  }
+  const items = asList(value) ?? []
+  const table = listTable(items, display)
+  return table === undefined ? prettyJson(value, display) : `${table}\n(${countText(items.length, 'row')})`
+}
+
+/** Formats a whole value as indented and coloured JSON, after a label. */
+export function prettyJson(value: WireValue | undefined, { columns, hasColours }: Display, label = ''): string {
+  const json = indented(value, columns, label.length)
+  return label + (hasColours ? colouredJson(json) : json)
+}
+
+/** Whether the program contains `return` with a value. Responses do not distinguish a returned null from no value. */
+function returnsValue(text: string): boolean {
+  const spans = highlight(text).filter(({ look }) => look !== 'comment')
+  const tokens = spans.map(({ start, end }) => text.slice(start, end))
+  return spans.some(
+    ({ look }, index) => look === 'keyword' && tokens[index] === 'return' && !';}'.includes(tokens[index + 1] ?? ';'),
+  )
+}
+
+const INDENT = '  '
+
+/** A list or map that does not fit into a line gets a line per element. `used` columns of the first line are taken. */
+function indented(value: WireValue | undefined, columns: number, used: number): string {
+  const flat = formatValue(value, 'spaced')
+  if (flat.length <= columns - used) return flat
+  const element = (item: WireValue, label = '') => label + indented(item, columns - INDENT.length, label.length + 1)
+  const items = asList(value)?.map((item) => element(item))
+  if (items !== undefined) return group('[]', items)
+  // Bytes, and a map that looks like them, are one long string.
+  const pairs = asPairs(value)
+  if (pairs === undefined || pairs[0]?.key === '$bytes') return flat
+  const fields = pairs.map((pair) => element(pair.value, `${quoted(pair.key)}: `))
+  return group('{}', fields)
+}
+
+function group(brackets: string, items: readonly string[]): string {
+  const lines = items.join(',\n').replaceAll('\n', `\n${INDENT}`)
+  return items.length === 0 ? brackets : `${brackets[0]}\n${INDENT}${lines}\n${brackets[1]}`
+}

@@ -1,0 +1,187 @@
+import type { InputStream, OutputStream } from '../../given.ts'
+import { commandIn } from '../commands.ts'
+import { complete, functionAt } from '../completion.ts'
+import { signatureOf } from '../help.ts'
+import { History, historyFile } from '../history.ts'
+import { openIn } from '../open.ts'
+import { completedInput, type Reader, splitLastLine, type Typed } from '../reader.ts'
+import { Draft } from './draft.ts'
+import { editExternally } from './external.ts'
+import { Keyboard, type Keystroke } from './keyboard.ts'
+import { Search } from './search.ts'
+import { View } from './view.ts'
+
+interface EditorOptions {
+  readonly input: InputStream
+  readonly output: OutputStream
+  /** Returns the keys for completion, sorted. */
+  readonly keys: () => readonly string[]
+  /** Called on Ctrl-C. Returns false if nothing was running that it could interrupt. */
+  readonly interrupt: () => boolean
+}
+
+/** Reads input on a terminal, where all lines of a program stay editable until it is sent. */
+export class Editor implements Reader {
+  readonly #options: EditorOptions
+  readonly #history = new History(historyFile())
+  readonly #draft = new Draft()
+  readonly #keyboard: Keyboard
+  readonly #view: View
+  #search: Search | undefined
+  /** Shown below the draft until the next key. */
+  #hint = ''
+
+  constructor(options: EditorOptions) {
+    this.#options = options
+    this.#keyboard = new Keyboard(options.input, options.output, options.interrupt)
+    this.#view = new View(options.output)
+  }
+
+  async next(): Promise<Typed | undefined> {
+    const { output } = this.#options
+    const draw = () => this.#view.draw(this.#draft, this.#search?.hint ?? this.#hint)
+    for (;;) {
+      output.on('resize', draw)
+      const keystroke = await this.#keyboard.next(draw)
+      output.off('resize', draw)
+      this.#hint = ''
+      if (keystroke === undefined || this.#isEndOfInput(keystroke)) {
+        this.#finish()
+        return undefined
+      }
+      if (this.#pressInSearch(keystroke)) continue
+      const isOnLastLine = this.#draft.lineEnd === this.#draft.text.length
+      if (keystroke.name === 'alt-return' || (keystroke.name === 'return' && isOnLastLine)) {
+        const typed = await this.#enter(keystroke.name === 'alt-return')
+        if (typed !== undefined) return typed
+      } else await this.#press(keystroke)
+    }
+  }
+
+  end(): void {
+    this.#keyboard.end()
+  }
+
+  close(): void {
+    this.#keyboard.close()
+  }
+
+  /** Ctrl-D on an empty last line. */
+  #isEndOfInput({ name }: Keystroke): boolean {
+    return name === 'ctrl-d' && this.#draft.lineStart === this.#draft.text.length
+  }
+
+  /** Returns whether a search has consumed the key. */
+  #pressInSearch(keystroke: Keystroke): boolean {
+    const state = this.#search?.press(keystroke) ?? 'accepted'
+    if (state !== 'searching') this.#search = undefined
+    return state !== 'accepted'
+  }
+
+  async #press({ name, text, key }: Keystroke): Promise<void> {
+    const draft = this.#draft
+    switch (name) {
+      case 'return':
+        return draft.insert('\n')
+      case 'up':
+        return this.#move(-1)
+      case 'down':
+        return this.#move(1)
+      case 'tab':
+        return this.#complete()
+      case 'ctrl-r':
+        this.#search = new Search(this.#history.entries, draft)
+        return
+      case 'ctrl-c':
+        if (draft.text === '') this.#hint = '.quit or Ctrl-D ends the prompt'
+        return this.#finish('^C')
+      case 'ctrl-d':
+        return draft.press('delete', '', { name: 'delete' })
+      case 'ctrl-l':
+        return this.#view.clearScreen()
+      case 'ctrl-z':
+        this.#view.finish(draft.text)
+        // Suspends the whole process group, as the terminal would. The shell may be waiting for npm, not for this process.
+        await this.#keyboard.released(() => process.kill(0, 'SIGTSTP'))
+        return
+      default:
+        return draft.press(name, text, key)
+    }
+  }
+
+  /** Returns the input if it is complete, and otherwise starts a new line. `isForced` supplies the empty line. */
+  async #enter(isForced: boolean): Promise<Typed | undefined> {
+    const { text } = this.#draft
+    const [above, line] = splitLastLine(text)
+    const [first = '', ...others] = text.split('\n')
+    const command = commandIn(first)
+    if (text.trim() === '') this.#finish()
+    else if (line.trim() === '.edit' || command?.name === '.edit') await this.#edit(command ? '' : above)
+    else if (command !== undefined) {
+      // Lines that were pasted after a command become the next draft.
+      this.#draft.set(first)
+      this.#finish()
+      this.#draft.set(others.join('\n'))
+      return { command }
+    } else {
+      const typed = (await completedInput(text, true)) ?? (isForced ? { program: text } : undefined)
+      if (typed !== undefined) {
+        this.#finish()
+        return typed
+      }
+      if (line.trim() === '') this.#hint = `${openIn(above)} has no end yet; Ctrl-C abandons the program`
+      else if (commandIn(line)) this.#hint = 'this became a line of your program; Ctrl-C abandons the program'
+      this.#draft.set(`${text}\n`)
+    }
+    return undefined
+  }
+
+  /** Leaves the draft on the screen and in the history, and starts a new one. */
+  #finish(mark = ''): void {
+    this.#view.finish(this.#draft.text + mark)
+    this.#history.add(this.#draft.text.trimEnd())
+    this.#draft.reset()
+  }
+
+  #move(step: -1 | 1): void {
+    if (this.#draft.moveLine(step)) return
+    const recalled = this.#history.recall(this.#draft.text, -step)
+    if (recalled !== undefined) this.#draft.set(recalled)
+  }
+
+  /** Edits the unfinished program, or else the previous one. The result becomes the draft, and is not sent yet. */
+  async #edit(unfinished: string): Promise<void> {
+    const program = unfinished || (this.#history.entries.find((entry) => commandIn(entry) === undefined) ?? '')
+    this.#view.finish(this.#draft.text)
+    try {
+      const edited = await this.#keyboard.released(() => editExternally(program))
+      this.#draft.set(edited && `${edited}\n`)
+      this.#hint = edited && 'Enter sends the program; Ctrl-C abandons it'
+    } catch (error) {
+      this.#options.output.write(`error: ${error instanceof Error ? error.message : String(error)}\n`)
+      this.#draft.set(unfinished && `${unfinished}\n`)
+    }
+  }
+
+  /** Inserts what all candidates have in common. Lists them, or shows the signature of the function at the cursor. */
+  #complete(): void {
+    const draft = this.#draft
+    const { text, cursor, lineStart } = draft
+    const line = text.slice(lineStart, cursor)
+    if (lineStart > 0 && line.trim() === '') return draft.insert('  ')
+    const [candidates, replaced] = complete(line, { before: text.slice(0, lineStart), keys: this.#options.keys() })
+    const common = commonPrefix(candidates)
+    if (common.length > replaced.length) draft.insert(common, cursor - replaced.length)
+    const signature = signatureOf(functionAt(draft.text.slice(0, draft.cursor)) ?? '')
+    this.#hint = candidates.length > 1 ? candidates.join('  ') : (signature ?? '')
+  }
+}
+
+function commonPrefix([first = '', ...others]: readonly string[]): string {
+  let prefix = ''
+  for (const character of first) {
+    if (!others.every((other) => other.startsWith(character, prefix.length))) break
+    prefix += character
+  }
+  return prefix
+}

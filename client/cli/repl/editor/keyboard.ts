@@ -1,0 +1,104 @@
+import { emitKeypressEvents, type Key } from 'node:readline'
+import type { InputStream, OutputStream } from '../../given.ts'
+
+/** A key press, or a whole paste. */
+export interface Keystroke {
+  /** Such as `up`, `ctrl-r` or `alt-return`. */
+  readonly name: string
+  /** The text to insert; empty for control keys. */
+  readonly text: string
+  readonly key: Key
+}
+
+const SYNONYMS: Readonly<Record<string, string>> = {
+  enter: 'return',
+  'alt-enter': 'alt-return',
+  'alt-escape': 'escape',
+  'ctrl-p': 'up',
+  'ctrl-n': 'down',
+  'ctrl-b': 'left',
+  'ctrl-f': 'right',
+  '\x1f': 'undo',
+}
+
+/** Reads keystrokes from a terminal in raw mode. Keys that are typed while a program runs are queued. */
+export class Keyboard {
+  readonly #input: InputStream
+  readonly #output: OutputStream
+  readonly #interrupt: () => boolean
+  readonly #queue: Keystroke[] = []
+  /** The beginning of a paste that is still arriving. */
+  #paste: string | undefined
+  #previous = ''
+  #hasEnded = false
+  #wake = () => {}
+
+  /** `interrupt` is called on Ctrl-C. If it returns true, the key and the queue are discarded. */
+  constructor(input: InputStream, output: OutputStream, interrupt: () => boolean) {
+    this.#input = input
+    this.#output = output
+    this.#interrupt = interrupt
+    emitKeypressEvents(input)
+    input.on('keypress', this.#onKey).on('end', this.end).on('error', this.end)
+    this.#capture(true)
+  }
+
+  /** Returns the next keystroke, or undefined at the end of input. Calls `onIdle` before it waits. */
+  async next(onIdle: () => void): Promise<Keystroke | undefined> {
+    if (this.#queue.length === 0 && !this.#hasEnded) {
+      onIdle()
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve
+      })
+    }
+    return this.#queue.shift()
+  }
+
+  /** Restores the terminal's normal mode while another process uses it. */
+  async released<T>(act: () => T): Promise<Awaited<T>> {
+    this.#capture(false)
+    try {
+      return await act()
+    } finally {
+      this.#capture(true)
+    }
+  }
+
+  readonly end = (): void => {
+    this.#hasEnded = true
+    this.#wake()
+  }
+
+  close(): void {
+    this.#capture(false)
+    this.#input.off('keypress', this.#onKey).off('end', this.end).off('error', this.end)
+  }
+
+  #capture(isOn: boolean): void {
+    this.#input.setRawMode?.(isOn)
+    // In bracketed paste mode, the terminal marks pasted text, so that its line breaks and tabs are not taken as keys.
+    this.#output.write(isOn ? '\x1b[?2004h' : '\x1b[?2004l')
+    if (isOn) this.#input.resume()
+    else this.#input.pause()
+  }
+
+  readonly #onKey = (_text: unknown, key: Key): void => {
+    const { sequence = '' } = key
+    const isCrLf = this.#previous === '\r' && sequence === '\n'
+    this.#previous = sequence
+    if (isCrLf) return
+    const name = `${key.ctrl ? 'ctrl-' : key.meta ? 'alt-' : ''}${key.name ?? sequence}`
+    if (name === 'paste-start') this.#paste ??= ''
+    else if (name === 'paste-end') this.#push({ name, text: this.#paste ?? '', key })
+    // Ctrl-C works during a paste, in case its end mark was lost.
+    else if (this.#paste !== undefined && name !== 'ctrl-c') this.#paste += sequence.replace('\r', '\n')
+    else if (name === 'ctrl-c' && this.#interrupt()) this.#queue.length = 0
+    else this.#push({ name: SYNONYMS[name] ?? name, text: /\p{Cc}/u.test(sequence) ? '' : sequence, key })
+  }
+
+  #push(keystroke: Keystroke): void {
+    this.#paste = undefined
+    this.#queue.push(keystroke)
+    this.#wake()
+  }
+}

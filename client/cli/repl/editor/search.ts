@@ -1,0 +1,48 @@
+import type { Draft } from './draft.ts'
+import type { Keystroke } from './keyboard.ts'
+
+/** An incremental search through the history, which shows its current match in the draft. */
+export class Search {
+  readonly #entries: readonly string[]
+  readonly #draft: Draft
+  readonly #original: string
+  #query = ''
+  #index = -1
+  #hasFailed = false
+
+  /** The latest entry comes first. */
+  constructor(entries: readonly string[], draft: Draft) {
+    this.#entries = entries
+    this.#draft = draft
+    this.#original = draft.text
+  }
+
+  get hint(): string {
+    return `${this.#hasFailed ? 'no match in' : 'search'} history: ${this.#query}_`
+  }
+
+  /** After `accepted`, the key still has its usual effect on the draft. */
+  press({ name, text }: Keystroke): 'searching' | 'cancelled' | 'accepted' {
+    if (name === 'ctrl-r') this.#find(this.#query, this.#index + 1)
+    else if (name === 'backspace') this.#find(this.#query.replace(/.$/su, ''), 0)
+    else if (text !== '') this.#find(this.#query + text, this.#index)
+    else if (name === 'ctrl-c' || name === 'ctrl-g') {
+      this.#draft.set(this.#original)
+      return 'cancelled'
+    } else {
+      if (name === 'return') this.#draft.cursor = this.#draft.text.length
+      return 'accepted'
+    }
+    return 'searching'
+  }
+
+  #find(query: string, from: number): void {
+    const index = this.#entries.findIndex((entry, at) => at >= from && entry.includes(query))
+    const match = this.#entries[index]
+    this.#query = query
+    this.#hasFailed = match === undefined
+    if (match === undefined) return
+    this.#index = index
+    this.#draft.set(match, match.indexOf(query))
+  }
+}

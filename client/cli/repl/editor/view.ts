@@ -1,0 +1,116 @@
+import { clearScreenDown, cursorTo, moveCursor } from 'node:readline'
+import { highlight, type Look } from '../../../../lang/tools/highlight.ts'
+import { visible } from '../../../../lang/tools/visible.ts'
+import type { OutputStream } from '../../given.ts'
+import { truncate, widthOf } from '../../width.ts'
+import { paint, showsColours } from '../colours.ts'
+import { CONTINUATION, PROMPT } from '../reader.ts'
+
+interface Content {
+  readonly text: string
+  readonly cursor: number
+}
+
+interface Layout {
+  /** A row ends with a line break unless its line continues. The terminal wraps those, so they are copied as one line. */
+  readonly rows: readonly string[]
+  readonly cursor: { readonly row: number; readonly column: number }
+}
+
+/** Draws the draft in place. A draft that is taller than the terminal scrolls with its cursor. */
+export class View {
+  readonly #output: OutputStream
+  #drawn: Content | undefined
+  /** The first row of the draft that is on the screen. */
+  #top = 0
+
+  constructor(output: OutputStream) {
+    this.#output = output
+  }
+
+  /** Replaces the previous drawing. `hint` is shown below the draft. */
+  draw(content: Content, hint: string): void {
+    const output = this.#output
+    const { rows, cursor } = this.#layOut(content)
+    const hints = this.#hintRows(hint)
+    const height = Math.max(1, this.#height - hints.length)
+    output.cork()
+    this.#erase()
+    this.#top = Math.max(0, cursor.row - height + 1, Math.min(this.#top, cursor.row, rows.length - height))
+    const shown = rows.slice(this.#top, this.#top + height)
+    output.write([shown.join('').replace(/\n$/, ''), ...hints].join('\n'))
+    moveCursor(output, 0, cursor.row - this.#top - (shown.length + hints.length - 1))
+    cursorTo(output, cursor.column)
+    output.uncork()
+    this.#drawn = { text: content.text, cursor: content.cursor }
+  }
+
+  /** Prints the whole text for the last time, and moves below it. */
+  finish(text: string): void {
+    this.#erase()
+    this.#output.write(`${this.#layOut({ text, cursor: -1 }).rows.join('')}\n`)
+  }
+
+  clearScreen(): void {
+    this.#output.write('\x1b[H\x1b[J')
+    this.#drawn = undefined
+  }
+
+  get #width(): number {
+    return this.#output.columns || 80
+  }
+
+  get #height(): number {
+    return this.#output.rows || 24
+  }
+
+  #erase(): void {
+    if (this.#drawn === undefined) return
+    // The layout is computed again, because terminals rewrap their lines when they are resized.
+    moveCursor(this.#output, 0, Math.min(0, this.#top - this.#layOut(this.#drawn).cursor.row))
+    // Some terminals copy the screen to the scrollback if it is erased from its first cell. The next row overwrites that cell.
+    cursorTo(this.#output, 1)
+    clearScreenDown(this.#output)
+    cursorTo(this.#output, 0)
+    this.#drawn = undefined
+  }
+
+  /** Wraps a hint at spaces, into at most half of the screen. */
+  #hintRows(hint: string): readonly string[] {
+    const rows = visible(hint).match(new RegExp(`\\S.{0,${this.#width - 1}}(?= |$)|\\S+`, 'g')) ?? []
+    const max = Math.floor(this.#height / 2)
+    return (rows.length > max ? [...rows.slice(0, max - 1), '…'] : rows).map((row) => truncate(row, this.#width))
+  }
+
+  #layOut({ text, cursor: target }: Content): Layout {
+    const looks = new Array<Look | undefined>(text.length)
+    const isColoured = showsColours(this.#output) && !text.startsWith('.')
+    for (const { look, start, end } of isColoured ? highlight(text) : []) looks.fill(look, start, end)
+    const rows = [PROMPT]
+    let column = PROMPT.length
+    let cursor = { row: 0, column }
+    let offset = 0
+    for (const character of `${text}\n`) {
+      // At the end of a line, the cursor needs a cell to stand on.
+      const lineEnd = offset === target ? ' ' : ''
+      const cells = character === '\n' ? lineEnd : character === '\t' ? '  ' : visible(character)
+      for (const [index, cell] of [...cells].entries()) {
+        const width = widthOf(cell)
+        if (column + width > this.#width) {
+          rows.push('')
+          column = 0
+        }
+        if (offset === target && index === 0) cursor = { row: rows.length - 1, column }
+        rows[rows.length - 1] += character === '\n' ? cell : paint(cell, looks[offset])
+        column += width
+      }
+      if (character === '\n' && offset < text.length) {
+        rows[rows.length - 1] += '\n'
+        rows.push(CONTINUATION)
+        column = CONTINUATION.length
+      }
+      offset += character.length
+    }
+    return { rows, cursor }
+  }
+}

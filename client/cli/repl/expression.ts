@@ -1,0 +1,15 @@
+import { TextFault } from '../../../lang/errors.ts'
+import { shapeGrammar } from '../../../lang/parse/grammar.ts'
+import { scanProgram } from '../../../lang/parse/scan.ts'
+
+/** Whether the text is one expression, with an optional semicolon. `get "a";` is not: it begins a program. */
+export function isExpression(text: string): boolean {
+  try {
+    const { shape } = scanProgram(text)
+    if (shape.endsWith(';') && shapeGrammar.match(shape, 'Statement_get').succeeded()) return false
+    return shapeGrammar.match(shape.replace(/;$/, ''), 'Expression').succeeded()
+  } catch (error) {
+    if (error instanceof TextFault) return false
+    throw error
+  }
+}

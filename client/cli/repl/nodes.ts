@@ -1,0 +1,65 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
+import { askStatus } from '../../admin/ask.ts'
+import { changeMembers } from '../../admin/members.ts'
+import { type LocalServer, type LocalServers, START_MS_MAX } from '../local-servers.ts'
+import { parseCount } from '../usage.ts'
+
+const POLL_MS = 100
+
+/** `.kill` and `.start`. Each takes the number of a node as it was typed, and returns its message or throws. */
+export class NodeCommands {
+  readonly #cluster: LocalServers
+  readonly #servers: readonly LocalServer[]
+
+  constructor(cluster: LocalServers, servers: readonly LocalServer[]) {
+    this.#cluster = cluster
+    this.#servers = servers
+  }
+
+  async kill(number: string): Promise<string> {
+    const { server, name } = this.#find(number, '.kill')
+    if (!this.#cluster.isRunning(server)) return `${name} is not running`
+    if (server.dataDirectory === null && this.#running < this.#servers.length) {
+      throw new Error('with --memory, killing a second node would destroy the cluster')
+    }
+    await this.#cluster.kill(server)
+    const web = server.http === null ? '' : '\nthe web console is unavailable until this node starts again'
+    return `killed ${name}; ${this.#summary}${web}`
+  }
+
+  async start(number: string, signal: AbortSignal | undefined): Promise<string> {
+    const { server, name } = this.#find(number, '.start')
+    if (this.#cluster.isRunning(server)) return `${name} is already running`
+    const { address } = server
+    const access = { servers: this.#servers.map((each) => each.address), credentials: PLAIN_CREDENTIALS }
+    // A node without a disk has lost its identity and must replace its former self, so Ctrl-C does not interrupt its start.
+    const isNew = server.dataDirectory === null
+    const deadlineMs = performance.now() + START_MS_MAX
+    this.#cluster.start(server, this.#servers)
+    while (!(await askStatus(access)).some((each) => each.address === address && each.reached)) {
+      if (!this.#cluster.isRunning(server) || performance.now() > deadlineMs) {
+        throw new Error(`${name} did not start:\n${this.#cluster.lastWords(server)}`)
+      }
+      if (signal?.aborted && !isNew) return `${name} is still starting`
+      await pause(POLL_MS)
+    }
+    if (isNew) await changeMembers(access, { type: 'replace', old: address, address })
+    return `started ${name}; ${this.#summary}`
+  }
+
+  #find(text: string, command: string): { readonly server: LocalServer; readonly name: string } {
+    const number = parseCount(text.replace(/;$/, ''), command, this.#servers.length)
+    const server = this.#servers[number - 1] as LocalServer
+    return { server, name: `node ${number} (${server.address})` }
+  }
+
+  get #running(): number {
+    return this.#servers.filter((server) => this.#cluster.isRunning(server)).length
+  }
+
+  get #summary(): string {
+    const hasMajority = 2 * this.#running > this.#servers.length
+    return `${this.#running} of ${this.#servers.length} running${hasMajority ? '' : ', which is not a majority'}`
+  }
+}

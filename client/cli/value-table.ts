@@ -1,0 +1,97 @@
+import { quoted } from '../../lang/tools/visible.ts'
+import type { WireValue } from '../../proto/wire/wire-value.ts'
+import { formatValue } from '../json/value.ts'
+import { asList, asPairs, asString, type Pair } from '../wire/parts.ts'
+import { colouredJson } from './repl/colours.ts'
+import { truncate, widthOf } from './width.ts'
+
+/** The properties of a terminal that decide how values are shown. */
+export interface Display {
+  readonly columns: number
+  readonly hasColours: boolean
+}
+
+interface Column {
+  readonly name: string
+  readonly cells: readonly string[]
+  /** Keys are never shortened, so that they can be copied. All other cells contain JSON. */
+  readonly isKey?: boolean
+}
+
+const GAP = '  '
+/** Columns are not shortened below this width. */
+const WIDTH_MIN = 10
+
+/** Formats similar maps, or the `[key, value]` pairs of a scan, as a table. Returns undefined for other lists. */
+export function listTable(items: readonly WireValue[], display: Display): string | undefined {
+  const entries = items.map(asEntry)
+  if (entries.length > 0 && entries.every((entry) => entry !== undefined)) return entriesTable(entries, display)
+  const columns = items.length > 1 ? fieldColumns(items) : undefined
+  return columns !== undefined && fits(columns, display) ? render(columns, display) : undefined
+}
+
+/** Formats entries as a table, with a column per field if the values are similar maps and the columns fit. */
+export function entriesTable(entries: readonly Pair[], display: Display): string {
+  const keys = { name: 'key', cells: entries.map(({ key }) => quotedIfNeeded(key)), isKey: true }
+  const fields = fieldColumns(entries.map(({ value }) => value))
+  if (fields !== undefined && fits([keys, ...fields], display)) return render([keys, ...fields], display)
+  return render([keys, { name: 'value', cells: entries.map(({ value }) => formatValue(value, 'spaced')) }], display)
+}
+
+/** Returns the text itself, or a JSON string if the text is empty or contains characters that need escapes. */
+export function quotedIfNeeded(text: string): string {
+  const json = quoted(text)
+  return text !== '' && json === `"${text}"` ? text : json
+}
+
+function asEntry(item: WireValue): Pair | undefined {
+  const [first, value, extra] = asList(item) ?? []
+  const key = asString(first)
+  return key === undefined || value === undefined || extra !== undefined ? undefined : { key, value }
+}
+
+/** A column for each field, if all values are maps that together fill more than half of the cells. */
+function fieldColumns(values: readonly WireValue[]): readonly Column[] | undefined {
+  const maps = values.map(asPairs)
+  if (!maps.every((pairs) => pairs !== undefined)) return undefined
+  const fields = maps.flat()
+  const names = new Set(fields.map(({ key }) => key))
+  if (2 * fields.length <= names.size * maps.length) return undefined
+  const rows = maps.map((pairs) => new Map(pairs.map(({ key, value }) => [key, formatValue(value, 'spaced')])))
+  return [...names].map((name) => ({ name: quotedIfNeeded(name), cells: rows.map((row) => row.get(name) ?? '') }))
+}
+
+function fits(columns: readonly Column[], display: Display): boolean {
+  return totalWidth(widthsOf(columns, display)) <= display.columns
+}
+
+/** Narrows the widest columns until the table fits, or until they reach the minimum. */
+function widthsOf(columns: readonly Column[], display: Display): readonly number[] {
+  const full = columns.map(({ name, cells }) =>
+    cells.reduce((max, cell) => Math.max(max, widthOf(cell)), widthOf(name)),
+  )
+  for (let limit = display.columns; ; limit -= 1) {
+    const widths = full.map((width, index) => (columns[index]?.isKey ? width : Math.min(width, limit)))
+    if (limit <= WIDTH_MIN || totalWidth(widths) <= display.columns) return widths
+  }
+}
+
+function totalWidth(widths: readonly number[]): number {
+  return widths.reduce((sum, width) => sum + GAP.length + width)
+}
+
+function render(columns: readonly Column[], display: Display): string {
+  const widths = widthsOf(columns, display)
+  const [first = [], ...others] = columns.map(({ name, cells, isKey }, index) => {
+    const width = widths[index] ?? 0
+    const isNumeric = !isKey && cells.every((cell) => /^(-?\d|null|$)/.test(cell))
+    const align = (cell: string, hasColours: boolean) => {
+      const text = truncate(cell, width)
+      const padding = ' '.repeat(Math.max(0, width - widthOf(text)))
+      const shown = hasColours ? colouredJson(text) : text
+      return isNumeric ? padding + shown : shown + padding
+    }
+    return [align(name, false), '─'.repeat(width), ...cells.map((cell) => align(cell, display.hasColours && !isKey))]
+  })
+  return first.map((cell, row) => [cell, ...others.map((cells) => cells[row])].join(GAP).trimEnd()).join('\n')
+}

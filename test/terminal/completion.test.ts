@@ -1,0 +1,16 @@
+import { test } from 'vitest'
+import { openTerminal } from './terminal.ts'
+
+test.each([
+  ['bash --norc', 'eval "$(decree-client completion bash)"'],
+  ['zsh -f', 'autoload compinit; compinit -uD; source <(decree-client completion zsh)'],
+  ['fish --no-config', 'set fish_autosuggestion_enabled 0; decree-client completion fish | source'],
+])('%s completes commands, values of options, and files', async (shell, install) => {
+  const { type, shows, tmux } = await openTerminal(shell)
+  await tmux('resize-window', '-x', '250')
+  await shows(/\S/)
+  await type(`${install}; touch users.csv; echo ready\r`)
+  await shows(/^ready\n./m)
+  await type('decree-client --server-ip 127.0.0.1:1 imp\t--format=ts\tuse\t')
+  await shows('decree-client --server-ip 127.0.0.1:1 import --format=tsv users.csv')
+})

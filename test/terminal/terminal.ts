@@ -1,0 +1,43 @@
+import { execFile } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { expect, onTestFinished, vi } from 'vitest'
+import { shellWord } from '../../client/admin/command-lines.ts'
+import { CLIENT } from '../support/commands.ts'
+
+/**
+ * Runs a command in a real terminal of 80 by 24 cells until the test finishes. The terminal is a private tmux server.
+ * The working directory is a temporary home, and `decree-client` is on the path.
+ */
+export async function openTerminal(command: string, variables: Readonly<Record<string, string>> = {}) {
+  const home = mkdtempSync(join(tmpdir(), 'decree-terminal-'))
+  const client = `#!/bin/sh\nexec ${shellWord(process.execPath)} ${shellWord(CLIENT)} "$@"\n`
+  writeFileSync(join(home, 'decree-client'), client, { mode: 0o755 })
+  const env = { HOME: home, PATH: `${home}:${process.env.PATH}`, LANG: 'C.UTF-8', SHELL: '/bin/sh', ...variables }
+  const tmux = async (...args: readonly string[]) => {
+    const own = ['-u', '-f', '/dev/null', '-S', join(home, 'socket')]
+    return (await promisify(execFile)('tmux', [...own, ...args], { cwd: home, env })).stdout
+  }
+  // The shell outlives the command, also after Ctrl-C, so that the screen stays readable.
+  await tmux('new-session', '-d', '-x', '80', '-y', '24', `trap : INT; ${command}; echo "exit status $?"; cat`)
+  onTestFinished(async () => {
+    await tmux('kill-server')
+    rmSync(home, { recursive: true, force: true, maxRetries: 10 })
+  })
+  const text = async () => (await tmux('capture-pane', '-p', '-S', '-')).trimEnd()
+  const until = (check: () => Promise<void>) => vi.waitFor(check, { timeout: 30_000, interval: 20 })
+  return {
+    tmux,
+    /** The screen and its scrollback. */
+    text,
+    type: (keys: string) => tmux('send-keys', '-H', ...Array.from(Buffer.from(keys), (byte) => byte.toString(16))),
+    /** Presses keys by their names in tmux, such as `Up` and `C-r`. */
+    press: (...names: readonly string[]) => tmux('send-keys', ...names),
+    shows: (part: string | RegExp) => until(async () => expect(await text()).toMatch(part)),
+    /** Waits until these are the last lines on the screen. */
+    endsWith: (...lines: readonly string[]) =>
+      until(async () => expect((await text()).split('\n').slice(-lines.length)).toEqual(lines)),
+  }
+}
