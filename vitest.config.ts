@@ -48,7 +48,7 @@ const LONG = [
   // These repeat, with many processes, what other tests check in one process.
   'test/cluster/{following,http,http-admin,optimistic,stored-programs,tls,transfer,watch-client}.test.ts',
   'test/cluster/wrong-use-{client,disk}.test.ts',
-  'test/docs/{kubernetes,shop}.test.ts',
+  'test/docs/{kubernetes,other-languages,shop}.test.ts',
   'test/redis/language.test.ts',
 ]
 

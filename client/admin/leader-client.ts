@@ -98,7 +98,8 @@ export async function callNode<R>(
     const code = FINAL.get(cause.code)
     // Unless the node itself has rejected the request, it may have been carried out, and only its response lost.
     const outcome = code === undefined || !isGrpcRejection(cause) ? 'unknown' : (given.outcome ?? 'none')
-    const why = `${address}: ${explain(cause, timeoutMs).replace(/\.$/, '')}.`
+    const advice = code === 'version_mismatch' ? ' If it runs an older release, upgrade all nodes first.' : ''
+    const why = `${address}: ${explain(cause, timeoutMs).replace(/\.$/, '')}.${advice}`
     const error = new DecreeError(code ?? 'unreachable', why, { outcome, cause })
     return { error, isTemporary: code === undefined }
   })

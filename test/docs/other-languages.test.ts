@@ -7,7 +7,6 @@ import { type Admin, administer, type NewToken } from '../../client/admin.ts'
 import { connect, type Database } from '../../client/index.ts'
 import { endProcess } from '../support/commands.ts'
 import { type HttpCluster, startHttpCluster } from '../support/http-cluster.ts'
-import { IS_SHORT } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 import { fileIn } from './blocks.ts'
 
@@ -91,7 +90,7 @@ it('transfer.py runs each transfer once, and watch.py follows, while nodes are k
   }
 
   // The scripts use the first node whenever it runs.
-  for (const address of cluster.addresses.slice(0, IS_SHORT ? 2 : 3)) {
+  for (const address of cluster.addresses) {
     await waitFor(`${address} to be dispensable`, async () => (await admin.readyToStop(address)).ready)
     await waitFor(`${address} to lead`, () => admin.handOff({ to: address }))
     await progress()

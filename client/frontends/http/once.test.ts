@@ -8,10 +8,11 @@ import type { PooledSession } from '../shared/session-pool.ts'
 import { repeating } from './once.ts'
 
 test.each([
-  [['syntax_error'], 'none'],
-  [['timeout', 'syntax_error'], 'unknown'],
-  [['timeout', 'type_error'], 'none'],
-])('after the failures %j, the outcome is %s', async (codes, outcome) => {
+  [['syntax_error'], 'none', 'call bank.transfer'],
+  [['timeout', 'syntax_error'], 'unknown', 'call bank.transfer'],
+  [['timeout', 'type_error'], 'none', 'call bank.transfer'],
+  [['syntax_error'], 'unknown', 'module bank; export program close() { delete "a"; }'],
+])('after the failures %j, the outcome is %s for %s', async (codes, outcome, text) => {
   const remaining = [...codes]
   const server = new Server()
   onTestFinished(() => server.forceShutdown())
@@ -25,7 +26,7 @@ test.each([
   const routes = { leader: { address: await listen(server) }, all: [] }
   const pooled = { session: { routes }, credentials: PLAIN_CREDENTIALS } as unknown as PooledSession
   const execute = repeating(pooled, { timeoutMs: 30_000, signal: new AbortController().signal })
-  await expect(execute(encodeProgram('call bank.transfer'), 'id')).rejects.toMatchObject({
+  await expect(execute(encodeProgram(text), 'id')).rejects.toMatchObject({
     code: codes.at(-1),
     outcome,
   })

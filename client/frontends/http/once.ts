@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ServiceError } from '@grpc/grpc-js'
+import { isModule } from '../../../lang/parse/header.ts'
 import {
   type ExecuteRequest,
   type Failed,
@@ -106,7 +107,8 @@ export function repeating({ session, credentials }: PooledSession, { timeoutMs, 
   return async (program: Program, requestId: string): Promise<ProgramResult> => {
     let trouble = 'no node leads'
     let hasHopped = false
-    let mayHaveRun = false
+    // Modules are checked before use, so a compile error suggests an older leader. A newer one may have run the caller's first attempt.
+    let mayHaveRun = isModule(program.text)
     for (;;) {
       const leftMs = untilMs - performance.now()
       if (leftMs <= 0 || signal.aborted) break
