@@ -39,7 +39,7 @@ test('a program that can write is called in a session, and tried as a read only 
   const db = await join(server)
   await db.call('bank.pay')
   await db.call('bank.pay')
-  expect(server.programs.map(textOf)).toEqual(['readonly call bank.pay', 'call bank.pay', 'call bank.pay'])
+  expect(server.programs.map(textOf)).toEqual(['readonly call bank.pay', 'write call bank.pay', 'write call bank.pay'])
   expect(server.frames.at(-1)?.session).toBe(SESSION)
 })
 

@@ -1,5 +1,5 @@
 import type { Program } from '../../proto/gen/decree/v1/store.ts'
-import { READ_ONLY_PREFIX } from '../../proto/wire/modules.ts'
+import { READ_ONLY_PREFIX, WRITE_PREFIX } from '../../proto/wire/modules.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { CallOptions, ProgramResult } from './call.ts'
@@ -24,7 +24,7 @@ export class StoredCalls {
   async execute(name: string, program: Program, options: CallOptions): Promise<ProgramResult> {
     try {
       return await (this.#writers.has(name)
-        ? this.#send(program, true, options)
+        ? this.#write(name, program, options)
         : this.#tryRead(name, program, options))
     } catch (error) {
       if (!(error instanceof DecreeError) || error.code !== 'syntax_error') throw error
@@ -43,6 +43,10 @@ export class StoredCalls {
     }
     if (this.#writers.size >= LIMITS.knownWritersMax) this.#writers.clear()
     this.#writers.add(name)
-    return await this.#send(program, true, deadline.options())
+    return await this.#write(name, program, deadline.options())
+  }
+
+  #write(name: string, program: Program, options: CallOptions): Promise<ProgramResult> {
+    return this.#send({ ...program, text: `${WRITE_PREFIX}call ${name}` }, true, options)
   }
 }

@@ -12,7 +12,6 @@ import { ownSession } from './own-session.ts'
 import { marked, stoppingAt } from './owner-deletion.ts'
 import { isRead, type Work } from './queue.ts'
 import { isAnsweredByRecord } from './recorded.ts'
-import { redact } from './redaction.ts'
 import { overloaded } from './refusals.ts'
 import {
   type Failure,
@@ -224,10 +223,12 @@ function runStored(
   context: ExecutionContext,
 ): Ran {
   const { name } = named
+  const redact = (result: Result) =>
+    context.stored.redactor.redact(result, name, context.timeMs(term.layers.building.timeMs), context)
   if (guard?.mayCall(name) === false) return ended(failed('not_allowed', `the access token may not call ${name}`))
   const program = context.stored.current(term, named, work.program)
   if (program === null) return ended(failed('unknown_program', `the program ${name} is not deployed`))
-  if ('code' in program) return ended(guard === undefined ? program : redact(program, name, context))
+  if ('code' in program) return ended(guard === undefined ? program : redact(program))
   if (named.isReadOnly && program.canWrite) {
     return ended(failed('protocol_error', `${name} can write, so it cannot be called as read-only`))
   }
@@ -241,7 +242,7 @@ function runStored(
   )
   if (guard === undefined) return ran
   const invalid = ran.result.type === 'failed' ? argumentFailure(program, call.parameters) : null
-  const result = invalid === null ? redact(ran.result, name, context) : failed(invalid.code, invalid.message)
+  const result = invalid === null ? redact(ran.result) : failed(invalid.code, invalid.message)
   return result === ran.result ? ran : { ...ran, result }
 }
 

@@ -115,7 +115,7 @@ function checkModule({ name, source, programs }: StoredModule): Failure | null {
   return (
     checkName(name) ??
     checkLimit('The size of the source in bytes', Buffer.byteLength(source), limits.moduleBytesMax) ??
-    checkLimit('The number of exported programs', programs.length, MODULE_LIMITS.programsMax) ??
+    checkLimit('The number of exported programs', programs.length, limits.exportsMax) ??
     (programs.every((program) => isName(program.name)) ? null : INVALID_NAME)
   )
 }

@@ -5,6 +5,7 @@ import { MODULE_LIMITS, type ModuleRequest } from '../../proto/wire/modules.ts'
 import { type Caller, callerWith, type Token } from '../access/index.ts'
 import { modulesResponse } from '../api/index.ts'
 import { GRANTS_KEY, keysOfModule } from '../codec/modules.ts'
+import { sessionName } from '../codec/session-name.ts'
 import { encodePatch, type PatchEntry } from '../store/index.ts'
 import { FEATURES } from './features.ts'
 import { programCall, type Request, type Respond, type Response } from './requests.ts'
@@ -111,7 +112,7 @@ describe('deployment', () => {
     ['program name', { programs: [{ name: 'x'.repeat(65), canWrite: false, text: '' }] }, 'invalid_argument'],
     ['source size', { source: ' '.repeat(limits.moduleBytesMax + 1) }, 'limit_exceeded'],
     ['total size', { description: ' '.repeat(MODULE_LIMITS.storedBytesMax) }, 'limit_exceeded'],
-    ['program count', { programs: Array(MODULE_LIMITS.programsMax + 1).fill(BANK.programs[0]) }, 'limit_exceeded'],
+    ['program count', { programs: Array(limits.exportsMax + 1).fill(BANK.programs[0]) }, 'limit_exceeded'],
   ])('rejects an invalid %s', async (_, change, code) => {
     expect(await deploy({ ...BANK, ...change })).toMatchObject({ code })
     expect(leader.view.hasModules).toBe(false)
@@ -195,7 +196,9 @@ describe('a call by name', () => {
 
   it('needs a session unless it is read-only, in which case it cannot write and leaves no record', async () => {
     const { sessions } = leader.view.held
-    expect(await send({ ...requestOf('call bank.total'), session: 'r1' })).toMatchObject({ code: 'protocol_error' })
+    expect(await send({ ...requestOf('call bank.total'), session: 'r1' })).toMatchObject({
+      code: 'protocol_error',
+    })
     expect(await send({ ...requestOf('readonly call bank.total'), session: 'r1' })).toMatchObject(COMMITTED)
     expect(await run('readonly call bank.add', { cents: 5n })).toMatchObject({ code: 'protocol_error' })
     expect(leader.view.held.sessions).toBe(sessions)
@@ -237,6 +240,11 @@ describe('a call by name', () => {
     expect(await send(request)).toEqual(response)
     expect(await send({ ...request, kind: { type: 'outcome', number: 1 } })).toEqual(response)
     expect(await run('call bank.parse', {}, ADMIN)).toMatchObject({ message: details })
+  })
+
+  it('rejects a plain call in a session, which an older library would retry as a new request', async () => {
+    const request = { ...requestOf('call bank.add', { cents: 5n }), session: sessionName('client', 1) }
+    expect(await send(request)).toMatchObject({ code: 'version_mismatch', outcome: 'none' })
   })
 
   it('redacts the error of a stored text that does not compile', async () => {

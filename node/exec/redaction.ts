@@ -15,14 +15,35 @@ export interface RedactionContext {
 }
 
 /**
- * Reduces the result of a stored program to what a caller without administrator rights may see. Error messages and notes can quote
+ * Reduces the results of stored programs to what a caller without administrator rights may see. Error messages and notes can quote
  * keys, values and source code. Redact a result before it is recorded, because retries and `outcome` return the record.
  */
-export function redact(result: Result, program: string, context: RedactionContext): Result {
-  if (result.type !== 'failed') return withoutNotes(result)
-  const { code, message, position } = result
-  const id = context.uuid()
-  context.logRedacted({ id, program, code, details: message })
-  const where = position === undefined ? '' : ` at line ${position.line}`
-  return failed(code, `${program} failed${where}; the server has logged the details under the id ${id}`)
+export class Redactor {
+  #second = 0
+  #logged = 0
+  /** The ids that were logged in this second, by program, line and code. */
+  readonly #ids = new Map<string, string>()
+
+  redact(result: Result, program: string, nowMs: number, context: RedactionContext): Result {
+    if (result.type !== 'failed') return withoutNotes(result)
+    const { code, message, position } = result
+    const summary = `${program} failed${position === undefined ? '' : ` at line ${position.line}`}`
+    const second = Math.floor(nowMs / 1_000)
+    if (second !== this.#second) {
+      this.#second = second
+      this.#logged = 0
+      this.#ids.clear()
+    }
+    const earlier = this.#logged < LOGGED_PER_SECOND ? undefined : this.#ids.get(summary + code)
+    if (earlier !== undefined)
+      return failed(code, `${summary}; the server has logged a similar failure under the id ${earlier}`)
+    const id = context.uuid()
+    this.#logged += 1
+    this.#ids.set(summary + code, id)
+    context.logRedacted({ id, program, code, details: message })
+    return failed(code, `${summary}; the server has logged the details under the id ${id}`)
+  }
 }
+
+/** Beyond this rate, only failures at other places are logged, so that a caller cannot flood the log. */
+const LOGGED_PER_SECOND = 20

@@ -15,6 +15,9 @@ export interface Leader {
 export function refusalOf(work: Work): Failure | null {
   const { request, program } = work
   const { session, number, kind } = request
+  if (work.named?.isDeclared === false && isOfKind('client', session)) {
+    return failed('version_mismatch', 'this client is too old to call stored programs safely; upgrade it')
+  }
   const failure = kind.type === 'program' && program !== null ? parameterFailure(program, kind.parameters) : null
   const hasSession = session !== '' && !isOfKind('reads', session)
   if (failure !== null || hasSession || kind.type === 'open' || isRead(work)) return failure

@@ -4,6 +4,7 @@ import { decodeModule, SUMMARY_PREFIX, WHOLE_PREFIX } from '../codec/modules.ts'
 import type { Compiler } from './compiler.ts'
 import type { Layers } from './layers.ts'
 import type { NamedCall } from './named-call.ts'
+import { Redactor } from './redaction.ts'
 import { type Failure, failed } from './requests.ts'
 
 /** The summary of a module, and the revision that deployed it. */
@@ -34,6 +35,7 @@ export class NotParsed extends Error {
  * reads the summaries of the modules that are called.
  */
 export class StoredPrograms {
+  readonly redactor = new Redactor()
   readonly #compiler: Compiler
   readonly #cache: Lru<{ readonly revision: number; readonly hash: string; readonly program: Program }>
 
@@ -88,5 +90,5 @@ function programIn({ programs }: StoredModule, call: NamedCall): StoredProgram |
 
 /** The estimates of `ProgramCache` for a shape and a text. */
 function estimateBytes({ shapeKey, text }: Program): number {
-  return 3_072 + 96 * shapeKey.length + 8 * text.length
+  return 3_072 + 192 * shapeKey.length + 8 * text.length
 }

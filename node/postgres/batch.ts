@@ -391,15 +391,23 @@ function expectedProgram({ program, named }: Work, stored: StoredPrograms): Prog
   return named === undefined ? program : (stored.latest(named) ?? program)
 }
 
+const PREDICTION_MS_MAX = 20
+const PREDICTED_KEYS_MAX = 4_000
+
 function firstWanted(works: readonly Work[], tasks: readonly Task[], stored: StoredPrograms): Wanted {
   const wanted = new Wanted()
   wanted.keys.add(ACCESS_KEY)
+  // Predicting the keys of a module's program takes time. A key that is not predicted only costs another round trip.
+  const untilMs = performance.now() + PREDICTION_MS_MAX
   for (const { keys } of tasks) for (const key of keys) wanted.keys.add(key)
   for (const work of works) {
     const { session, kind } = work.request
     const program = expectedProgram(work, stored)
     if (work.named !== undefined) wanted.keys.add(SUMMARY_PREFIX + work.named.module)
-    if (kind.type === 'program') for (const key of program?.knownKeys(kind.parameters) ?? []) wanted.keys.add(key)
+    const isAffordable =
+      program?.name === undefined || (wanted.keys.size < PREDICTED_KEYS_MAX && performance.now() < untilMs)
+    if (kind.type === 'program' && isAffordable)
+      for (const key of program?.knownKeys(kind.parameters) ?? []) wanted.keys.add(key)
     if (session !== '' && !isRead(work)) wanted.sessions.add(session)
   }
   return wanted

@@ -11,8 +11,6 @@ export type ModuleRequest =
 export const MODULE_LIMITS = {
   /** Modules in a cluster. The summaries of all modules must fit into one response. */
   modulesMax: 256,
-  /** Exported programs in a module. */
-  programsMax: 128,
   /** An encoded `StoredModule`, in which each exported program repeats its helpers. It is written in one decree. */
   storedBytesMax: 1024 * 1024,
 } as const
@@ -22,3 +20,9 @@ export const MODULE_LIMITS = {
  * when it forwards the request.
  */
 export const READ_ONLY_PREFIX = 'readonly '
+
+/**
+ * In a client's session, a call that may write must have this prefix. Libraries that predate stored programs take a plain call for a
+ * read, and would retry it under a new request number.
+ */
+export const WRITE_PREFIX = 'write '

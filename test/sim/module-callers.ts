@@ -3,7 +3,7 @@ import type { Value } from '../../lang/index.ts'
 import { callerWith } from '../../node/access/index.ts'
 import { inOwnSession, type Request, type Response } from '../../node/exec/index.ts'
 import type { StoredModule } from '../../proto/gen/decree/v1/store.ts'
-import { READ_ONLY_PREFIX } from '../../proto/wire/modules.ts'
+import { READ_ONLY_PREFIX, WRITE_PREFIX } from '../../proto/wire/modules.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
 import { CALL_PREFIX, type ModuleTruth, mayCall, type Rules } from './module-truth.ts'
@@ -104,7 +104,11 @@ export class ModuleCallers {
       ['who', SERVICE.hash],
       ['fails', this.#random.chance(0.1)],
     ])
-    const kind = { type: 'program', text: `${isReadOnly ? READ_ONLY_PREFIX : ''}call app.run`, parameters } as const
+    const kind = {
+      type: 'program',
+      text: `${isReadOnly ? READ_ONLY_PREFIX : WRITE_PREFIX}call app.run`,
+      parameters,
+    } as const
     const request = { session: `xcall ${id}`, number: 1, acked: 1, deadlineMs: 0, caller: SERVICE, kind }
     const call = { id, request, isReadOnly, confirmed: this.#confirmed }
     this.#calls.push(call)

@@ -317,6 +317,7 @@ const ABORTING: Programs = {
       notes: [],
       knownKeys: (given) => program.knownKeys(given),
       checkNames: (given) => program.checkNames(given),
+      checkArguments: (given) => program.checkArguments(given),
       run: (view, given) => ({ ...program.run(view, given), status: 'aborted', writes: new Map() }),
     }
   },

@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest'
+import { type RedactedFailure, Redactor } from './redaction.ts'
+import { failed } from './requests.ts'
+
+test('a flood of failures shares an id, but other failures and later ones are still logged', () => {
+  const redactor = new Redactor()
+  const logged: RedactedFailure[] = []
+  const fail = (program: string, nowMs: number) =>
+    redactor.redact(failed('type_error', 'secret'), program, nowMs, {
+      uuid: () => `id-${logged.length + 1}`,
+      logRedacted: (failure) => void logged.push(failure),
+    })
+  for (let count = 0; count < 100; count++) fail('bank.pay', 0)
+  expect(fail('bank.pay', 0)).toMatchObject({ message: expect.stringMatching(/similar failure under the id id-20$/) })
+  fail('bank.open', 0)
+  fail('bank.pay', 1_000)
+  expect(logged.slice(20).map(({ program }) => program)).toEqual(['bank.open', 'bank.pay'])
+})
