@@ -60,8 +60,13 @@ export function commandsOf({ text }: Block): readonly string[] {
   return text
     .replaceAll('\\\n', ' ')
     .split('\n')
-    .map((line) => line.trim())
+    .map((line) => asScript(line.trim()))
     .filter((line) => line !== '' && !line.startsWith('#'))
+}
+
+/** Replaces the package's commands with the npm scripts that run them in the repository. */
+function asScript(command: string): string {
+  return command.replace(/(?<![\w/-])(?:npx )?decree-(client|server)(?= |$)/g, 'npm run $1 --')
 }
 
 /** Carries a command out in `cwd`, on the stage's cluster; throws when it does not do what it is shown for. */
@@ -80,7 +85,7 @@ export async function carryOut(command: string, stage: Stage, cwd: string): Prom
 
 /** The program that an npm script runs, by its place, and without what npm says. */
 export function onBuild(command: string): string {
-  return command.replace(/npm run (?:--silent )?([\w-]+)(?: --)?/g, (_, script: string) => {
+  return asScript(command).replace(/npm run (?:--silent )?([\w-]+)(?: --)?/g, (_, script: string) => {
     const program = /^node scripts\/launch\.mjs (\S+)$/.exec(SCRIPTS[script] ?? '')?.[1]
     if (program === undefined) throw new Error(`package.json has no script "${script}" that runs what was built`)
     return `'${process.execPath}' '${join(ROOT, 'dist', `${program}.js`)}'`
