@@ -83,7 +83,7 @@ describe('a chunk', () => {
 
   it('of another format is not compared', async () => {
     const store = await openMemoryStore()
-    expect(store.merged.compare(new Uint8Array([8, 5]), '', '')).toBeNull()
+    expect(store.merged.compare(new Uint8Array([8, 99]), '', '')).toBeNull()
     await store.close()
   })
 })

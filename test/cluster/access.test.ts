@@ -98,7 +98,7 @@ async function change(act: Change): Promise<TokensResponse> {
 
 const add = (name: string, secret: string, read: string[], write: string[] = [], isAdmin = false) =>
   change((client, done) => {
-    const token = { name, read, write, call: [], call: [], admin: isAdmin, expiresMs: 0, createdMs: 0 }
+    const token = { name, read, write, call: [], admin: isAdmin, expiresMs: 0, createdMs: 0 }
     client.addToken({ token, hash: hashOfSecret(secret) }, bearing(admin), done)
   })
 
@@ -296,7 +296,7 @@ describe('a cluster with access tokens', () => {
     const fresh = newSecret()
     const local = (await readFile(file, 'utf8')).trim()
     const { why, tokens } = await change((client, done) => {
-      const token = { name: 'new', read: [], write: [], call: [], call: [], admin: true, expiresMs: 0, createdMs: 0 }
+      const token = { name: 'new', read: [], write: [], call: [], admin: true, expiresMs: 0, createdMs: 0 }
       client.addToken({ token, hash: hashOfSecret(fresh) }, bearing(local), done)
     })
     expect(why).toBe('')
