@@ -57,7 +57,7 @@ export interface ExecutorOptions {
   readonly answersBytesMax: number
   /**
    * Memory for compiled programs. A shape that needs more than 3/8 of it is not cached. Default 40 MiB, with which
-   * every program fits.
+   * every program fits. Stored programs have a second cache of the same size.
    */
   readonly programCacheBytes: number
   /** A larger result is sent in full once, but recorded without its values. Default 64 KiB. */

@@ -896,7 +896,7 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   {
     ...mutant('a redeployed module keeps running', 'node/exec/manage-modules.ts', '  term.modules.delete(name)\n', ''),
-    from: 1,
+    from: 34,
   },
   {
     ...mutant(
@@ -905,7 +905,7 @@ export const MUTANTS: readonly Mutant[] = [
       'cached?.revision === revision && cached.hash === hash',
       'cached !== undefined',
     ),
-    from: 1,
+    from: 34,
   },
   {
     ...mutant(
@@ -914,7 +914,7 @@ export const MUTANTS: readonly Mutant[] = [
       'layers.get(SUMMARY_PREFIX + name)',
       'layers.view.get(SUMMARY_PREFIX + name)',
     ),
-    from: 1,
+    from: 34,
   },
   {
     ...mutant(
@@ -923,11 +923,11 @@ export const MUTANTS: readonly Mutant[] = [
       'parsed?.text === text',
       'parsed !== null',
     ),
-    from: 1,
+    from: 23,
   },
   {
     ...mutant('module grants are not checked', 'node/exec/execute.ts', 'guard?.mayCall(name) === false', 'false'),
-    from: 1,
+    from: 34,
   },
   {
     ...mutant(
@@ -936,7 +936,7 @@ export const MUTANTS: readonly Mutant[] = [
       'canWrite || call.length > 0',
       'canWrite',
     ),
-    from: 1,
+    from: 34,
   },
   {
     ...mutant(
@@ -945,7 +945,7 @@ export const MUTANTS: readonly Mutant[] = [
       'if (isAnsweredByRecord(term, session, number,',
       'if (named === undefined && isAnsweredByRecord(term, session, number,',
     ),
-    from: 1,
+    from: 34,
   },
   {
     ...mutant(
@@ -954,7 +954,7 @@ export const MUTANTS: readonly Mutant[] = [
       'const canWrite = !isRead(work)',
       'const canWrite = !isRead(work) && (named && context.stored.latest(named)?.canWrite) !== false',
     ),
-    from: 1,
+    from: 34,
   },
   {
     ...mutant(
@@ -963,7 +963,7 @@ export const MUTANTS: readonly Mutant[] = [
       'const canWrite = !isRead(work)',
       'const canWrite = !isRead(work) && (named && guard?.mayCall(named.name)) !== false',
     ),
-    from: 1,
+    from: 18,
   },
   {
     ...mutant(
@@ -972,7 +972,7 @@ export const MUTANTS: readonly Mutant[] = [
       '  if (guard === undefined) return ran\n',
       '  return ran\n',
     ),
-    from: 1,
+    from: 34,
   },
   {
     ...mutant(
@@ -981,7 +981,7 @@ export const MUTANTS: readonly Mutant[] = [
       'named.isReadOnly && program.canWrite',
       'false',
     ),
-    from: 1,
+    from: 34,
   },
   {
     name: 'aborted programs write',
