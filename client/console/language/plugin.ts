@@ -1,9 +1,9 @@
 import { fileURLToPath } from 'node:url'
 import type { Plugin } from 'vite'
+import { builtins } from '../../../lang/builtins/index.ts'
 import { shapeGrammar } from '../../../lang/parse/grammar.ts'
 
 const BUFFER = fileURLToPath(new URL('./buffer.ts', import.meta.url))
-const CRYPTO = fileURLToPath(new URL('./crypto.ts', import.meta.url))
 
 /** The parts of Ohm that match texts. The others read grammars, and are a third of it. */
 const MATCHING = ['main-kernel.js', 'deferredInit.js'].map((name) =>
@@ -17,23 +17,31 @@ function withoutSource(_name: string, part: { readonly source?: unknown; readonl
   return typeof part?.source === 'string' || part?.sourceInterval !== undefined ? null : part
 }
 
+const GRAMMAR_MODULE = `
+  import { makeRecipe } from ${MATCHING[0]}
+  import ${MATCHING[1]}
+  export const shapeGrammar = makeRecipe(${JSON.stringify(recipe)})
+  export const grammar = shapeGrammar.superGrammar`
+
+/** The console never runs a program, so it needs only the descriptions of the built-in functions. */
+const BUILTINS_MODULE = `export const builtins = new Map([${[...builtins.values()].map(
+  ({ name, signature, summary, arity, change }) =>
+    `["${name}", { ...${JSON.stringify({ name, signature, summary, change: change && true })}, arity: [${arity}] }]`,
+)}])`
+
 /**
- * Lets the language compile programs in browsers, by replacing the three parts of Node that it uses: the file system, from which
- * it reads the grammar, `Buffer`, which measures and copies text faster than the web APIs, and `node:crypto`.
+ * Lets the language check programs in browsers, by replacing what depends on Node: the loading of the grammar, the built-in
+ * functions, and `Buffer`, which measures and copies text faster than the web APIs.
  */
 export function languageForBrowsers(): Plugin {
   return {
     name: 'decree-language',
     enforce: 'pre',
     load: {
-      filter: { id: /\/lang\/parse\/grammar\.ts$/ },
-      handler: () => `
-        import { makeRecipe } from ${MATCHING[0]}
-        import ${MATCHING[1]}
-        export const shapeGrammar = makeRecipe(${JSON.stringify(recipe)})
-        export const grammar = shapeGrammar.superGrammar`,
+      filter: { id: /\/lang\/(parse\/grammar|builtins\/index)\.ts$/ },
+      handler: (id) => (id.endsWith('grammar.ts') ? GRAMMAR_MODULE : BUILTINS_MODULE),
     },
-    resolveId: { filter: { id: /^node:(buffer|crypto)$/ }, handler: (id) => (id === 'node:buffer' ? BUFFER : CRYPTO) },
+    resolveId: { filter: { id: /^node:buffer$/ }, handler: () => BUFFER },
     transform: {
       filter: { id: /\/lang\/.*\.ts$/, code: /\bBuffer\b/ },
       // On the first line, so that errors show the right ones.
