@@ -61,7 +61,7 @@ export function isAsShown(shown: string, actual: string): boolean {
 }
 
 /** The columns of a table whose rows are run, and what the column behind says they give. */
-const RUN = /^\| .*\b(expression|Decree) \| gives \|/
+const RUN = /^\| .*\b(expression|Decree) \| (gives|returns) \|/
 
 /** Whether the table is one of examples. */
 export function isExampleTable({ language, text }: Block): boolean {
@@ -70,11 +70,11 @@ export function isExampleTable({ language, text }: Block): boolean {
 
 /**
  * Rows of a table of examples. In the column `expression` stand expressions, in the column `Decree` programs, or words,
- * which are no examples. Where the column `gives` is empty the program gives null.
+ * which are no examples. An empty cell in the result column, `gives` or `returns`, stands for null.
  */
 export function examplesOf({ text, line }: Block): readonly Example[] {
   const [head = '', , ...rows] = text.split('\n')
-  const gives = cellsOf(head).indexOf('gives')
+  const gives = cellsOf(head).findIndex((cell) => cell === 'gives' || cell === 'returns')
   const isExpression = cellsOf(head)[gives - 1] === 'expression'
   return rows.flatMap((row, index) => {
     const cells = cellsOf(row)
