@@ -163,6 +163,7 @@ describe('client', () => {
     [['frobnicate'], /"frobnicate" is no command \(there is: .*status.*\)/],
     [['--server-ip', '127.0.0.1', 'statsu'], /"statsu" is no command; did you mean status\?/],
     [['--server-ip', '127.0.0.1', '127.0.0.2', 'frobnicate', '--json'], /"frobnicate" is no command/],
+    [['scan', '--server-ip', '127.0.0.1', 'user:1', 'user:2'], /too many arguments/],
     [['status', 'more'], /too many arguments/],
     [['--param', 'v=1e400', '-e', ''], /--param v: 1e400 is beyond the range of floats/],
     [['--param', 'v=[{"a":-1e400}]', '-e', ''], /--param v: -1e400 is beyond/],

@@ -261,15 +261,17 @@ function notACommand(word: string, { commands }: Command): string {
 
 /**
  * Lets `--server-ip` take several addresses in a row. An argument with neither a dot nor a colon is not joined, because
- * it may be a command, possibly misspelled.
+ * it may be a command, possibly misspelled. Nothing is joined after a command whose operands can look like addresses.
  */
 function joinServers(args: readonly string[]): readonly string[] {
   const joined: string[] = []
   let isList = false
+  let hasOperands = false
   for (const argument of args) {
     const last = joined.length - 1
     const isFirst = joined[last] === '--server-ip'
-    const isAddress: boolean = isList && (isFirst || /^[^-].*[.:]/.test(argument))
+    const isAddress: boolean = isList && (isFirst || (!hasOperands && /^[^-].*[.:]/.test(argument)))
+    hasOperands ||= !isAddress && /^(get|put|scan|call|deploy|check|types)$/.test(argument)
     if (isAddress && !isFirst) joined[last] += `,${argument}`
     else joined.push(argument)
     isList = isAddress || /^--server-ip(=|$)/.test(argument)

@@ -81,13 +81,17 @@ class Repl {
     this.#parameters = new Map(Object.entries(options.parameters ?? {}))
     const { input, output, terminal = false } = options
     const keys = () => [...this.#keys].sort()
-    const interrupt = () => {
+    const abandon = () => {
       this.#explaining = false
+    }
+    const interrupt = () => {
       this.#running?.abort()
       return this.#running !== undefined
     }
     const canEdit = terminal && process.env.TERM !== 'dumb'
-    this.#reader = canEdit ? new Editor({ input, output, keys, interrupt }) : new LineReader(input, output, terminal)
+    this.#reader = canEdit
+      ? new Editor({ input, output, keys, interrupt, abandon })
+      : new LineReader(input, output, terminal)
   }
 
   async run(): Promise<void> {

@@ -121,6 +121,19 @@ describe('the REPL on a terminal', () => {
     await quit()
   })
 
+  test.each([
+    ['of several pasted lines', [`.explain ${PASTE}get "a";\rput "a" 1;${PASTED}\r\r`]],
+    ['after a cancelled search', ['.explain\rput "a" 1;\x12', CTRL_C, '\r\r']],
+  ])('.explain %s sends nothing', async (_, [first = '', ...rest]) => {
+    const { server, screen, type, until, quit } = await start()
+    type(first)
+    await until(() => expect(screen.lines.join()).toContain('put "a" 1;'))
+    for (const keys of rest) type(keys)
+    await until(() => expect(screen.lines.join()).toMatch(/writes:? +"a"/))
+    await quit()
+    expect(sentTo(server)).toEqual([])
+  })
+
   test('Ctrl-C cancels a request, and discards what was typed ahead', async () => {
     const { server, screen, type, until, quit } = await start(
       {},

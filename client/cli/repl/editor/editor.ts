@@ -18,6 +18,8 @@ interface EditorOptions {
   readonly keys: () => readonly string[]
   /** Called on Ctrl-C. Returns false if nothing was running that it could interrupt. */
   readonly interrupt: () => boolean
+  /** Called when Ctrl-C discards the draft. */
+  readonly abandon: () => void
 }
 
 /** Reads input on a terminal, where all lines of a program stay editable until it is sent. */
@@ -93,6 +95,7 @@ export class Editor implements Reader {
         this.#search = new Search(this.#history.entries, draft)
         return
       case 'ctrl-c':
+        this.#options.abandon()
         if (draft.text === '') this.#hint = '.quit or Ctrl-D ends the prompt'
         return this.#finish('^C')
       case 'ctrl-d':
@@ -117,7 +120,11 @@ export class Editor implements Reader {
     const command = commandIn(first)
     if (text.trim() === '') this.#finish()
     else if (line.trim() === '.edit' || command?.name === '.edit') await this.#edit(command ? '' : above)
-    else if (command !== undefined) {
+    else if (command?.rest && (command.name === '.explain' || openIn(command.rest))) {
+      // The argument includes the following lines. As the next draft, the rest of a program would be run instead of explained.
+      this.#finish()
+      return { command: commandIn(text) ?? command }
+    } else if (command !== undefined) {
       // Lines that were pasted after a command become the next draft.
       this.#draft.set(first)
       this.#finish()
