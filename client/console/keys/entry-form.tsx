@@ -8,7 +8,7 @@ import { Field } from '../ui/field.tsx'
 import { ProblemMessage } from '../ui/message.tsx'
 import { Conflict } from './conflict.tsx'
 import { type WholeEntry, writeEntry } from './entries.ts'
-import { expiryIn, expiryText } from './expiry.ts'
+import { expiryText, expiryToSave } from './expiry.ts'
 import { remember } from './undo.tsx'
 import { Conversions, FormatChoice, ValueInput } from './value-input.tsx'
 import { type Format, faultIn, toEdit, toJson, viewsOf, type Written } from './value-text.ts'
@@ -51,7 +51,7 @@ export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) 
   const views = useMemo(() => viewsOf(fields), [fields.format, fields.text])
   const view = chosenView !== null && views.includes(chosenView) ? chosenView : fields.format
   const [oldType, newType] = [typeOf(latest.json), typeOf(toJson(fields).trim())]
-  const expiresMs = expiry === expiryText(entry.expiresMs) ? entry.expiresMs : expiryIn(expiry, Date.now())
+  const expiresMs = expiryToSave(expiry, entry.expiresMs, latest.expiresMs, Date.now())
   const canSave = hasWork && fault === null && expiresMs !== undefined && !isBusy
 
   const discard = () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { expiryIn, expiryText } from './expiry.ts'
+import { expiryIn, expiryText, expiryToSave } from './expiry.ts'
 
 const NOW = new Date(2027, 0, 1, 12).getTime()
 
@@ -15,4 +15,11 @@ test('an expiry is a period or a time that is to come', () => {
 test('an expiry is shown as it can be entered', () => {
   expect(expiryIn(expiryText(NOW + 1_000), NOW)).toBe(NOW + 1_000)
   expect(expiryText(null)).toBe('')
+})
+
+test('an untouched expiry follows renewals, and is rejected once it has passed', () => {
+  const shown = expiryText(30_000)
+  expect(expiryToSave(shown, 30_000, 90_000, 60_000)).toBe(90_000)
+  expect(expiryToSave(shown, 30_000, 30_000, 60_000)).toBeUndefined()
+  expect(expiryToSave('1m', 30_000, 90_000, 60_000)).toBe(120_000)
 })

@@ -18,6 +18,20 @@ export function expiryIn(text: string, nowMs: number): number | null | undefined
   return ms > nowMs ? ms : undefined
 }
 
+/**
+ * The expiry to save with an edited value. If the user has not changed the field since it showed `shownMs`, the key keeps its current
+ * expiry, which another client may have renewed. Undefined if the entered text is invalid or the time has passed.
+ */
+export function expiryToSave(
+  text: string,
+  shownMs: number | null,
+  currentMs: number | null,
+  nowMs: number,
+): number | null | undefined {
+  if (text !== expiryText(shownMs)) return expiryIn(text, nowMs)
+  return currentMs === null || currentMs > nowMs ? currentMs : undefined
+}
+
 function timeIn(text: string): number {
   // Without a time of day, browsers take a date for one of UTC.
   return TIME.test(text) ? Date.parse(text.includes(' ') ? text.replace(' ', 'T') : `${text}T00:00`) : Number.NaN

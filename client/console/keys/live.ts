@@ -1,4 +1,4 @@
-import { useEffect, useRef } from 'preact/hooks'
+import { useEffect, useMemo, useRef } from 'preact/hooks'
 import { batchIn, type KeyChange } from '../watch/batch.ts'
 import { Collector } from '../watch/collector.ts'
 import { followKeys } from '../watch/follow.ts'
@@ -22,12 +22,19 @@ export function useChangeListener(listener: Listener): void {
 /** Each prefix takes one of the few connections that a browser makes. */
 const PREFIXES_MAX = 2
 
+/** Chooses which readable prefixes to watch. One of them contains the open key or folder. */
+export function useWatchedPrefixes(readable: readonly string[], open: string | null): readonly string[] {
+  const index = readable.findIndex((prefix) => open?.startsWith(prefix))
+  const end = Math.max(index + 1, PREFIXES_MAX)
+  return useMemo(() => readable.slice(end - PREFIXES_MAX, end), [readable, end])
+}
+
 /** Follows the changes to all keys with one of the prefixes. Calls `onGap` if changes were missed. */
 export function useWatch(prefixes: readonly string[], onGap: () => void): void {
   useEffect(() => {
     const stop = new AbortController()
     const { signal } = stop
-    for (const prefix of prefixes.slice(0, PREFIXES_MAX)) {
+    for (const prefix of prefixes) {
       const received = new Collector<string>((events) => {
         if (signal.aborted) return
         const batches = events.map(batchIn)

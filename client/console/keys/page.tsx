@@ -9,7 +9,7 @@ import { keysWithWork } from './entry-form.tsx'
 import { EntryPanel } from './entry-panel.tsx'
 import { type Item, readable } from './find.ts'
 import { FolderTable } from './folder-table.tsx'
-import { useChangeListener, useWatch } from './live.ts'
+import { useChangeListener, useWatch, useWatchedPrefixes } from './live.ts'
 import { NewKeyDialog } from './new-key-dialog.tsx'
 import { KeyLink } from './ownership.tsx'
 import { currentPlace, urlWith } from './place.ts'
@@ -44,8 +44,9 @@ export function DataPage() {
   }, [tree, selected])
   /** How often the selected key was changed. */
   const [changes, countChange] = useReducer((count: number) => count + 1, 0)
-  const counts = useMemo(() => new Counts(), [gaps, token.value])
-  useWatch(readable.value, () => countGap(undefined))
+  const watched = useWatchedPrefixes(readable.value, selected ?? folder)
+  const counts = useMemo(() => new Counts(), [gaps, token.value, watched])
+  useWatch(watched, () => countGap(undefined))
   useChangeListener((changes) => {
     tree.update(changes)
     counts.update(changes)
