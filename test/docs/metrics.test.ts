@@ -23,7 +23,7 @@ beforeAll(async () => {
 })
 
 it('the page on metrics has each metric that a node exports, and no other', () => {
-  const rows = tableRows(PAGE, 'Metrics of a node')
+  const rows = tableRows(PAGE, 'Node metrics')
   const shown = rows.map(([name = '', type = '']) => [name.replaceAll('`', ''), type])
   expect(shown.sort()).toEqual([...types].filter(([name]) => !OF_LIBRARY.test(name)).sort())
   for (const row of rows) expect(row[3]).not.toBe('')

@@ -68,7 +68,7 @@ it('source, settings files and other texts name pages and headings that exist', 
 
 describe('the reference', () => {
   it('has every setting as the table of settings has it', () => {
-    const rows = tableRows(readPage('docs/reference/settings.md'), 'Settings of a server')
+    const rows = tableRows(readPage('docs/reference/settings.md'), 'Server settings')
     expect(rows.map((row) => row.slice(0, 6))).toEqual(settingRows())
     for (const row of rows) expect(row[6]).not.toBe('')
   })

@@ -27,7 +27,7 @@ export function settingRows(): readonly (readonly string[])[] {
 export const LIMIT_TABLES: Readonly<Record<string, readonly (readonly [name: string, bound: string])[]>> = {
   'Programs and values': rows(LANGUAGE_LIMITS),
   'Requests to a node': [...rows(NODE_LIMITS), ...rows(EXECUTOR_OPTIONS)],
-  'Room for data': rows(CAPACITY),
+  'Disk space': rows(CAPACITY),
   'The client library': rows(CLIENT_LIMITS),
   HTTP: rows(HTTP_LIMITS),
 }
