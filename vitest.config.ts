@@ -40,13 +40,13 @@ const LONG = [
   // These saturate the machine, so tests that run at the same time would miss their deadlines.
   'test/cluster/{crowd,overload}.test.ts',
   // These wait for the timers of server processes, or for slow networks.
-  'test/cluster/{comparison,doctor,full,lines,locks,names}.test.ts',
-  'test/etcd/patroni.test.ts',
+  'test/cluster/{comparison,damage,doctor,full,lines,locks,names,operate}.test.ts',
+  'test/etcd/{patroni,sessions}.test.ts',
   'test/redis/ownership.test.ts',
   // This needs kube-apiserver, and downloads it if necessary.
   'test/kubernetes/*.test.ts',
   // These repeat, with many processes, what other tests check in one process.
-  'test/cluster/{following,http,http-admin,optimistic,stored-programs,tls,transfer,watch-client}.test.ts',
+  'test/cluster/{backup,following,http,http-admin,metrics,optimistic,stored-programs,tls,transfer,watch-client}.test.ts',
   'test/cluster/wrong-use-{client,disk}.test.ts',
   'test/docs/{kubernetes,other-languages,shop}.test.ts',
   'test/redis/language.test.ts',
