@@ -216,14 +216,16 @@ describe('the most deeply nested values', () => {
     expect(await stored()).toEqual({})
   })
 
-  test('are listed and measured by the console', async () => {
+  test('are listed in the tree and the table of the console', async () => {
     await fill()
     type Functions<Name extends string, Result> = Record<Name, (...args: unknown[]) => Promise<Result>>
     const { find } = await consoleModule<Functions<'find', { items: { name: string }[] }>>('find')
-    const { measure } = await consoleModule<Functions<'measure', { sizes: Map<string, unknown> }>>('sizes')
+    type Pages = AsyncIterator<unknown, { rows: { key: string }[] }>
+    const { readPage } = await consoleModule<{ readPage: (...args: unknown[]) => Pages }>('rows')
     const { items } = await find({ prefix: 'd/', text: '', separator: '/' }, { after: null, from: null })
-    const { sizes } = await measure('d/', '/', { sizes: new Map(), next: null })
-    expect([items.map(({ name }) => name), [...sizes.keys()]]).toEqual([KEYS, KEYS])
+    expect(items.map(({ name }) => name)).toEqual(KEYS)
+    const rows = KEYS.map((key) => ({ key, size: expect.any(Number) }))
+    expect(await readPage('d/', '', null).next()).toMatchObject({ done: true, value: { rows } })
   })
 
   test('are returned in a way that also preserves an empty string', async () => {
