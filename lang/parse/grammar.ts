@@ -32,7 +32,7 @@ function readGrammars(): ohm.Grammar {
       templateHead<quote> := ${quoted(MARKS.head)}
       templateMiddle<quote> := ${quoted(MARKS.middle)}
       templateTail<quote> := ${quoted(MARKS.tail)}
-      space := ${quoted(SEPARATOR)}
+      spaces := ${quoted(SEPARATOR)}*
     }`,
     { Decree },
   )
