@@ -14,8 +14,8 @@ export function valueBytes(value: Value, bytesMax: number = limits.resultBytesMa
 }
 
 /**
- * Like `valueBytes`, but encoded lists and maps count as if they were decoded. The limit on a value uses this measure, so
- * that a value which fits does not stop fitting when a program opens it.
+ * Like `valueBytes`, but encoded lists and maps count as if they were decoded. The value size limit uses this measure,
+ * so that decoding a value cannot push it over the limit.
  */
 export function decodedBytes(value: Value, bytesMax: number): number {
   return withValue(0, value, 0, bytesMax, true)
@@ -25,8 +25,8 @@ export function decodedBytes(value: Value, bytesMax: number): number {
 export const DECODED_RATIO_MAX = 5
 
 /**
- * Each of these functions adds to the bytes counted so far. Lists and maps have a function each, because V8 discards the
- * optimized code of a loop that meets new types, and takes long to optimize it again.
+ * Each of these functions adds to a running byte count. Lists and maps have separate functions, because V8 deoptimizes
+ * a loop that sees new types and is slow to reoptimize it.
  */
 function withValue(bytes: number, value: Value, depth: number, bytesMax: number, asDecoded: boolean): number {
   if (value === null) return bytes + 2
@@ -82,8 +82,8 @@ function withEntries(
 }
 
 /**
- * Reports the cost of reading a value from the store, and returns the value for the program. An encoded list or map costs
- * as much as a string of its size. Each of its levels costs more when the program opens it.
+ * Charges for reading a value from the store, and returns the value for the program. An encoded list or map costs as
+ * much as a string of the same size, plus a charge for each nesting level that the program decodes.
  */
 export function spendRead(value: Value, spend: Spend): Value {
   if (!(value instanceof Encoded)) {

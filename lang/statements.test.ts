@@ -9,7 +9,7 @@ function valueIn(text: string, parameters: Readonly<Record<string, Value>> = {})
   return new Memory().run(text, parameters).value
 }
 
-/** As JSON text, in which ints and floats differ. */
+/** Returns the result as JSON text, which distinguishes ints from floats. */
 function shown(text: string): Value {
   return valueIn(text.replace(/return (.*)$/, 'return text($1)'))
 }

@@ -141,12 +141,12 @@ export function isEmpty(value: Opened): boolean {
   return isList(value) ? value.length === 0 : isMap(value) && value.size === 0
 }
 
-/** Reports the cost of building, writing or comparing so many bytes. */
+/** Charges for building, writing or comparing this many bytes. */
 export function spendBytes(bytes: number, spend: Spend): void {
   if (bytes >= costs.bytesPerUnit) spend(Math.floor(bytes / costs.bytesPerUnit))
 }
 
-/** The value under a key; null if there is none. Finding it takes a comparison of two keys. */
+/** Looks up a key in a map and returns null if it is absent. Charges for one key comparison. */
 export function valueUnder(map: ReadonlyMap<string, Value>, key: string, spend: Spend): Value {
   spendBytes(key.length, spend)
   return map.get(key) ?? null

@@ -4,15 +4,15 @@ import { encoded, encodedBy } from '../proto/wire/encode.ts'
 import { after, restMs } from './shared/event-loop.ts'
 import type { Store, StoreSnapshot } from './store/index.ts'
 
-/** How long a node that is behind may take to catch up before it refuses to make a backup. */
+/** How long a lagging node may take to catch up before the backup fails. */
 const BEHIND_MS_MAX = 10_000
-/** Pause between two looks at a node that is behind. */
+/** The polling interval while the node catches up. */
 const LOOK_MS = 50
 
 /**
- * All entries as of one slot, as encoded `BackupPiece`s: first the state, then the entries. Rests between the pieces, so
- * that clients hardly notice. `revision`: see `BackupRequest`. Throws an Error if this node does not catch up in time,
- * or stops.
+ * Yields all entries as of one slot, as encoded `BackupPiece`s: first the state, then the entries. Pauses between
+ * chunks to limit the impact on clients. For `revision`, see `BackupRequest`. Throws an Error if this node stops or
+ * does not catch up in time.
  */
 export async function* readBackup(store: Store, cluster: string, revision: number): AsyncGenerator<Uint8Array> {
   const snapshot = await snapshotOf(store, revision)
@@ -42,7 +42,7 @@ export async function* readBackup(store: Store, cluster: string, revision: numbe
   }
 }
 
-/** The state of this node when it is complete and includes the revision. */
+/** Waits until this node's state is complete and includes the revision, and returns a snapshot of it. */
 async function snapshotOf(store: Store, revision: number): Promise<StoreSnapshot> {
   const untilMs = performance.now() + BEHIND_MS_MAX
   for (;;) {

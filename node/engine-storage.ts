@@ -5,9 +5,9 @@ import { type Store, StoreError } from './store/index.ts'
 /** The node that an engine's storage belongs to. */
 export interface StorageOwner {
   isStopping(): boolean
-  /** The node cannot go on. */
+  /** Reports a fatal error. */
   fail(why: string, error: unknown): void
-  /** A record in the chunk behind this cursor cannot be read. */
+  /** Reports an unreadable record in the chunk after this cursor. */
   metDamage(cursor: string): void
 }
 
@@ -15,15 +15,15 @@ export interface StorageOwner {
 export interface ChunkSizes {
   /** For a new leader: small enough to be read, sent and merged between two heartbeats. */
   readonly urgentBytes: number
-  /** For other nodes: clients should not notice the time that it takes. */
+  /** For other nodes: small enough that clients do not notice the delay. */
   readonly bytes: number
 }
 
 const CHUNK_SIZES: ChunkSizes = { urgentBytes: 512 * 1024, bytes: 64 * 1024 }
 
 /**
- * What an engine needs from the disk, as a store provides it. A node whose disk fails must end. `loop` and `sizes` are those
- * of all nodes, except simulated ones.
+ * Adapts a store to the engine's storage interface. A disk failure is fatal to the node. Only simulated nodes override
+ * `loop` and `sizes`.
  */
 export function storageOf(
   store: Store,
@@ -39,7 +39,8 @@ export function storageOf(
       store.write(writes).then(durable, (error: unknown) => owner.fail('the disk failed', error))
       const { failure } = store
       if (failure === null) return
-      // Ends the engine's step. A leader would execute the next programs without these writes, and send their results.
+      // Abort the engine's step. Otherwise a leader would execute the next programs without these writes and send their
+      // results.
       owner.fail('the disk failed', failure)
       throw failure
     },
@@ -73,7 +74,7 @@ async function storedChunk(store: Store, cursor: string, slotMin: number, bytesM
   }
 }
 
-/** Reads, then rests in proportion to the time that it took. */
+/** Runs `read`, then pauses in proportion to the time that it took. */
 async function resting<T>(loop: EventLoop, read: () => Promise<T>): Promise<T> {
   const startedMs = loop.nowMs()
   const result = await read()

@@ -6,8 +6,8 @@ import { isNumber } from './arithmetic.ts'
 
 /**
  * Compares two values. Returns a negative number, zero or a positive number if `left` is less than, equal to or greater
- * than `right`. Numbers are compared exactly, also an int with a float; strings by code point; bytes by value. Throws a
- * TokenError at `at` for other types, and for two different types.
+ * than `right`. Numbers are compared exactly, even an int with a float; strings by code point; bytes by value. Throws a
+ * TokenError at `at` for other types and for mismatched types.
  */
 export function compareValues(left: Value, right: Value, at: number, spend: Spend): number {
   if (isNumber(left) && isNumber(right)) return left < right ? -1 : left > right ? 1 : 0
@@ -21,8 +21,8 @@ export function compareValues(left: Value, right: Value, at: number, spend: Spen
 }
 
 /**
- * Like `compareKeys`, for strings that may be large. The time depends on the length only if both strings begin alike.
- * `weigh` receives the cost in advance, in bytes.
+ * Like `compareKeys`, for strings that may be large. The running time depends on the length only if the strings share a
+ * prefix. `weigh` receives the cost in advance, in bytes.
  */
 export function compareStrings(left: string, right: string, weigh: (weight: number) => void): number {
   const shorter = Math.min(left.length, right.length)

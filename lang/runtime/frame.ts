@@ -18,9 +18,9 @@ import type { Lifetime } from './ttl.ts'
 export class Frame implements CallContext {
   /** The variables of the innermost call, by slot. An unassigned variable is undefined here, and null for the program. */
   variables: (Value | undefined)[]
-  /** By slot. The lists and maps to which only their variable refers; see `compile/in-place.ts`. */
+  /** The lists and maps referenced only by their variable, indexed by slot. See `compile/in-place.ts`. */
   owned: (Value | undefined)[]
-  /** By slot. */
+  /** Indexed by slot. */
   readonly literals: readonly Value[]
   /** Contains every parameter that the text uses. */
   readonly parameters: ReadonlyMap<string, Value>
@@ -32,7 +32,9 @@ export class Frame implements CallContext {
   readonly writes = new Map<string, Written>()
   /** Undefined if the program has no `delete scan`. */
   readonly nullJoins: NullJoins | undefined
-  /** The deleted owners whose keys are left for later transactions. Undefined: keys are deleted with their owners. */
+  /**
+   * The deleted owners whose keys are left for later transactions. If undefined, keys are deleted with their owners.
+   */
   readonly deferred: Set<string> | undefined
   /** The number of keys that were deleted, or were about to be, because their owners were. */
   ownedDeleted = 0
@@ -42,7 +44,7 @@ export class Frame implements CallContext {
   cost = 0
   /** The value of `return` or `abort`; null without one. */
   value: Value = null
-  /** Whether the program has ended by `abort`, so that nothing is written. */
+  /** Whether the program ran `abort`, in which case nothing is written. */
   hasAborted = false
   readonly #view: ProgramView
   readonly #uuid: (() => string) | undefined
@@ -51,7 +53,7 @@ export class Frame implements CallContext {
   readonly #keys = new Map<string, KnownKey>()
   /** Undefined until it is needed. */
   #ownership: Ownership | undefined = undefined
-  /** The sorted keys of `writes`; undefined until a scan needs them. May contain keys that `writes` has lost. */
+  /** The sorted keys of `writes`; undefined until a scan needs them. May contain keys since removed from `writes`. */
   #ownKeys: OwnKeys | undefined = undefined
   /** The shared owners whose keys are known to be writable; undefined until there is one. */
   #writableOwners: Set<string> | undefined = undefined
@@ -59,13 +61,13 @@ export class Frame implements CallContext {
   readonly #ownedMax: number
   readonly #writeLimit: NonNullable<RunOptions['writeLimit']>
   readonly #onProgress: (() => void) | undefined
-  /** Beyond this cost, the program reports its progress or has reached `#costMax`. */
+  /** The cost threshold for the next progress report or `#costMax` check. */
   #checkAt: number
   #patchBytes = 0
   /** The current token, for errors. */
   #at: number | undefined = undefined
 
-  /** `facts` belong to the program, `literals` to its text. `defers`: see `deferred`. */
+  /** `facts` belong to the program, `literals` to its text. For `defers`, see `deferred`. */
   constructor(
     facts: Facts,
     literals: readonly Value[],
@@ -100,7 +102,7 @@ export class Frame implements CallContext {
     this.hasAborted = hasAborted
   }
 
-  /** Counts a step, or the units of another piece of work, at this token. */
+  /** Charges `units` of work (by default, one step) at this token. */
   step(at: number, units: number = costs.step): void {
     this.#at = at
     this.#count(units)
@@ -157,8 +159,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * What is known of a key. Properties that it lacks are left out, and so is `created` if it is not known. An owner that the
-   * program may not read is `HIDDEN_OWNER`, so that the key does not look permanent.
+   * Returns the value and metadata of a key. Unset properties are omitted, as is `created` if it is unknown. An owner
+   * that the program may not read is reported as `HIDDEN_OWNER`, so that the key does not look permanent.
    */
   entry(key: string, at: number): Value {
     const entry = this.#entry(key, at)
@@ -166,7 +168,7 @@ export class Frame implements CallContext {
     const { value, version, expiresMs, owner } = entry
     const created = this.#createdOf(entry)
     const properties = new Map<string, Value>()
-    // In the order of their names, as in all maps.
+    // Insert in name order, because all maps are sorted.
     if (created !== undefined) properties.set('created', BigInt(created))
     if (expiresMs !== undefined) properties.set('expires', BigInt(expiresMs))
     if (owner !== undefined) properties.set('owner', this.#guard?.mayRead(owner) === false ? HIDDEN_OWNER : owner)
@@ -195,7 +197,9 @@ export class Frame implements CallContext {
     return entry?.owner !== undefined && this.deferred?.has(entry.owner) === true ? undefined : entry
   }
 
-  /** Adds a key to the result whose `get` is in the text but may not have run. The cost is the same. */
+  /**
+   * Adds a key to the read set for a `get` that appears in the text but may not have run. Costs as much as the `get`.
+   */
   promise(key: string): void {
     if (this.#keys.get(key)?.isRead === true) return
     this.#count(costs.get)
@@ -209,7 +213,7 @@ export class Frame implements CallContext {
     return entries.length > 1 ? entries.sort(([a], [b]) => compareKeys(a, b)) : entries
   }
 
-  /** The keys that it owns, in order, without those that the program may not read. */
+  /** The keys owned by `key`, in order, excluding those that the program may not read. */
   keysOwnedBy(key: string, at: number, page?: OwnedPage): readonly string[] {
     this.#entry(key, at)
     const guard = this.#guard
@@ -247,13 +251,13 @@ export class Frame implements CallContext {
     return this.#ownership
   }
 
-  /** Counts what it costs to look at a key that may be owned. */
+  /** Returns the current owner of a key and charges for the lookup. */
   readonly #ownerOf = (key: string): string | undefined => {
     this.#count(costs.entry + (this.#keys.has(key) ? 0 : costs.untouched))
     return (this.writes.get(key) ?? this.#known(key).before)?.owner
   }
 
-  /** Writes a value; null deletes the key, and with it those that it owns. */
+  /** Writes a value. Null deletes the key and all keys that it owns. */
   put(key: string, value: Value, at: number, lifetime: Lifetime = null): void {
     this.#at = at
     const guard = this.#guard
@@ -320,7 +324,7 @@ export class Frame implements CallContext {
     const isNew = latest === undefined || latest.value === null
     const created = isNew ? undefined : this.#createdOf(latest)
     const version = isNew ? 0 : latest.version + 1
-    // Most entries live for ever, so they have no property for it.
+    // Most entries never expire, so they omit the expiry property.
     const written = created === undefined ? { value, version } : { value, version, created }
     if (lifetime === null) return written
     if (typeof lifetime === 'number') return { ...written, expiresMs: Math.trunc(this.nowMs) + lifetime }
@@ -333,7 +337,7 @@ export class Frame implements CallContext {
     if (known !== undefined) return known
     const entry = this.#view.get(key)
     let before = entry === undefined || entry.value === null ? undefined : entry
-    // What a program costs must not reveal the size of a value that it may not read, but replaces.
+    // The cost must not reveal the size of a value that the program overwrites but may not read.
     if (before !== undefined && this.#guard?.mayRead(key) !== false) {
       const value = spendRead(before.value, this.spend)
       if (value !== before.value) before = { ...before, value }
@@ -343,19 +347,19 @@ export class Frame implements CallContext {
     return found
   }
 
-  /** Returns the first pairs of key and value in the range, up to `most`, as this transaction sees them. */
+  /** Returns up to `most` key-value pairs from the start of the range, as this transaction sees them. */
   scan(range: ScanRange, most: number, at: number): readonly Value[] {
     const found: Value[] = []
     this.#each(range, most, at, (key, value) => found.push([key, value]))
     return found
   }
 
-  /** Deletes the entries in the range, the first ones up to `most`; null: all. */
+  /** Deletes the first `most` entries in the range, or all of them if `most` is null. */
   deleteAll(range: ScanRange, most: number | null, at: number): void {
     const found: string[] = []
     this.#each(range, most ?? Number.POSITIVE_INFINITY, at, (key, _, before) => {
       found.push(key)
-      // So it need not be read again. An own write has looked the key up before.
+      // Cache the entry to avoid a second read. Keys written by this transaction are already cached.
       if (!this.#keys.has(key)) this.#keys.set(key, { before, isRead: false })
     })
     for (const key of found) {
@@ -364,7 +368,10 @@ export class Frame implements CallContext {
     }
   }
 
-  /** Finds the first entries in the range, up to `most`. `before`: the entry from before the transaction, if there is one. */
+  /**
+   * Calls `take` for the first `most` entries in the range. Its `before` argument is the entry from before the
+   * transaction, if any.
+   */
   #each(range: ScanRange, most: number, at: number, take: Take): void {
     const [prefix, from, to = '', isReverse = false] = range
     this.#at = at
@@ -397,8 +404,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Takes the current value of the key, if it has one, and returns whether it has. Keys that this transaction has deleted cost
-   * the same, because there may be many.
+   * Passes the key's current value to `take`, or returns false if there is none. Keys deleted by this transaction are
+   * charged like any other, because there may be many of them.
    */
   #show(key: string, entry: ViewEntry | undefined, take: Take, isOwn = true): boolean {
     this.#spendOnScan(costs.entry)
@@ -427,7 +434,7 @@ export class Frame implements CallContext {
   }
 }
 
-/** An execution that defers owners still deletes this many keys of each owner, and of all owners together. */
+/** An execution that defers owners still deletes up to this many keys per owner and in total, respectively. */
 const SMALL_OWNER_KEYS = 100
 const SMALL_OWNERS_KEYS = 1_000
 
@@ -458,5 +465,5 @@ const ENTRY_BYTES = 40
 const USUAL_WRITE_LIMIT = { keysMax: Number.POSITIVE_INFINITY, entryBytes: ENTRY_BYTES }
 
 const NONE: readonly string[] = []
-/** Nothing is added to it. */
+/** Always stays empty. */
 const NONE_OWNED: (Value | undefined)[] = []

@@ -18,7 +18,7 @@ export function checkScan(guard: Guard, prefix: string, at: number | undefined):
   throw new TokenError('not_allowed', `the access token may not read ${keys}${allowed}`, at)
 }
 
-/** A message has so many prefixes at most. */
+/** The maximum number of prefixes listed in an error message. */
 const PREFIXES_MAX = 20
 
 function prefixesText(prefixes: readonly string[]): string {
@@ -34,7 +34,7 @@ export function checkWrite(guard: Guard, key: string, at: number | undefined): v
 
 /**
  * Checks the keys that are known before the program runs, even those in branches that would not run: whether a program
- * is refused should not depend on the data. Throws a TokenError.
+ * is rejected should not depend on the data. Throws a TokenError.
  */
 export function checkKnownKeys(
   guard: Guard,
@@ -51,7 +51,7 @@ export function checkKnownKeys(
   }
 }
 
-/** The keys, without prefixes of scans, that are known before the program runs. */
+/** The keys that are known before the program runs, excluding scan prefixes. */
 export function fixedKeys(
   { keyUses }: Facts,
   literals: readonly Value[],

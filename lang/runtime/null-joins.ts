@@ -11,7 +11,7 @@ export class NullJoins {
   /** The slots of the variables that depend on one. */
   readonly #variables = new Set<number>()
 
-  /** Call it before an expression is evaluated. */
+  /** Must be called before an expression is evaluated. */
   begin(): this {
     this.isAffected = false
     return this

@@ -1,6 +1,6 @@
 import { compareKeys } from '../values.ts'
 
-/** A sorted list of keys. New keys are sorted in when the list is next read. */
+/** A sorted list of keys. New keys are merged in on the next read. */
 export class OwnKeys {
   #sorted: string[]
   #added: string[] = []
@@ -41,5 +41,5 @@ export function firstIndex(sorted: readonly string[], key: string): number {
   return low
 }
 
-/** More new keys than this are sorted and merged, because each single insertion moves all keys after it. */
+/** Above this many new keys, sort and merge in bulk, because each insertion shifts all later keys. */
 const INSERTED_MAX = 64

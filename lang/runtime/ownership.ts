@@ -4,20 +4,23 @@ import { endOfScan } from '../keys.ts'
 import { compareKeys } from '../values.ts'
 import type { ProgramView, Written } from './run.ts'
 
-/** Which keys own others, in one execution of a program. A key is deleted together with its owner. */
+/** Tracks key ownership during one execution of a program. A key is deleted together with its owner. */
 export class Ownership {
   readonly #view: ProgramView
   readonly #ownerOf: (key: string) => string | undefined
-  /** The keys that this execution has given to each owner. Some may have another one by now. */
+  /** The keys that this execution has attached to each owner. Some may have changed owner since. */
   readonly #given = new Map<string, Set<string>>()
 
-  /** `ownerOf`: the present owner of a key. */
+  /** `ownerOf` returns the current owner of a key. */
   constructor(view: ProgramView, ownerOf: (key: string) => string | undefined) {
     this.#view = view
     this.#ownerOf = ownerOf
   }
 
-  /** The key is about to be written with this owner, whose `entry` is given. Throws a TokenError if that cannot be. */
+  /**
+   * Records that `key` is about to be written with this owner. `entry` is the owner's entry. Throws a TokenError if the
+   * owner cannot own the key.
+   */
   add(owner: string, entry: Pick<Written, 'value' | 'owner'> | undefined, key: string, at: number): void {
     const [own, owned] = [JSON.stringify(owner), JSON.stringify(key)]
     if (entry === undefined || entry.value === null) {
@@ -36,7 +39,7 @@ export class Ownership {
     else given.add(key)
   }
 
-  /** The keys that it owns now, read lazily, because there may be very many. Some may come twice. */
+  /** Yields the owner's current keys lazily, because there may be very many. May yield duplicates. */
   *of(owner: string): Iterable<string> {
     for (const keys of [this.#view.owned?.(owner) ?? [], this.#given.get(owner) ?? []]) {
       for (const key of keys) if (this.#ownerOf(key) === owner) yield key

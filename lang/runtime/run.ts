@@ -9,17 +9,20 @@ export interface ViewEntry {
   readonly version: number
   /** The revision of the transaction that wrote the entry. */
   readonly revision: number
-  /** When the key expires, in ms since 1970. Absent: never. */
+  /** When the key expires, in ms since 1970. Absent if it never expires. */
   readonly expiresMs?: number
-  /** The key that owns this one: both are deleted together. Absent: none. */
+  /** The key that owns this one, if any. Deleting the owner also deletes this key. */
   readonly owner?: string
-  /** The revision of the transaction that created the key. Absent: `revision` if the version is 0; otherwise not known. */
+  /**
+   * The revision of the transaction that created the key. If absent, it equals `revision` for version 0 and is unknown
+   * otherwise.
+   */
   readonly created?: number
 }
 
 /**
- * The keys that start with `prefix`, from `from` on (empty: all) up to before `to` (absent or empty: all), in key order (by
- * code point) or in reverse. `from` and `to` are whole keys.
+ * The keys that start with `prefix` and lie between `from` (inclusive) and `to` (exclusive), in key order (by code
+ * point) or in reverse. `from` and `to` are whole keys. An empty or absent bound leaves that end of the range open.
  */
 export type ScanRange = readonly [prefix: string, from: string, to?: string, isReverse?: boolean]
 
@@ -35,27 +38,27 @@ export interface ProgramView {
    */
   scan(...range: ScanRange): Iterable<readonly [key: string, entry: ViewEntry]>
   /**
-   * The keys that `owner` owns, read on demand. There may be others among them, and some may come twice. With `from`, they
-   * are in key order and start there. Absent: no key has an owner.
+   * Lazily yields the keys that `owner` owns. The result may include unrelated keys and duplicates. If `from` is given,
+   * iteration starts there and is in key order. Absent if no key has an owner.
    */
   readonly owned?: ((owner: string, from?: string) => Iterable<string>) | undefined
 }
 
 /**
- * The state of a key after the transaction; with the value null and the version 0 if it is deleted. A key that this
- * transaction has created has no `created`, unless it was put twice.
+ * The state of a key after the transaction. A deleted key has value null and version 0. A key created by this
+ * transaction has no `created`, unless it was put twice.
  */
 export type Written = Omit<ViewEntry, 'revision'>
 
 /** The result of a program. Nothing is applied yet: the caller must apply all writes or none. */
 export interface RunResult {
-  /** `aborted`: the program ended by `abort`, and `writes` is empty. */
+  /** `aborted` means that the program ran `abort`, so `writes` is empty. */
   readonly status: 'committed' | 'aborted'
   /** The value of `return` or `abort`; null without one. */
   readonly value: Value
   /**
-   * The values from before the transaction, in key order (by code point): of every key that is a literal or parameter
-   * of a `get` in the text, and of every other `get` that ran. Keys without a value are left out.
+   * The values from before the transaction, in key order (by code point). Covers every `get` in the text whose key is a
+   * literal or parameter, and every other `get` that ran. Keys without a value are omitted.
    */
   readonly reads: ReadonlyMap<string, Value>
   /** Leaves out keys that existed neither before nor after the transaction. */
@@ -66,7 +69,7 @@ export interface RunResult {
   readonly notes?: readonly Note[]
 }
 
-/** What a program may do. A key is checked before it is looked up, so an error tells nothing about the data. */
+/** Access control for a program. Keys are checked before lookup, so an error reveals nothing about the data. */
 export interface Guard {
   /** Whether the program may learn the state of this key. */
   mayRead(key: string): boolean
@@ -75,12 +78,13 @@ export interface Guard {
   /** Whether it may put and delete this key. */
   mayWrite(key: string): boolean
   /**
-   * Whether the rights to the keys that this key owns decide how it may be used as an owner. Giving it another key needs the
-   * right to write all of its keys instead of the right to write the owner. Writing or deleting it needs both, and listing its keys needs the
-   * right to read all of them. Default: false.
+   * Whether access to this owner is governed by the rights to the keys it owns. Default: false. For a shared owner:
+   * - Attaching a key requires write access to all owned keys, rather than to the owner.
+   * - Writing or deleting the owner requires write access to both.
+   * - Listing the owned keys requires read access to all of them.
    */
   isSharedOwner?(key: string): boolean
-  /** Prefixes of the keys that it may learn the state of, for the message when it scans others. */
+  /** The key prefixes that the program may read. They are listed in the error for a rejected scan. */
   readonly readable?: readonly string[]
   /** Prefixes of keys that it may write. The keys of a shared owner are checked against this list and `readable`. */
   readonly writable?: readonly string[]
@@ -99,9 +103,9 @@ export interface RunOptions {
    */
   readonly writeLimit?: { readonly keysMax: number; readonly entryBytes: number }
   /**
-   * The number of owned keys that the program may delete with their owners; it can be Infinity. If the program exceeds this or
-   * another limit after deleting owned keys, it runs again and leaves the keys of large owners to the caller
-   * (`RunResult.deferred`). Absent: the program fails instead.
+   * The number of owned keys that the program may delete with their owners; can be Infinity. If the program exceeds
+   * this or another limit after deleting owned keys, it runs again and leaves the keys of large owners to the caller
+   * (`RunResult.deferred`). If this option is absent, the program fails instead.
    */
   readonly ownedMax?: number
   /** The result of `now()`, in milliseconds since 1970. Default: 0. */

@@ -5,20 +5,20 @@ import type { Value } from '../value.ts'
 import { typeName } from '../values.ts'
 
 /**
- * Until when a key lives: for a time in ms, as long as its owner, as it did before (`keep`), or for ever (null). `at`: of
- * the owner in the text.
+ * A key's lifetime: a duration in ms, the lifetime of its owner, unchanged (`keep`), or unlimited (null). `at` is the
+ * position of the owner in the text.
  */
 export type Lifetime = number | { readonly owner: string; readonly at: number } | 'keep' | null
 
 /**
- * Whether a time to live is `keep`: the expiry that the key has. In a program that assigns a variable of this name, it is
- * that variable, as in programs that are older than the word.
+ * Whether a TTL expression is `keep`, which preserves the key's current expiry. If the program assigns a variable named
+ * `keep`, the name refers to that variable, as in programs that predate the keyword.
  */
 export function isKeep(ttl: Expression): boolean {
   return ttl.type === 'variable' && ttl.name === 'keep'
 }
 
-/** What follows `ttl`: a time in ms, or the key that owns this one. Throws a TokenError if it is not valid. */
+/** Interprets the operand of `ttl`: a duration in ms or an owner key. Throws a TokenError if it is invalid. */
 export function ttlOf(value: Value, at: number): Exclude<Lifetime, 'keep'> {
   if (value === null) return null
   if (typeof value === 'string') return { owner: checkedKey(value, keyProblem, 'the key behind ttl', at), at }
@@ -38,5 +38,5 @@ export function ttlOf(value: Value, at: number): Exclude<Lifetime, 'keep'> {
   return Number(value)
 }
 
-/** 10 years. A larger number is most likely a point in time, or a time in another unit. */
+/** 10 years. A larger number is most likely a timestamp, or a duration in another unit. */
 export const TTL_MS_MAX = 315_576_000_000n

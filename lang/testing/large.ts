@@ -1,4 +1,4 @@
-/** So many statements, up to 100, of different structure: the same ones would be parsed once. */
+/** Generates up to 100 structurally distinct statements. Identical structures would be parsed only once. */
 export function differentStatements(count: number): string {
   const signs = ['+', '-', '*', '/', '%']
   const sign = (number: number) => signs[number % signs.length]

@@ -1,6 +1,6 @@
 import { compareKeys, type ScanRange } from '../index.ts'
 
-/** The entries in the range, deliberately simple. */
+/** Returns the entries in the range. The implementation is deliberately naive. */
 export function scanned<T>(
   entries: Iterable<readonly [key: string, entry: T]>,
   ...[prefix, from, to = '', isReverse = false]: ScanRange
@@ -11,7 +11,7 @@ export function scanned<T>(
   return isReverse ? found.reverse() : found
 }
 
-/** The keys that `owner` owns, deliberately simple. */
+/** Returns the keys that `owner` owns. The implementation is deliberately naive. */
 export function ownedBy(
   entries: Iterable<readonly [key: string, entry: { readonly owner?: string }]>,
   owner: string,

@@ -6,9 +6,9 @@ import { depthChange, highlight, KEY_WORDS, outlineOf, type Span } from './highl
 import { typeWords } from './outline.ts'
 import { quoted } from './visible.ts'
 
-/** Something that can stand at the end of a text. */
+/** A possible completion at the end of a text. */
 export interface Candidate {
-  /** What is written, such as `len(` or `"user/1"`. */
+  /** The text to insert, such as `len(` or `"user/1"`. */
   readonly text: string
   readonly kind: 'word' | 'function' | 'program' | 'variable' | 'parameter' | 'key'
 }
@@ -19,7 +19,7 @@ export interface Completion {
   readonly candidates: readonly Candidate[]
 }
 
-/** What stands at the end of a text that may still be being typed. */
+/** The context at the end of a possibly incomplete text. */
 interface End {
   readonly from: number
   /** The tokens before `from`, without comments. */
@@ -29,8 +29,8 @@ interface End {
 }
 
 /**
- * Completes a text at its end: `keys` where a key can stand, elsewhere words, functions and names. `following` is the
- * text after the cursor, which can declare more programs of a module.
+ * Returns completions for the end of a text: `keys` where a key is allowed, otherwise keywords, functions and names.
+ * `following` is the text after the cursor, which can declare more programs of a module.
  */
 export function completionOf(text: string, keys: readonly string[], following = ''): Completion {
   const { from, spans, isKey, isText } = endOf(text)
@@ -42,7 +42,7 @@ export function completionOf(text: string, keys: readonly string[], following = 
   return { from, candidates: [...found.values()].filter((candidate) => candidate.text.startsWith(begun)) }
 }
 
-/** The beginning of the literal key that the text ends in; undefined if it ends in none. */
+/** Returns the unfinished key literal at the end of the text, if any. */
 export function keyBegunIn(text: string): string | undefined {
   const { from, isKey, isText } = endOf(text)
   return isKey && isText ? literalText(text.slice(from) + text.charAt(from)) : undefined
@@ -90,7 +90,7 @@ function singleQuoted(key: string): string {
   return `'${quoted(key).slice(1, -1).replaceAll('\\"', '"').replaceAll("'", "\\'")}'`
 }
 
-/** The candidates after `spans`. `isBegun`: the first characters of a word have been typed. */
+/** The candidates after `spans`. `isBegun` is true if part of a word has been typed. */
 function candidates(text: string, spans: readonly Span[], isBegun: boolean): readonly Candidate[] {
   const last = spans.at(-1)
   if (last === undefined) return [...STATEMENTS, ...words('module', 'call')]
@@ -104,7 +104,7 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   const scope = spans.filter(({ start }) => start >= (current?.start ?? 0))
   const names = namesOf(text, scope, current?.parameters)
   const programs = current === undefined ? [] : programsExcept(current.name, text)
-  // Until a word is begun, the stored keys are more useful than functions.
+  // Until the user starts typing a word, stored keys are more useful than functions.
   if (isKeyPlace(text, spans)) return isBegun ? [...KEY_FUNCTIONS, ...programs, ...names] : names
   if (before === ';' || before === '{' || (before === '}' && last.look === 'sign' && !isInList(text, spans))) {
     return [...STATEMENTS, ...programs, ...names.filter(({ kind }) => kind === 'variable')]
@@ -176,5 +176,5 @@ const EXPRESSIONS = words('get', 'exists', 'version', 'revision', 'expires', 'sc
 const AFTER_OPERANDS = words('in', ...scanWords, 'ttl')
 const FUNCTIONS = [...builtins.keys()].map((name): Candidate => ({ text: `${name}(`, kind: 'function' }))
 const KEY_FUNCTIONS = FUNCTIONS.filter(({ text }) => text === 'key(' || text === 'keyPrefix(')
-/** The number of tokens before a string that are searched for its keyword; there may be parentheses between them. */
+/** How many tokens to look back from a string for its keyword, since parentheses may come in between. */
 const KEY_WAY = 4

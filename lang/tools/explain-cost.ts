@@ -7,8 +7,8 @@ import type { Value } from '../value.ts'
 /**
  * What the cost of a program depends on, apart from its text.
  * - `values`: reading, writing, building and comparing values costs more the larger they are.
- * - `loop`: a `for` or a list comprehension costs its body for each element.
- * - `scan`: each entry costs.
+ * - `loop`: the body of a `for` or a list comprehension is charged once per element.
+ * - `scan`: each scanned entry is charged.
  */
 export type CostReason = 'values' | 'loop' | 'scan'
 
@@ -84,7 +84,9 @@ class Estimator {
   readonly #isPlain: boolean
   readonly #module: ModuleCosts | undefined
   readonly #reasons = new Set<CostReason>()
-  /** The literal keys and parameters of all `get`s in the text. The result has them even if the `get` does not run. */
+  /**
+   * The literal and parameter keys of all `get`s in the text. The result includes them even if the `get` does not run.
+   */
   readonly #shown = new Set<string>()
   /** What has certainly happened at this point: `get KEY`, and `touch KEY`, which is any use of the key's entry. */
   #certain = new Set<string>()
@@ -99,8 +101,8 @@ class Estimator {
   hasOtherGets = false
 
   /**
-   * Each key of a `get` in the text costs once, at its first `get` or at the end of the program, so it is counted apart
-   * from the path through the program. `isPlain` turns that off, for programs where a `get` of a parameter or a
+   * Each `get` key in the text is charged once, at its first `get` or at the end of the program, so it is counted
+   * independently of the execution path. `isPlain` disables this, for programs where a `get` of a parameter or a
    * computed key may read the same key.
    */
   constructor(literals: readonly Value[], isPlain: boolean, module?: ModuleCosts) {
@@ -158,7 +160,7 @@ class Estimator {
       }
       case 'delete': {
         const key = this.#expression(statement.key)
-        // A scan has a step of its own, and has read what is deleted.
+        // A scan counts its own step and has already read the entries to delete.
         return statement.key.type === 'scan' ? key : added(costs.step, key, this.#write(statement.key))
       }
       case 'assignment': {
@@ -329,7 +331,7 @@ class Estimator {
     return { least, most: most + others.most }
   }
 
-  /** Looks at what may not run, so that nothing of it is certain afterwards. */
+  /** Analyzes code that may not run, so none of its effects count as certain afterwards. */
   #perhaps<T>(look: () => T): T {
     const before = new Set(this.#certain)
     const found = look()
@@ -343,7 +345,7 @@ class Estimator {
     if (name === null || key.type === 'parameter') this.hasOtherGets = true
     const inner = this.#expression(key)
     this.#touch(name)
-    // A module does not return `reads`, so a `get` costs only if it runs.
+    // A module does not return `reads`, so a `get` is charged only if it runs.
     if (name === null || this.#module !== undefined) return added(costs.get, inner)
     const isPlain = this.#isPlain || key.type === 'parameter'
     const least = isPlain || this.#certain.has(`get ${name}`) ? costs.get : 0
@@ -362,7 +364,7 @@ class Estimator {
     return cost
   }
 
-  /** The cost of a write without its step: the old entry must be read unless that has happened. */
+  /** The cost of a write, excluding its step: reading the old entry, unless it has already been read. */
   #write(key: Expression): Cost {
     this.#reasons.add('values')
     const name = this.#nameOf(key)

@@ -18,11 +18,11 @@ export interface KeySets {
   readonly reads: KeySet
   /** Prefixes of `scan`. */
   readonly scans: KeySet
-  /** Keys of `put` and `delete`, without those that a deleted key owns. */
+  /** Keys of `put` and `delete`, excluding keys that are deleted with their owner. */
   readonly writes: KeySet
 }
 
-/** The keys of all these programs together. `literals` are those of their text. */
+/** Returns the combined key sets of the programs. `literals` are the literals of their source text. */
 export function keySets(programs: readonly Facts[], literals: readonly Value[]): KeySets {
   const keyUses = programs.flatMap((facts) => facts.keyUses)
   const setOf = (wanted: KeyUse['right']): KeySet => {

@@ -24,7 +24,7 @@ export interface Measure {
 export interface Behaviour extends KeySets {
   /** False if the program never writes, whatever the state. */
   readonly canWrite: boolean
-  /** The parameters in the order of the text, without `$`. `isKey`: the value is checked to be a key before the run. */
+  /** The parameters in source order, without `$`. If `isKey` is set, the value is validated as a key before the run. */
   readonly parameters: readonly { readonly name: string; readonly isKey: boolean }[]
   /** The variables in the order of their first use. */
   readonly variables: readonly string[]
@@ -39,7 +39,7 @@ export interface Explanation extends Behaviour {
    * differ only in literals, comments and spacing have the same shape, which servers parse once.
    */
   readonly shape: string
-  /** What the program probably does not mean, in the order of the text. */
+  /** Warnings about probable mistakes, in source order. */
   readonly notes: readonly Note[]
   /** The size of the text in UTF-8. */
   readonly bytes: Measure
@@ -122,7 +122,7 @@ function measure(text: string, { tokens, nesting }: Scanned, kind: 'program' | '
 
 const ANY_KEYS = { keys: [], parameters: [], computed: true }
 
-/** What must be assumed about a program that only the cluster knows. */
+/** Worst-case assumptions for a stored program, whose source only the cluster has. */
 const UNKNOWN: Behaviour = {
   canWrite: true,
   reads: ANY_KEYS,

@@ -125,7 +125,7 @@ export class ExpressionLayouts {
     }
   }
 
-  /** Before these names, `expires` is a variable. */
+  /** Parenthesizes a variable named like a clause word, which would otherwise make `expires` parse as a variable. */
   #keyOfExpires(key: Expression): Layout {
     const layout = this.key(key)
     return key.type === 'variable' && clauseWords.has(key.name) ? ['(', layout, ')'] : layout
@@ -235,7 +235,7 @@ function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (reado
   return clauses.filter(([word, operand]) => (word === 'reverse' ? isReverse : operand !== null))
 }
 
-/** Whether an operand without parentheses would take the next clause of a scan, which begins with the word `next`. */
+/** Whether an unparenthesized operand would swallow the scan's next clause, which begins with the word `next`. */
 function takesClause(operand: Expression, next: string): boolean {
   // Before other words, `expires` reads a key.
   if (operand.type === 'variable') return operand.name === 'expires' && !clauseWords.has(next)

@@ -78,7 +78,7 @@ interface Item {
   readonly isAfterEmptyLine: boolean
 }
 
-/** A statement as it is written, the number of its last token, and the comments within it, which move before it. */
+/** A formatted statement, the number of its last token, and its inner comments, which are moved above it. */
 interface SetStatement {
   readonly text: string
   readonly end: number

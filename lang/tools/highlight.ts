@@ -70,7 +70,7 @@ class Spans implements ScanListener {
   #isAfterOperand = false
   /** The words that can begin a part of the statement here. */
   readonly #clauses = new Set<string>()
-  /** The open brackets of the key of a `put`; null outside of it. */
+  /** The bracket depth within the key of a `put`; null outside the key. */
   #keyDepth: number | null = null
 
   constructor(text: string) {
@@ -102,7 +102,7 @@ class Spans implements ScanListener {
     if (written === 'put') this.#clauses.add('ttl')
     // After an operand, a `{` begins a block and not a map.
     if (written === ';' || (written === '{' && this.#isAfterOperand)) this.#clauses.clear()
-    // After the key of a `put` comes its value, and not yet `ttl`.
+    // The key of a `put` is followed by its value, so `ttl` cannot come next.
     const isEndOfKey = look !== 'function' && this.#isEndOfKey(written)
     const isOperator = kind === 'sign' ? !')]}'.includes(written) : look === 'keyword' && written !== 'reverse'
     this.#isAfterOperand = !isEndOfKey && !isOperator && !written.endsWith('{')
@@ -173,7 +173,7 @@ class Spans implements ScanListener {
   }
 }
 
-/** The look of a word in a module, outside of the bodies of its programs. */
+/** Classifies a word in a module, outside program bodies. */
 function lookInDeclaration(word: string, next: string, { place, expectsType }: Outline): Look {
   if (place === 'name') return 'function'
   if (place === 'header') return word === 'module' && next !== ';' ? 'keyword' : 'name'
@@ -181,7 +181,7 @@ function lookInDeclaration(word: string, next: string, { place, expectsType }: O
   return expectsType && typeWords.has(word) ? 'keyword' : 'name'
 }
 
-/** Highlighting stops after this many errors, which no typed program has. */
+/** Highlighting stops after this many errors, more than any hand-typed program contains. */
 const FAULTS_MAX = 50
 
 const AHEAD_UNITS = 20
@@ -190,9 +190,9 @@ const AHEAD_UNITS = 20
 const STRING = /^\$?(["'])(?:(?!\1)[^\\]|\\[\s\S]?)*(\1?)/
 const COMMENT = /^\/(?:\/.*|\*[\s\S]*?(?:\*\/|$))/
 
-/** After these words comes a key. */
+/** The words that are followed by a key. */
 export const KEY_WORDS: ReadonlySet<string> = new Set([...keyWords, 'expires'])
-/** The signs that a key can begin with. */
+/** The punctuation that a key can begin with. */
 const KEY_SIGNS: ReadonlySet<string> = new Set(['"', "'", '$', '('])
 /** The tokens before a statement; empty at the beginning of the text. */
 const BEGINNING: ReadonlySet<string> = new Set(['', ';', '{', '}'])

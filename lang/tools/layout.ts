@@ -87,7 +87,7 @@ export function set(layout: Layout, level: number, columnsMax: number): string {
   return parts.join('')
 }
 
-/** Whether the task and everything up to the next line break fit into so many columns. */
+/** Whether the task and everything up to the next line break fit within `columns`. */
 function fits(first: Task, rest: readonly Task[], columns: number): boolean {
   let left = columns
   let next = rest.length

@@ -20,9 +20,11 @@ export interface WrittenLiteral {
 export class Pieces implements ScanListener {
   readonly text: string
   readonly has: 'all' | 'tokens'
-  /** By number. */
+  /** Indexed by token number. */
   readonly tokens: TokenPiece[] = []
-  /** The comments before each token, by the token's number. Comments at the end have the number of tokens as key. */
+  /**
+   * The comments before each token, keyed by token number. Comments after the last token are keyed by the token count.
+   */
   readonly #comments = new Map<number, Piece[]>()
 
   /** `has: 'tokens'` ignores comments. Throws a TextFault. */

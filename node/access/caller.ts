@@ -1,11 +1,11 @@
 import { hashOfSecret } from '../../proto/util/secret.ts'
 import type { TokenGuard } from './token.ts'
 
-/** Who sent a request over the network, by the access token that came with it. */
+/** The sender of a network request, identified by its access token. */
 export interface Caller {
-  /** Empty: there was no token. */
+  /** Empty if the request had no token. */
   readonly secret: string
-  /** See `hashOfSecret`; in base64url. Empty: there was no token. */
+  /** The result of `hashOfSecret` in base64url; empty if the request had no token. */
   readonly hash: string
   /** Set if the request comes from the etcd port of a node. See `etcd-guard.ts`. */
   readonly isEtcd?: true
@@ -17,7 +17,7 @@ export const ANONYMOUS: Caller = { secret: '', hash: '' }
 /** Enough for the clients of one node. */
 const KNOWN_MAX = 1_000
 
-/** By their secrets, so that not every request needs to have its token hashed. */
+/** Callers cached by secret, to avoid hashing the token on every request. */
 const KNOWN = new Map<string, Caller>()
 
 export function callerWith(secret: string, isEtcd = false): Caller {
@@ -40,28 +40,28 @@ interface CallMetadata {
   readonly isEtcd?: boolean
 }
 
-/** The caller of a gRPC call, by its header `authorization: Bearer SECRET`. */
+/** Identifies the caller of a gRPC call from its `authorization: Bearer SECRET` header. */
 export function callerOf(metadata: CallMetadata): Caller {
   const [header = ''] = metadata.get('authorization')
   return callerWith(BEARER.exec(String(header))?.[1] ?? '', metadata.isEtcd)
 }
 
-/** What the node knows of the sender of a valid token. */
+/** The identity and rights of a caller with a valid token. */
 export interface Holder {
-  /** The name of the token. Empty: the cluster has no tokens. */
+  /** The name of the token; empty if the cluster has no tokens. */
   readonly name: string
   readonly isAdmin: boolean
-  /** What limits access to data; undefined: nothing does. */
+  /** Restricts access to data; undefined if access is unrestricted. */
   readonly guard: TokenGuard | undefined
 }
 
-/** Anybody, in a cluster without tokens. */
+/** The holder for every caller in a cluster without tokens. */
 export const ANYBODY: Holder = { name: '', isAdmin: true, guard: undefined }
 
-/** Knows the valid tokens. */
+/** Validates access tokens. */
 export interface Gatekeeper {
-  /** Null: the caller's token is not valid, or this node has not learned of it yet. */
+  /** Returns null if the caller's token is invalid or has not reached this node yet. */
   holderOf(caller: Caller): Holder | null
-  /** Null: this node hears no leader, so it may lack the latest tokens. */
+  /** Null if this node is not in contact with a leader, so its tokens may be out of date. */
   readonly leader: object | null
 }

@@ -2,11 +2,12 @@ import { isLease, LEASES } from '../../proto/wire/etcd-leases.ts'
 import type { TokenGuard } from './token.ts'
 
 /**
- * Returns the guard of a token for calls from the etcd port. As in etcd, a lease belongs to no token: every token may look at
- * it, and the rights to its keys decide who may attach another key, list the keys, renew the lease or revoke it.
+ * Returns the guard of a token for calls from the etcd port. As in etcd, a lease belongs to no token: every token may
+ * read it, and the rights to its keys decide who may attach another key, list the keys, renew the lease or revoke it.
  *
- * Only the programs of the Lease service may write a lease (`forLeases`). Otherwise a client could replace a lease by putting its key.
- * A token without any right to write cannot write leases either, because such a token must not be able to fill the disks.
+ * Only the programs of the Lease service may write a lease (`forLeases`). Otherwise a client could replace a lease by
+ * putting its key. A token without write rights cannot write leases either, because it must not be able to fill the
+ * disks.
  */
 export function etcdGuardOf(guard: TokenGuard): TokenGuard {
   const forKeys: TokenGuard = { ...guard, mayRead: (key) => guard.mayRead(key) || isLease(key), isSharedOwner: isLease }

@@ -3,13 +3,13 @@ import { matcherOfGrants } from './grants.ts'
 
 /** What an access token allows. */
 export interface Rights {
-  /** Prefixes of the keys that its holder may read; an empty one: all keys. */
+  /** The key prefixes that the holder may read. An empty prefix matches all keys. */
   readonly read: readonly string[]
-  /** Likewise, of the keys that its holder may write. */
+  /** The key prefixes that the holder may write. An empty prefix matches all keys. */
   readonly write: readonly string[]
   /** The stored programs that its holder may call: `bank.transfer`, or `bank.*`. Default: none. */
   readonly call?: readonly string[]
-  /** Whether its holder may do everything, including the work of operators. */
+  /** Whether the holder has full access, including administration. */
   readonly isAdmin: boolean
 }
 
@@ -18,35 +18,38 @@ export interface Token extends Rights {
   readonly name: string
   /** See `hashOfSecret`; in base64url. */
   readonly hash: string
-  /** When it ceases to be valid, ms since 1970; null: never. */
+  /** Expiry time in ms since 1970; null if the token never expires. */
   readonly expiresMs: number | null
   /** ms since 1970 */
   readonly createdMs: number
 }
 
 /**
- * Whether the token has not expired. `nowMs` returns the present time, ms since 1970; it is called only if the token can
- * expire.
+ * Whether the token has not expired. `nowMs` returns the current time in ms since 1970, and is called only if the token
+ * can expire.
  */
 export function isValid({ expiresMs }: Pick<Token, 'expiresMs'>, nowMs: () => number): boolean {
   return expiresMs === null || nowMs() < expiresMs
 }
 
-/** What limits the programs of a token's holder. */
+/** Restricts the programs that a token's holder runs. */
 export interface TokenGuard extends Guard {
-  /** Whether there are keys that it may write. */
+  /** Whether the token has write access to at least one key. */
   readonly canWrite: boolean
-  /** Whether its requests may leave records. Any call grant counts, because a deployment can make the program write. */
+  /**
+   * Whether the token's requests may create records. Any call grant counts, because a later deployment can make the
+   * program write.
+   */
   readonly mayRecord: boolean
   /** Whether it may call a stored program such as `bank.transfer`. */
   mayCall(name: string): boolean
-  /** Equal for equal rights. */
+  /** The serialized rights, for equality comparison. */
   readonly rights: string
   /** Replaces this guard for programs that manage leases. Only callers from the etcd port have it. */
   readonly forLeases?: Guard
 }
 
-/** What limits a program that runs for the holder; undefined: nothing does. */
+/** Returns the guard for the holder's programs, or undefined if they are unrestricted. */
 export function guardOf({ read, write, call = [], isAdmin }: Rights): TokenGuard | undefined {
   if (isAdmin) return undefined
   const mayRead = (key: string): boolean => read.some((prefix) => key.startsWith(prefix))

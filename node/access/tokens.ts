@@ -6,12 +6,12 @@ import { guardOf, type Token, type TokenGuard } from './token.ts'
 /** The key of the entry with all access tokens. Programs cannot name it, because it begins with U+0000. */
 export const ACCESS_KEY = '\0access'
 
-/** A token, and what limits the programs that run for its holder. */
+/** A token and the guard for its holder's programs. */
 export interface KnownToken extends Token {
   readonly guard: TokenGuard | undefined
 }
 
-/** The access tokens of a cluster. There is at least one, which allows administration. */
+/** The access tokens of a cluster. They include at least one admin token. */
 export class Tokens {
   readonly all: readonly KnownToken[]
   readonly #byHash: ReadonlyMap<string, KnownToken>
@@ -42,7 +42,7 @@ export class Tokens {
   encode(): Value {
     return this.all.map(
       ({ name, hash, read, write, call = [], isAdmin, expiresMs, createdMs }) =>
-        // In the order of the names, as maps are stored.
+        // Fields are in name order, because maps are stored sorted.
         new Map<string, Value>([
           ['admin', isAdmin],
           ...(call.length > 0 ? [['call', call] as const] : []),

@@ -29,15 +29,15 @@ const HASH_BYTES = 32
 const PREFIXES_MAX = 100
 const GRANTS_MAX = 100
 
-/** The commands of operators. */
+/** Handles operator commands. */
 export interface AdminHandler extends BackupHandler {
-  /** Transfers the leadership to a member; `to` empty: to any. */
+  /** Transfers leadership to the member `to`, or to any member if `to` is empty. */
   transfer(to: string): Promise<HandOffResponse>
   changeMembers(request: MemberRequest): ChangeMembersResponse
   restore(request: RestoreRequest): Promise<RestoreResponse>
   /** Rejects with `NotAllowed` if the caller may not do this. */
   changeTokens(request: TokenRequest, caller: Caller): Promise<TokensResponse>
-  /** Likewise. Without a caller, the request comes from the node's own process. */
+  /** Rejects with `NotAllowed` if the caller may not do this. `caller` is absent for in-process requests. */
   manageModules(request: ModuleRequest, caller?: Caller): Promise<ModulesResponse>
 }
 
@@ -71,7 +71,7 @@ export function serveAdmin(server: Server, handler: AdminHandler): void {
   server.addService(definition, { ...commands, addTokenWithGrants: commands.addToken, backup: sendBackup(handler) })
 }
 
-/** Refuses the request and returns null if it makes no sense. */
+/** Decodes a request. If it is invalid, rejects the call and returns null. */
 function decoded<T>(decode: () => T, send: sendUnaryData<never>): T | null {
   try {
     return decode()
@@ -99,7 +99,7 @@ function decodeRequest({ add, replaces, remove }: ChangeMembersRequest): MemberR
   return { type: 'add', member, replaces: replaces === '' ? null : replaces }
 }
 
-/** Throws an Error with one sentence if the token cannot exist. */
+/** Throws an Error with a one-sentence message if the token is invalid. */
 function decodeTokenRequest({ token, hash }: AddTokenRequest): TokenRequest {
   if (token === undefined || hash.length !== HASH_BYTES) throw new Error('The request has no token, or no hash of it.')
   const { name, read, write, call, admin, expiresMs } = token
@@ -134,7 +134,7 @@ function checkPrefix(prefix: string): void {
   }
 }
 
-/** `response`: that of `restorePiece` of the executor. */
+/** Converts the response of the executor's `restorePiece`. */
 export function restoreResponse(response: Response): Omit<RestoreResponse, 'leader'> {
   const restored = response.type === 'committed' ? Number(response.value) : 0
   return { ...refusalIn(response), restored }
@@ -143,7 +143,7 @@ export function restoreResponse(response: Response): Omit<RestoreResponse, 'lead
 /** The rights of the caller may have changed since the call was admitted. */
 export class NotAllowed extends Error {}
 
-/** `response`: that of `changeTokens` of the executor. Rejects with `NotAllowed`. */
+/** Converts the response of the executor's `changeTokens`. May reject with `NotAllowed`. */
 export async function tokensResponse(leader: string, response: Response): Promise<TokensResponse> {
   if (response.type === 'failed' && response.code === 'not_allowed') throw new NotAllowed(response.message)
   const all = response.type === 'committed' ? Tokens.decode(response.value).all : []
@@ -159,7 +159,7 @@ export async function tokensResponse(leader: string, response: Response): Promis
   return { leader, ...refusalIn(response), tokens }
 }
 
-/** `response`: that of `manageModules` of the executor. Rejects with `NotAllowed`. */
+/** Converts the response of the executor's `manageModules`. May reject with `NotAllowed`. */
 export async function modulesResponse(leader: string, response: Response): Promise<ModulesResponse> {
   if (response.type === 'failed' && response.code === 'not_allowed') throw new NotAllowed(response.message)
   const encoded = response.type === 'committed' && Array.isArray(response.value) ? response.value : []

@@ -11,8 +11,8 @@ export interface Refusal {
 }
 
 /**
- * The server's end of a call with encoded frames in both directions. It is the part of gRPC's call that is used here, so
- * that a call within the process can replace it.
+ * The server side of a bidirectional stream of encoded frames. This is the subset of a gRPC call that is used here, so
+ * that an in-process call can stand in for it.
  */
 export interface StreamCall {
   /** The headers of the request. A call within the process has none. */
@@ -39,12 +39,12 @@ export interface AnswerStreamOwner {
   drained(): void
   /** Whether it holds requests that are not yet read. */
   hasUnread(): boolean
-  /** The stream has ended: there is nothing more to read or to answer. Called once. */
+  /** Called once, when the stream has closed and there is nothing more to read or answer. */
   ended(): void
 }
 
 /**
- * The sending half of a stream of requests and responses. Responses are sent as they arrive; those of the same moment
+ * The sending half of a stream of requests and responses. Responses are sent as they arrive; those from the same tick
  * share a frame.
  */
 export class AnswerStream {
@@ -82,7 +82,7 @@ export class AnswerStream {
     return this.#underWay
   }
 
-  /** Whether new requests are refused while pending ones are still answered. */
+  /** Whether the stream is draining: new requests are rejected, but pending ones are still answered. */
   get isClosing(): boolean {
     return this.#isClosing
   }
@@ -107,11 +107,11 @@ export class AnswerStream {
     if (this.#isOver) return
     const part = this.#owner.encode(number, response, result)
     const hasRoom = this.#queue.bytes + part.length <= LIMITS.clientBacklogBytesMax
-    // If the backlog is full, the client is told to repeat the request. If its result was recorded, the record answers
-    // the repetition.
+    // If the backlog is full, ask the client to retry. If the result was recorded, the retry is answered from the
+    // record.
     this.#queue.add(hasRoom ? part : this.#owner.encode(number, ASK_AGAIN))
     if (this.#isFlushDue) return
-    // Wait until the end of this tick, so that responses of the same moment share a frame.
+    // Wait until the end of this tick, so that its responses share a frame.
     this.#isFlushDue = true
     nextTick(() => {
       this.#isFlushDue = false
@@ -121,7 +121,7 @@ export class AnswerStream {
     })
   }
 
-  /** Refuses new requests, and ends the call when all pending ones are answered. Idempotent. */
+  /** Rejects new requests, and closes the call once all pending ones are answered. Idempotent. */
   close(): void {
     this.#isClosing = true
     this.endIfDone()
@@ -137,7 +137,7 @@ export class AnswerStream {
     this.#call.end()
   }
 
-  /** Ends the call at once with a status. Responses to pending requests are dropped. */
+  /** Closes the call immediately with a status. Responses to pending requests are dropped. */
   refuse(code: status, details: string): void {
     this.#end()
     // In grpc-js, emitting `error` ends a server's stream with a status.

@@ -9,18 +9,18 @@ import { short } from './unary.ts'
 
 export interface BackupHandler {
   /**
-   * The encoded pieces of a backup. The consumer must end the iteration, because the disk cannot reuse any space until
-   * then.
+   * Yields the encoded chunks of a backup. The consumer must finish or close the iterator, because no disk space can be
+   * reused until then.
    */
   backup(revision?: number): AsyncIterable<Uint8Array>
 }
 
-/** A client that takes nothing for this time is gone or stopped, and gets no more. */
+/** A client that reads nothing for this long is considered dead or suspended, and its backup is aborted. */
 const STALLED_MS_MAX = 60_000
 
 type BackupCall = ServerWritableStream<BackupRequest, Buffer>
 
-/** The pieces arrive encoded. */
+/** The chunks are already encoded. */
 export const backupMethod = {
   ...short(AdminService.backup),
   ...RAW_RESPONSES,
@@ -40,7 +40,7 @@ export function sendBackup(handler: BackupHandler): handleServerStreamingCall<Ba
   }
 }
 
-/** Resolves when the client has taken what was written, or has gone. Rejects if it does neither for long. */
+/** Resolves when the client has read the buffered data or disconnected. Rejects after `STALLED_MS_MAX`. */
 async function drained(call: BackupCall): Promise<void> {
   const settled = new AbortController()
   const { signal } = settled

@@ -11,7 +11,7 @@ type Answer = ServerReflectionResponse['messageResponse']
 
 const REGISTRY = createFileRegistry(fromBinary(FileDescriptorSetSchema, Buffer.from(SERVICES, 'base64')))
 
-/** The response to a question about the services for clients. */
+/** Answers a reflection request about the client-facing services. */
 export function answer(request: ServerReflectionRequest): ServerReflectionResponse {
   return { validHost: request.host, originalRequest: request, messageResponse: answerTo(request.messageRequest) }
 }
@@ -32,7 +32,7 @@ function answerTo(question: ServerReflectionRequest['messageRequest']): Answer {
   }
 }
 
-/** The file with a type, or with a part of one, such as a method. */
+/** Finds the file that declares a type or one of its members, such as a method. */
 function fileWith(symbol: string): DescFile | undefined {
   const dot = Math.max(0, symbol.lastIndexOf('.'))
   const [within, part] = [REGISTRY.get(symbol.slice(0, dot)), symbol.slice(dot + 1)]
@@ -45,7 +45,7 @@ function partsOf(within: ReturnType<typeof REGISTRY.get>): readonly { readonly n
   return within?.kind === 'message' ? [...within.fields, ...within.oneofs] : []
 }
 
-/** The file, followed by those that it needs. */
+/** Describes the file, followed by its dependencies. */
 function describe(file: DescFile | undefined): Answer {
   if (file === undefined) {
     return { $case: 'errorResponse', value: { errorCode: status.NOT_FOUND, errorMessage: 'There is no such thing.' } }

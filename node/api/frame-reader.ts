@@ -22,7 +22,7 @@ export interface RequestHead {
  * when its turn comes.
  */
 export class FrameReader {
-  /** From `hello`, which the first frame of a stream must have; null: there is none. */
+  /** Taken from `hello`, which is required in the first frame of a stream. Null if this frame has no `hello`. */
   readonly protocolVersion: number | null = null
   /** Whether the requests are to be forwarded to the leader, because the client cannot reach it. */
   readonly passOn: boolean = false
@@ -151,11 +151,11 @@ export class FrameReader {
 
 /** A reader of a whole message. */
 export function readerOf(message: Buffer): WireReader {
-  // Not as a Buffer, whose `slice` would share memory instead of copying.
+  // Avoid a Buffer, whose `slice` would share memory instead of copying.
   return new WireReader(new Uint8Array(message.buffer, message.byteOffset, message.byteLength))
 }
 
-/** Reads a message with one field, a number, which `read` reads. */
+/** Reads a message with a single numeric field, using `read` to decode it. */
 function readSoleField(reader: WireReader, end: number, fieldTag: number, read: () => number): number {
   let number = 0
   reader.message(end, (tag) => {

@@ -2,7 +2,7 @@ import { type Metadata, ServerInterceptingCall, type ServerInterceptor, status }
 import { ANONYMOUS, type Caller, callerOf, type Gatekeeper, type Holder } from '../access/index.ts'
 import type { Refusal } from './answer-stream.ts'
 
-/** Every service whose methods need any valid token. The methods of all others are for administrators. */
+/** The services that accept any valid token. All other services require an admin token. */
 const FOR_ALL_TOKENS: ReadonlySet<string> = new Set([
   'client.KV',
   'decree.v1.Near',
@@ -12,13 +12,13 @@ const FOR_ALL_TOKENS: ReadonlySet<string> = new Set([
   'grpc.reflection.v1alpha.ServerReflection',
 ])
 
-/** Nodes speak these with each other. A request that one passes on has the token of its client. */
+/** Node-to-node services. A forwarded request carries its client's token. */
 const FOR_NODES: ReadonlySet<string> = new Set(['decree.v1.Forward', 'decree.v1.Peer'])
 
-/** Comes once for each piece of a backup. */
+/** Called once for each chunk of a backup. */
 const RESTORE = '/decree.v1.Admin/Restore'
 
-/** How long a call waits if this node may not have learned of its token yet, and how often it looks, in ms. */
+/** How long a call waits for its token to reach this node, and the polling interval, in ms. */
 const BEHIND_MS_MAX = 1_000
 const LOOK_MS = 20
 /** How often open calls are checked for tokens that are not valid any more, in ms. */
@@ -33,18 +33,18 @@ interface AdminLog {
 
 type Listener = Parameters<ServerInterceptingCall['start']>[0]
 
-/** A call that can be refused at any time. */
+/** A call that can be rejected at any time. */
 interface Guarded {
   readonly caller: Caller
   /** Whether any number of responses may follow. */
   readonly isStream: boolean
   readonly hasEnded: boolean
-  /** With these rights; null: its handler has not learned of it yet. */
+  /** The holder that the call was admitted as; null until the call reaches its handler. */
   readonly enteredAs: Holder | null
   refuse(refusal: Refusal): void
 }
 
-/** A call with streams that does not come through grpc-js. */
+/** A streaming call that bypasses grpc-js. */
 interface DirectCall extends Pick<Guarded, 'hasEnded' | 'refuse'> {
   readonly path: string
   readonly metadata: Metadata
@@ -52,8 +52,8 @@ interface DirectCall extends Pick<Guarded, 'hasEnded' | 'refuse'> {
 }
 
 /**
- * Lets calls in by their access tokens, whatever the service: a new method cannot be missed. Give it to the
- * server, and call `open` before it listens.
+ * Checks access tokens centrally for all services, so that a new method cannot be missed. Pass the gate to the server,
+ * and call `open` before the server listens.
  */
 export class Gate {
   readonly #log: AdminLog
@@ -69,7 +69,7 @@ export class Gate {
     this.#log = log
   }
 
-  /** `gatekeeper` decides from now on. */
+  /** Starts checking calls against `gatekeeper`. */
   open(gatekeeper: Gatekeeper): void {
     this.#gatekeeper = gatekeeper
     this.#timer = setInterval(() => this.#check(gatekeeper), CHECK_MS).unref()
@@ -80,12 +80,12 @@ export class Gate {
     return (this.#gatekeeper?.leader ?? null) !== null
   }
 
-  /** Warns if the cluster has no tokens, because clients prove who they are by nothing else. */
+  /** Enables a warning if the cluster has no tokens. For use when clients have no other authentication. */
   needTokens(): void {
     this.#needsTokens = true
   }
 
-  /** Call it when no calls are served any more. */
+  /** Call this after the server has stopped serving. */
   close(): void {
     clearInterval(this.#timer)
   }
@@ -95,7 +95,7 @@ export class Gate {
     return mayEnter === null ? new ServerInterceptingCall(call) : new GuardedCall(this, call, responseStream, mayEnter)
   }
 
-  /** Does for a call on a direct connection or from another thread what `interceptor` does for those of grpc-js. */
+  /** The equivalent of `interceptor` for calls on a direct connection or from another thread. */
   enter(call: DirectCall, enter: () => void): void {
     const mayEnter = this.#ruleFor(call.path)
     if (mayEnter === null) return enter()
@@ -116,7 +116,7 @@ export class Gate {
     })
   }
 
-  /** Which holders of tokens may call the method; null: it needs no token. */
+  /** Returns a predicate for the token holders that may call the method, or null if it needs no token. */
   #ruleFor(path: string): ((holder: Holder) => boolean) | null {
     const service = path.slice(1, path.lastIndexOf('/'))
     if (FOR_NODES.has(service)) return null
@@ -158,11 +158,12 @@ export class Gate {
   }
 
   /**
-   * Ends the calls whose tokens were revoked or have expired, and streams that began with other rights: before there were
-   * tokens, or before this one was replaced. Their clients begin them again, with the present rights.
+   * Closes calls whose tokens were revoked or have expired. Also closes streams whose rights have changed, because they
+   * started before tokens were enabled or before their token was replaced. Clients reopen those streams with the
+   * current rights.
    */
   #check(gatekeeper: Gatekeeper): void {
-    // If nobody needs a token, all calls may go on.
+    // If tokens are not required, all calls may continue.
     if (gatekeeper.holderOf(ANONYMOUS) !== null) {
       if (this.#needsTokens && gatekeeper.leader !== null) {
         this.#needsTokens = false
@@ -176,7 +177,7 @@ export class Gate {
     const holders = new Map<string, Holder | null>()
     for (const call of [...this.#calls]) {
       const { caller, enteredAs } = call
-      // One that has just arrived is waiting for the node to learn of its token.
+      // Skip new calls that are still waiting for their token to reach this node.
       if (enteredAs === null) continue
       const known = holders.get(caller.hash)
       const holder = known === undefined ? gatekeeper.holderOf(caller) : known
@@ -187,7 +188,7 @@ export class Gate {
   }
 }
 
-/** A call over the network. Its handler learns of it when the gate has admitted it, and `mayEnter` returns true. */
+/** A network call. It reaches its handler only after the gate admits it and `mayEnter` returns true. */
 class GuardedCall extends ServerInterceptingCall implements Guarded {
   readonly #gate: Gate
   readonly #mayEnter: (holder: Holder) => boolean
@@ -214,7 +215,7 @@ class GuardedCall extends ServerInterceptingCall implements Guarded {
           onCancel: () => this.#end(),
         }),
       sendMessage: (message, next) => {
-        // A handler may not have noticed yet that its call was refused.
+        // A handler may not have noticed yet that its call was rejected.
         if (!this.hasEnded) next(message)
       },
       sendStatus: (ending, next) => {
@@ -236,7 +237,7 @@ class GuardedCall extends ServerInterceptingCall implements Guarded {
   refuse({ code, details }: Refusal): void {
     if (this.hasEnded) return
     this.sendStatus({ code, details, metadata: null })
-    // gRPC tells the handler only when the client has read everything that was sent.
+    // gRPC would notify the handler only after the client has read everything that was sent.
     this.#listener?.onCancel()
   }
 
@@ -263,12 +264,12 @@ const NOT_VALID: Refusal = {
   code: status.UNAUTHENTICATED,
   details: 'The access token is not valid: it was revoked, has expired, or never existed.',
 }
-/** With this status, clients begin the call again. */
+/** This status makes clients retry the call. */
 const CHANGED: Refusal = {
   code: status.UNAVAILABLE,
   details: 'The rights of the access token have changed.',
 }
-/** With this status, clients go on to another node. */
+/** This status makes clients try another node. */
 const CUT_OFF: Refusal = {
   code: status.UNAVAILABLE,
   details: 'This node hears no leader, and does not know the access token.',

@@ -8,7 +8,7 @@ import type { NodeStatus } from './status.ts'
 
 /** The members of the cluster, as far as a node knows. */
 export interface Membership {
-  /** Rises with each change. */
+  /** Increases with each change. */
   readonly version: number
   /** `host:port` of each member. */
   readonly addresses: readonly string[]
@@ -16,7 +16,7 @@ export interface Membership {
 
 /** Forwards requests to the leader. */
 export interface RequestForwarder {
-  /** Whether all requests are forwarded instead of redirected. Otherwise only those of clients that ask for it. */
+  /** If true, all requests are forwarded instead of redirected. Otherwise the client must ask for forwarding. */
   readonly passesOn: boolean
   /** Like `ApiHandler.submit`, but never redirects the client to the leader. */
   passOn(request: Request, respond: Respond): void
@@ -32,7 +32,7 @@ export interface ApiHandler {
   submit(request: Request, respond: Respond): void
   /** `hash`: also hash the whole state, which reads every entry. */
   status(hash: boolean): Promise<NodeStatus>
-  /** What the node is busy with; undefined: it does not tell. */
+  /** The node's current load; undefined if it is not reported. */
   load?(): LoadStatus | undefined
   /** Events name only nodes, so every access token may read them. */
   recentEvents?(): RecentEvents
@@ -40,23 +40,23 @@ export interface ApiHandler {
   nowMs(): number
   /** The addresses to which callers should report their distances; empty: no reports are needed. */
   readonly measured?: readonly string[]
-  /** The members, which clients are told; null or undefined: not known. */
+  /** The membership to report to clients; null or undefined if unknown. */
   readonly membership?: Membership | null
   /** Calls `changed` after each change of `membership`. */
   onMembership?(changed: () => void): void
-  /** For clients that cannot reach the leader. Undefined: the node cannot forward requests. */
+  /** For clients that cannot reach the leader. Undefined if the node cannot forward requests. */
   readonly forwarder?: RequestForwarder | undefined
-  /** The clients that watch for changes; undefined: none can. */
+  /** Serves watches; undefined if the node does not support them. */
   readonly watches?: WatchService | undefined
-  /** Answers queries for rows; undefined: the node keeps no history. */
+  /** Answers row queries; undefined if the node keeps no history. */
   readonly history?: History | undefined
-  /** Knows what the holders of access tokens may do. Null or undefined: everybody may do everything. */
+  /** Resolves access tokens to rights. If null or undefined, access is unrestricted. */
   readonly gatekeeper?: Gatekeeper | null
-  /** While true, new requests are refused with the code `closed`. */
+  /** While true, new requests are rejected with the code `closed`. */
   readonly stopping: boolean
 }
 
-/** Gives a client's request to the node. `passOn`: the client asks to have it forwarded, if necessary. */
+/** Submits a client's request to the node. `passOn` is true if the client asked for forwarding to the leader. */
 export function submitTo(handler: ApiHandler, request: Request, respond: Respond, passOn = false): void {
   const query = request.kind.type === 'program' ? request.kind.rows : undefined
   if (query === undefined || handler.history === undefined) return toLeader(handler, request, respond, passOn)

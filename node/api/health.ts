@@ -50,7 +50,7 @@ export function serveHealth(server: Server): { setServing(serving: boolean): voi
     setServing: (serving) => {
       const before = health
       health = serving ? Health.SERVING : Health.NOT_SERVING
-      // Those who watch are told of changes only.
+      // Notify watchers only when the status changes.
       if (health !== before) for (const tell of watchers) tell()
     },
   }

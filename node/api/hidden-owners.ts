@@ -9,8 +9,8 @@ const PATH = [WatchResponseTag.batches, WatchBatchTag.changes, KeyChangeTag.prev
 const CHANGE_DEPTH = 2
 
 /**
- * Hides the owners that a token may not read in an encoded `WatchResponse`. Batches are encoded once for all watchers, so
- * this comes last. A response without such owners is returned as it is, and its values are not decoded.
+ * Hides the owners that a token may not read in an encoded `WatchResponse`. This runs after encoding, because batches
+ * are encoded once for all watchers. A response without such owners is returned unchanged, without decoding its values.
  */
 export function withoutHiddenOwners(response: Uint8Array, guard: Pick<Guard, 'mayRead'>): Uint8Array {
   if (!hasHiddenOwner(new WireReader(response), response.length, 0, guard)) return response

@@ -7,9 +7,7 @@ import type { ApiHandler } from './handler.ts'
 import { PausableCall } from './pausable-call.ts'
 import { type Streams, serveStreams } from './streams.ts'
 
-/**
- * The client's end of a call within the process. Its methods are never called from within a call to the server's end.
- */
+/** The client side of an in-process call. The server side never invokes these methods synchronously. */
 export interface InProcessClient<Received = ServerFrame> {
   /** The server has accepted the call, with these response headers. */
   taken(headers: Metadata): void
@@ -33,7 +31,7 @@ const WATCH = { sent: WatchRequest, received: WatchResponse }
  * later turn of the event loop, in order.
  */
 class InProcessStream<Sent, Received> extends PausableCall implements StreamCall {
-  /** Resolves when neither end receives anything more. */
+  /** Resolves when the call is closed in both directions. */
   readonly over: Promise<void>
   readonly #client: InProcessClient<Received>
   readonly #frames: Frames<Sent, Received>
@@ -63,7 +61,7 @@ class InProcessStream<Sent, Received> extends PausableCall implements StreamCall
 
   // --- For tests and for the node's host ---
 
-  /** Breaks the call as a network failure or a crash does: frames on their way are lost in both directions. */
+  /** Aborts the call like a network failure or crash: frames in flight are lost in both directions. */
   break(why: string): void {
     if (!this.#end()) return
     this.emit('cancelled')
@@ -142,7 +140,7 @@ export class InProcessServer {
     await Promise.all([...this.#calls].map((call) => call.over))
   }
 
-  /** Breaks all calls as a crash does. */
+  /** Aborts all calls, as a crash would. */
   break(why: string): void {
     for (const call of this.#calls) call.break(why)
   }

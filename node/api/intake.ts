@@ -2,7 +2,7 @@ import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import { LIMITS } from '../shared/limits.ts'
 
-/** The clients whose requests are not yet read. They cost units as `requestUnits` says. */
+/** The queue of clients with unread requests. `requestUnits` defines the cost of each request. */
 export class Intake extends SlicedWork {
   constructor(clock?: WorkClock) {
     super(LIMITS.clientAtOnceBytesMax, LIMITS.clientTurnBytesMax, undefined, clock)
@@ -17,5 +17,5 @@ export function requestUnits(bytes: number): number {
 /** The fixed cost of reading, executing and answering a request. */
 const REQUEST_UNITS = 64
 
-/** The additional cost of refusing a request. */
+/** The additional cost of rejecting a request. */
 export const REFUSAL_UNITS = 1_000

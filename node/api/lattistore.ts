@@ -17,9 +17,9 @@ import { takeMessage } from './unary.ts'
 type Result = NonNullable<WireResponse['result']>
 
 /**
- * Serves `client.KV`, the contract of LattiStore, for its clients and its test harness. Each request is a session of
- * its own, named by the request's id, so that a repeated request gets the first response. A request with id 0 (proto3's
- * value for a missing id) never counts as a repetition. `intake`: the queue in which large messages wait to be read.
+ * Serves `client.KV`, the LattiStore API, for its clients and test harness. Each request runs in a separate session
+ * named after the request id, so that a retry gets the original response. A request with id 0 (proto3's value for a
+ * missing id) is never treated as a retry. Large messages are queued in `intake` before being read.
  */
 export function serveLattiStore(server: Server, handler: ApiHandler, intake: Intake): void {
   const execute: handleUnaryCall<Buffer, WireResponse> = (call, send) => {
@@ -58,7 +58,7 @@ function hintOf(response: Response): Metadata | undefined {
 
 /**
  * LattiStore's harness treats a redirect, `too_many_requests`, `compile_error` and `could_handle = false` as proof that
- * the request was not executed. None of these may be sent if it may have been.
+ * the request was not executed. Never send these for a request that may have been executed.
  */
 function toResult(response: Response): Result {
   switch (response.type) {

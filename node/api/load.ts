@@ -2,14 +2,14 @@ import type { LoadStatus } from '../../proto/gen/decree/v1/store.ts'
 import type { Request, Respond, Response } from '../exec/requests.ts'
 
 /**
- * Durations are counted in ranges of microseconds. Each power of two has eight ranges, so a bound is at most 1/8 above the
- * durations in its range. The last range ends after 71 minutes.
+ * Durations are counted in histogram buckets, in microseconds. Each power of two has eight buckets, so an upper bound
+ * exceeds the durations in its bucket by at most 1/8. The last bucket ends at 71 minutes.
  */
 const RANGES_PER_POWER = 8
 const POWERS = 32
 const US_MAX = 2 ** POWERS - 1
 
-/** Counts the programs that a node answers, and how long they take. Costs a program about a quarter of a microsecond. */
+/** Tracks the number and latency of the programs that a node answers. The overhead is about 0.25 µs per program. */
 export class CallTimes {
   readonly #nowMs: () => number
   readonly #startedAtMs: number
@@ -20,7 +20,7 @@ export class CallTimes {
   #waiting = 0
   readonly #answered: (response: Response, ms: number) => void
 
-  /** `answered` is told of each program. `nowMs`: monotonic time. */
+  /** `answered` is called for each answered program. `nowMs` is a monotonic clock. */
   constructor(
     answered: (response: Response, ms: number) => void = () => undefined,
     nowMs: () => number = () => performance.now(),
@@ -30,7 +30,7 @@ export class CallTimes {
     this.#startedAtMs = nowMs()
   }
 
-  /** A request arrives. Returns what must receive its response in place of `respond`. */
+  /** Starts timing a request. Returns a wrapper to call instead of `respond`. */
   submitted({ kind }: Request, respond: Respond): Respond {
     if (kind.type !== 'program') return respond
     const sinceMs = this.#nowMs()
@@ -66,7 +66,7 @@ export class CallTimes {
   }
 }
 
-/** The number of the range that a duration falls into. Durations below 8 µs have ranges of their own. */
+/** Returns the bucket index for a duration. Below 8 µs, there is one bucket per microsecond. */
 function rangeOf(us: number): number {
   const whole = Math.min(US_MAX, Math.max(0, us)) >>> 0
   if (whole < RANGES_PER_POWER) return whole
@@ -74,7 +74,7 @@ function rangeOf(us: number): number {
   return shift * RANGES_PER_POWER + (whole >>> shift)
 }
 
-/** The upper bound of a range, which is the lower one of the next. */
+/** The upper bound of a bucket, which is also the lower bound of the next. */
 function boundOf(range: number): number {
   const next = range + 1
   if (next < 2 * RANGES_PER_POWER) return next

@@ -6,8 +6,8 @@ import { short } from './unary.ts'
 const NODES_MAX = 64
 
 /**
- * Serves the reports in which callers send the number of their calls and their distances to the nodes: round trips in
- * ms by address.
+ * Receives callers' reports of their call count and their distance to each node (round-trip time in ms, keyed by
+ * address).
  */
 export function serveNear(
   server: Server,

@@ -5,9 +5,9 @@ import { type ApiHandler, submitTo } from './handler.ts'
 import { STOPPING, timeoutMs } from './requests.ts'
 
 /**
- * Submits the only request of a call, in a session of its own. `answer` gets exactly one response: the handler's, or at
- * the deadline a `timeout` with outcome `unknown`. If the caller goes away first, it gets none. `allowedMs`: the caller's
- * timeout; 0: it set none.
+ * Submits the request of a unary call in a separate session. `answer` receives exactly one response: the handler's, or
+ * a `timeout` with outcome `unknown` at the deadline. It is not called if the caller disconnects first. `allowedMs` is
+ * the caller's timeout, or 0 if it set none.
  */
 export function submitOnce(
   call: ServerUnaryCall<Buffer, unknown>,

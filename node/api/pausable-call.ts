@@ -8,7 +8,7 @@ export abstract class PausableCall extends EventEmitter {
   #isPaused = false
   #hasEnded = false
 
-  /** Whether neither end receives anything more. */
+  /** Whether the call is closed in both directions. */
   get hasEnded(): boolean {
     return this.#hasEnded
   }

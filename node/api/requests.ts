@@ -27,8 +27,8 @@ export class BadRequest extends Error {
 }
 
 /**
- * Reads the `decree.v1.Program` between the reader's position and `end`. The text is not checked, but parameters beyond
- * the language's limits are refused before they are decoded. Throws a BadRequest.
+ * Reads the `decree.v1.Program` between the reader's position and `end`. The text is not checked, but parameters that
+ * exceed the language's limits are rejected before they are decoded. Throws a BadRequest.
  */
 export function readProgram(reader: WireReader, end: number): Request['kind'] {
   try {
@@ -39,7 +39,7 @@ export function readProgram(reader: WireReader, end: number): Request['kind'] {
   }
 }
 
-/** The timeout in ms that results from the caller's; 0 means that the caller set none. */
+/** Returns the effective timeout in ms. `allowedMs` is the caller's timeout, or 0 if it set none. */
 export function timeoutMs(allowedMs: number | bigint): number {
   if (allowedMs <= 0) return LIMITS.requestTimeoutMs
   return allowedMs > LIMITS.requestTimeoutMsMax ? LIMITS.requestTimeoutMsMax : Number(allowedMs)

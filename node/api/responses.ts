@@ -6,9 +6,9 @@ import { failed, type Response } from '../exec/requests.ts'
 import { reasonOf } from '../shared/reason.ts'
 
 /**
- * Encodes a response without the number of its request. If a value cannot be encoded because it is nested too deeply,
- * the response becomes a failure. A program that writes such a value fails earlier, so this one has at most read. Its
- * outcome is still reported as `unknown` unless the program was aborted, because this function cannot tell.
+ * Encodes a response without its request number. If a value is nested too deeply to encode, the response becomes a
+ * failure. A program that writes such a value fails earlier, so this program can only have read. This function cannot
+ * verify that, so it reports the outcome as `unknown` unless the program was aborted.
  */
 export function encodeResponse(response: Response): Uint8Array {
   if (response.type === 'opened') {

@@ -22,7 +22,7 @@ export const CLIENT_PROTOCOL_VERSION = 1
 /** The range from which lanes are drawn, close to the maximum of `randomInt`. */
 const LANES = 2 ** 48 - 1
 
-/** When a client with too many requests may try again; some requests have been answered by then. */
+/** The retry delay for a client with too many pending requests. Some will have been answered by then. */
 const RETRY_AFTER_MS = 100
 
 /**
@@ -53,7 +53,7 @@ export class SessionStream implements AnswerStreamOwner {
    * that other nodes forward.
    */
   readonly #lane = sessionName('reads', randomInt(1, LANES))
-  /** Frames with unread requests. Usually at most one, because the call is paused meanwhile. */
+  /** Frames with unread requests. Usually at most one, because the call is paused until they are read. */
   readonly #frames: FrameReader[] = []
   /** Whether reading is suspended until the client has read enough responses. */
   #waitsForClient = false
@@ -69,7 +69,7 @@ export class SessionStream implements AnswerStreamOwner {
     call.on('data', (frame: Buffer) => this.#received(frame))
   }
 
-  /** Refuses new requests, and ends the stream when all pending ones are answered. Idempotent. */
+  /** Rejects new requests, and closes the stream once all pending ones are answered. Idempotent. */
   close(): void {
     this.#answers.close()
   }
@@ -78,7 +78,9 @@ export class SessionStream implements AnswerStreamOwner {
     return encodedAnswer(number, result)
   }
 
-  /** Tells the client that the members have changed, so that it finds the cluster when all nodes it knew have left. */
+  /**
+   * Sends the new membership to the client, so that it can still find the cluster after all nodes it knew have left.
+   */
   tellMembers(): void {
     const { membership = null } = this.#handler
     if (!this.#greeted || this.#answers.isOver || membership === null) return
@@ -174,7 +176,7 @@ export class SessionStream implements AnswerStreamOwner {
     return true
   }
 
-  /** Returns false if the request was refused. */
+  /** Returns false if the request was rejected. */
   #readRequest(frame: FrameReader): boolean {
     let head: RequestHead
     try {

@@ -21,11 +21,11 @@ export interface HeldStatus {
   readonly memoryBytes: number
   /** Number of watches of its clients. */
   readonly watches: number
-  /** Whether the node lacks space, so that writes that grow are refused. */
+  /** Whether the node is out of space, so that writes that grow the data are rejected. */
   readonly isFull: boolean
-  /** A sentence if the node is full or nearly full; null otherwise. */
+  /** A one-sentence warning if the node is full or nearly full; null otherwise. */
   readonly warning: string | null
-  /** The member that keeps the others from dropping tombstones; null: there is none, or this node does not lead. */
+  /** The member that blocks tombstone removal; null if there is none or this node is not the leader. */
   readonly delay: DelayStatus | null
 }
 
@@ -33,20 +33,23 @@ export interface HeldStatus {
 export interface DelayStatus {
   /** `host:port` */
   readonly address: string
-  /** `away`, `behind`, or `outdated`: its software needs all tombstones. */
+  /** `away`, `behind`, or `outdated` (its software version needs all tombstones). */
   readonly why: string
-  /** Number of slots that it lacks; null: not yet known. */
+  /** Number of slots that the member is missing; null if not yet known. */
   readonly slots: number | null
-  /** Since when it has been away, in ms since 1970; null: it is not away. */
+  /** When the member became unreachable, in ms since 1970; null if it is not away. */
   readonly sinceMs: number | null
-  /** For how much longer the others wait for it at most, in ms; null: until it is back, complete or updated. */
+  /**
+   * The maximum remaining time that the other members will wait, in ms. Null if they wait until this member returns,
+   * catches up or is upgraded.
+   */
   readonly leftMs: number | null
 }
 
 export interface ChangeStatus {
-  /** The new member; null if nobody is added, or if that is done. */
+  /** The member to add; null if there is none or it has already been added. */
   readonly add: Member | null
-  /** The leaving member; null if nobody is removed, or if that is done. */
+  /** The member to remove; null if there is none or it has already been removed. */
   readonly remove: Member | null
   /** When the change was requested, ms since 1970. */
   readonly timeMs: number
@@ -54,11 +57,11 @@ export interface ChangeStatus {
 
 /** An entry or a session that differs between two nodes, or that the node cannot read. */
 export interface DataFault {
-  /** The entry's key; absent: a session. */
+  /** The entry's key; absent if the fault is in a session. */
   readonly key?: string
-  /** The session's name; absent: an entry. */
+  /** The session's name; absent if the fault is in an entry. */
   readonly session?: string
-  /** `host:port` of the node that holds something else; null: the node cannot read its own record. */
+  /** `host:port` of the node whose copy differs; null if this node cannot read its own record. */
   readonly other: string | null
 }
 
@@ -66,40 +69,40 @@ export interface DataFault {
 export interface PeerStatus {
   /** `host:port` */
   readonly address: string
-  /** Time since its last response to this node, in ms; null: it has not responded since this node's start. */
+  /** Time since the peer last responded, in ms; null if it has not responded since this node started. */
   readonly silentMs: number | null
-  /** Null likewise. */
+  /** Null if the peer has not responded since this node started. */
   readonly roundTripMs: number | null
 }
 
-/** The process of a node, and what it may use. */
+/** A node's process and its resource limits. */
 export interface ProcessStatus {
-  /** Durations of writes to the log until they were on the disk, in the last minute; null: the data is in memory. */
+  /** Latency of durable log writes over the last minute; null if the data is kept in memory. */
   readonly syncs: { readonly count: number; readonly medianMs: number; readonly longestMs: number } | null
-  /** Number of clients' connections. */
+  /** Number of client connections. */
   readonly clients: number
-  /** Their maximum number, which follows from the limit on open files. May be infinite. */
+  /** Maximum number of client connections, derived from the open file limit. May be infinite. */
   readonly clientsMax: number
   /** Number of files that the process may open. May be infinite. */
   readonly filesMax: number
   /** Number of files reserved for the node itself and for connections to the other nodes. */
   readonly filesReserved: number
-  /** Memory that the process can still take. */
+  /** Memory still available to the process. */
   readonly freeMemoryBytes: number
   readonly settings: SettingsStatus
-  /** Null: without TLS. */
+  /** Null if TLS is disabled. */
   readonly tls: TlsStatus | null
-  /** Null: nobody has deleted the node's files since the process began. */
+  /** Null unless the node's files were deleted since the process started. */
   readonly deletedFiles: DeletedFiles | null
 }
 
-/** Someone has deleted the files in the data directory while the node ran. */
+/** Reports that the files in the data directory were deleted while the node was running. */
 export interface DeletedFiles {
   /** When the node noticed, ms since 1970. */
   readonly timeMs: number
-  /** Whether the node has written them anew. */
+  /** Whether the node has recreated the files. */
   readonly saved: boolean
-  /** Why it could not yet; empty: it is about to, or has. */
+  /** Why the files could not be recreated; empty if that has succeeded or is about to be attempted. */
   readonly why: string
 }
 
@@ -110,7 +113,7 @@ export interface TlsStatus {
   readonly expiresMs: number
 }
 
-/** The settings in force that matter for the other nodes, or for operators who look for a fault. */
+/** The effective settings that matter to other nodes or for troubleshooting. */
 export interface SettingsStatus {
   readonly nodeIps: readonly string[]
   readonly join: boolean
@@ -150,13 +153,13 @@ export interface NodeStatus {
   readonly held: HeldStatus
   /** Found by comparing the node's data with that of other members; 100 at most. */
   readonly faults: readonly DataFault[]
-  /** When all data had last been compared, ms since 1970; 0: not since the node's start. */
+  /** When the last full data comparison finished, in ms since 1970; 0 if there has been none since the node started. */
   readonly comparedMs: number
-  /** Empty while the cluster is being formed. A node outside a cluster names the members of the one that it has met. */
+  /** Empty while the cluster is being formed. A non-member lists the members of the cluster that it has contacted. */
   readonly members: readonly Member[]
-  /** Rises with each change of the members; 0 while the cluster is being formed. */
+  /** Increases with each membership change; 0 while the cluster is being formed. */
   readonly membersVersion: number
-  /** Whether the present members have decided a slot, so that removed ones are not needed any more. */
+  /** Whether the current members have decided a slot, so that removed members are no longer needed. */
   readonly areMembersSettled: boolean
   /** The change of members in progress; null if there is none. */
   readonly change: ChangeStatus | null
@@ -170,7 +173,7 @@ export interface NodeStatus {
   readonly state: { readonly hash: Uint8Array; readonly slot: number } | null
 }
 
-/** Leaves out what the node is busy with. */
+/** Encodes everything except the node's load. */
 export function encodeStatus({ areMembersSettled, state, ...status }: NodeStatus): Omit<StatusResponse, 'load'> {
   const { held, change, process } = status
   return {
@@ -202,15 +205,15 @@ function encodeProcess({ clientsMax, filesMax, settings, ...process }: ProcessSt
   }
 }
 
-/** What is null is absent on the wire. */
+/** Null fields are omitted on the wire. */
 function withoutNulls<T extends object>(told: T) {
   type Present = { [Name in keyof T]: Exclude<T[Name], null> | (null extends T[Name] ? undefined : never) }
   return Object.fromEntries(Object.entries(told).map(([name, value]) => [name, value ?? undefined])) as Present
 }
 
 /**
- * The status without names of keys and sessions that the holder of a token, who does not administer the cluster, may not
- * know. Null: the token has just been revoked.
+ * Filters the status for a non-admin token, removing the key and session names that it may not see. `holder` is null if
+ * the token has just been revoked.
  */
 export function visibleTo(holder: Holder | null, status: NodeStatus): NodeStatus {
   const faults = status.faults.filter(({ key }) => key !== undefined && holder?.guard?.mayRead(key) === true)

@@ -43,7 +43,7 @@ export function serveClients(server: Server, handler: ApiHandler): Streams {
       const holder = handler.gatekeeper?.holderOf(callerOf(call.metadata)) ?? null
       const isUnlimited = handler.gatekeeper == null || holder?.isAdmin === true
       const all = load ? handler.load?.() : undefined
-      // Programs name keys.
+      // Program texts would reveal key names.
       const loaded = all === undefined || isUnlimited ? all : { ...all, programs: [] }
       const recent = load ? handler.recentEvents?.() : undefined
       // The hash would confirm guesses about the data.
@@ -69,7 +69,10 @@ const RAW_STORE_SERVICE = {
   status: { ...StoreService.status, ...RAW_REQUESTS },
 }
 
-/** Reads a `decree.v1.ExecuteRequest`. Returns what is wrong with its content. Throws an Error if it is malformed. */
+/**
+ * Reads a `decree.v1.ExecuteRequest`. Returns a BadRequest if its content is invalid, and throws an Error if its
+ * encoding is malformed.
+ */
 function readExecute(reader: WireReader, end: number) {
   let [programAt, idAt]: [number | null, number | null] = [null, null]
   let timeoutMs = 0

@@ -6,10 +6,10 @@ import { Intake } from './intake.ts'
 import { SessionStream } from './session.ts'
 import { WatchCalls } from './watch.ts'
 
-/** The open streams of a node's clients: those of requests, and those of watches. */
+/** The open request and watch streams of a node's clients. */
 export type Streams = ReturnType<typeof serveStreams>
 
-/** `intake`: the one that the node's other services use, if there are any. */
+/** Pass `intake` to share it with the node's other services. */
 export function serveStreams(handler: ApiHandler, intake = new Intake()) {
   const sessions = new Set<SessionStream>()
   const watches = new WatchCalls(handler.watches ?? null, handler.gatekeeper ?? null)
@@ -26,12 +26,12 @@ export function serveStreams(handler: ApiHandler, intake = new Intake()) {
       const session = new SessionStream(call, handler, intake, () => sessions.delete(session))
       sessions.add(session)
     },
-    /** Refuses new streams, and ends the open ones when their requests are answered. Idempotent. */
+    /** Rejects new streams, and closes open ones once their requests are answered. Idempotent. */
     close: (): void => {
       for (const session of sessions) session.close()
       watches.close()
     },
-    /** Number of open streams of requests. */
+    /** Number of open request streams. */
     countStreams: (): number => sessions.size,
   }
 }

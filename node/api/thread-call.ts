@@ -7,7 +7,7 @@ import { asBuffer } from '../codec/records.ts'
 import type { Refusal, StreamCall } from './answer-stream.ts'
 import { PausableCall } from './pausable-call.ts'
 
-/** So many bytes of responses count as received without asking, because each answer of the client wakes this thread. */
+/** An acknowledgement is requested only after this many response bytes, because each one wakes this thread. */
 const UNASKED_BYTES_MAX = 64 * 1024
 
 /** The node's end of a `ThreadCall`. */
@@ -15,7 +15,7 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
   readonly metadata: Metadata
   readonly path: string
   readonly #port: ThreadCall['port']
-  /** For each frame about which the client is being asked. */
+  /** The write callbacks of frames that await the client's acknowledgement. */
   readonly #unread: (() => void)[] = []
   readonly #unaskedBytesMax: number
   #unaskedBytes = 0
@@ -26,7 +26,7 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
     if (token !== '') this.metadata.set('authorization', `Bearer ${token}`)
     this.path = StoreService[method].path
     this.#port = port
-    // Changes are merged while a frame is unread, so a busy client gets few of them.
+    // Watches acknowledge every frame. Changes are coalesced while a frame is unread, so a busy client receives fewer.
     this.#unaskedBytesMax = method === 'watch' ? 0 : UNASKED_BYTES_MAX
     this.on('error', (refusal: Refusal) => this.#finish(refusal))
     port.on('message', (message: Uint8Array | null) => {

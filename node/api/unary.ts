@@ -6,7 +6,7 @@ import type { Refusal } from './answer-stream.ts'
 import { readerOf } from './frame-reader.ts'
 import { type Intake, requestUnits } from './intake.ts'
 
-/** For methods whose requests contain only names: refuses a request that is longer than 64 KiB. */
+/** Wraps a method to reject requests larger than 64 KiB. Use it for methods whose requests contain only names. */
 export function short<M, D extends { readonly requestDeserialize: (message: Buffer) => M }>(method: D): D {
   const requestDeserialize = (message: Buffer): M => {
     if (message.length <= LIMITS.clientAtOnceBytesMax) return method.requestDeserialize(message)
@@ -16,9 +16,9 @@ export function short<M, D extends { readonly requestDeserialize: (message: Buff
 }
 
 /**
- * Decodes a call's only message with `read` and passes the result to `act`. A large message waits in the intake first.
- * `read` gets a reader and the end of the message; if it throws an Error, the caller gets the message with
- * INVALID_ARGUMENT.
+ * Decodes the message of a unary call with `read` and passes the result to `act`. A large message is queued in the
+ * intake first. `read` receives a reader and the end of the message. If it throws an Error, the call fails with
+ * INVALID_ARGUMENT and the error's message.
  */
 export function takeMessage<M, T>(
   message: Buffer,

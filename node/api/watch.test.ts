@@ -17,7 +17,7 @@ beforeEach(async () => {
   calls = new WatchCalls(node.watches)
 })
 
-/** A call with what its client has received. `end`: how it ended; undefined: it has not. */
+/** Opens a call and collects its responses. `end` is the final status, or undefined while the call is open. */
 function open(): { call: InProcessWatch; responses: WatchResponse[]; end: Refusal | null | undefined } {
   const client = {
     responses: [] as WatchResponse[],

@@ -14,10 +14,10 @@ import type { StreamCall } from './answer-stream.ts'
 import { readerOf } from './frame-reader.ts'
 import { withoutHiddenOwners } from './hidden-owners.ts'
 
-/** A `WatchRequest` that is carried out in steps. The result is a sentence if the request is malformed. */
+/** A `WatchRequest` that is processed in steps. Returns an error message if the request is malformed. */
 type Request = Generator<void, string | null, void>
 
-/** What it costs to decode, begin or end one watch. */
+/** The cost of decoding, starting or cancelling one watch. */
 const STEP_UNITS = 1_024
 
 /** The open `Watch` calls of a node. */
@@ -28,7 +28,7 @@ export class WatchCalls {
   readonly #work = new SlicedWork()
   #isClosed = false
 
-  /** `watches`: null if the host does not serve any. `gatekeeper`: null if everybody may watch everything. */
+  /** `watches` is null if the host does not support watches. `gatekeeper` is null if access is unrestricted. */
   constructor(watches: WatchService | null, gatekeeper: Gatekeeper | null = null) {
     this.#watches = watches
     this.#gatekeeper = gatekeeper
@@ -51,7 +51,7 @@ export class WatchCalls {
         const { cluster } = watches
         if (isGreeted || cluster === undefined) return call.write(asBuffer(response), written)
         isGreeted = true
-        // Protobuf takes fields that follow a message for a part of it.
+        // Protobuf treats fields appended to a message as part of that message.
         return call.write(
           Buffer.concat([response, encodedBy((writer) => writer.uint32(WatchResponseTag.cluster).string(cluster))]),
           written,
@@ -67,7 +67,7 @@ export class WatchCalls {
     const end = (): void => {
       if (this.#streams.delete(stream)) watches.end(stream)
     }
-    /** The requests that are not done yet. Usually at most one, because the call is paused meanwhile. */
+    /** Unfinished requests. Usually at most one, because the call is paused until they finish. */
     const requests: Request[] = []
     let hasSentAll = false
     const endIfDone = (): void => {
@@ -115,7 +115,7 @@ export class WatchCalls {
     return holder !== null && holder.guard?.mayScan(prefix) !== false
   }
 
-  /** Ends all calls, so that their clients turn to other nodes. Idempotent. */
+  /** Closes all calls, so that their clients fail over to other nodes. Idempotent. */
   close(): void {
     this.#isClosed = true
     for (const stream of [...this.#streams]) stream.refuse(STOPPING)
@@ -124,7 +124,7 @@ export class WatchCalls {
 
 const STOPPING = 'This node is stopping.'
 
-/** Begins and ends watches as a `WatchRequest` says. */
+/** Starts and cancels the watches listed in a `WatchRequest`. */
 function* take(
   message: Buffer,
   watches: WatchService,
@@ -161,7 +161,7 @@ function* take(
     yield
   }
   for (const { id, prefix, after: known = null, cluster = watches.cluster, exact, previous } of begins) {
-    // Revisions of another cluster, perhaps a lost one at the same address, say nothing about this one.
+    // Revisions from another cluster, such as a lost one at the same address, are meaningless in this one.
     const after = known !== null && cluster !== watches.cluster ? 0 : known
     const problem = stream.has(id) ? `The call has a watch ${id} already.` : problemOf(prefix)
     if (problem !== null) return problem

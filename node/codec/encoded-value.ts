@@ -114,7 +114,7 @@ export function readUntrusted(
       return EncodedValue.measured(bytes, size)
     }
   }
-  // The decoder either says what is wrong with the value, or accepts another encoding of it.
+  // The full decoder either reports the error or accepts a non-canonical encoding.
   return toEncoded(values.value(end))
 }
 
@@ -127,8 +127,8 @@ export function readTrusted(reader: WireReader, end: number): Value {
 }
 
 /**
- * Like `readTrusted`, for values of one source that are kept for long. They share one copy of the source. Separate small copies
- * would each keep a buffer of Node's pool alive, which is filled mostly with unrelated data.
+ * Like `readTrusted`, for long-lived values from one source. They share a single copy of the source. Separate small
+ * copies would each pin a buffer from Node's pool, mostly filled with unrelated data.
  */
 export function keptValueReader(): ReadValue {
   let copy: Buffer | undefined

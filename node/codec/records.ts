@@ -18,9 +18,9 @@ import {
 import { reasonOf } from '../shared/reason.ts'
 import { ProtocolError } from './protocol-error.ts'
 
-/** The format of the headers of most decrees. */
+/** The header format of ordinary decrees. */
 const DECREE_FORMAT = 1
-/** The format of decrees that change the configuration. Older software must not take them for others. */
+/** The format of decrees that change the configuration. Older versions must not mistake them for ordinary decrees. */
 const CHANGE_FORMAT = 2
 
 // Every decode function throws a ProtocolError with one sentence if a required field is missing or malformed. Protocol
@@ -116,8 +116,7 @@ export function decodeDecree(record: RecordDecree | undefined, what = 'decree'):
   return { header: { config, next, collectable, count }, body: asBytes(body) }
 }
 
-// Configurations are kept with their encoding, because each decree contains one, which rarely differs from the previous
-// decree's.
+// Cache the encodings of configurations, because every decree contains one and it rarely changes.
 const encodings = new WeakMap<Config, Buffer>()
 let latest: { readonly bytes: Buffer; readonly config: Config } | null = null
 

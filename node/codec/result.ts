@@ -14,12 +14,12 @@ export interface Failure {
   readonly type: 'failed'
   readonly code: ErrorCode
   readonly message: string
-  /** `none`: the request had no effect. `unknown`: it may have had its effect. */
+  /** `none`: the request had no effect. `unknown`: it may have taken effect. */
   readonly outcome: 'none' | 'unknown'
   readonly position?: { readonly line: number; readonly column: number }
-  /** With `overloaded`: after how many ms to try again. Not stored in records. */
+  /** For `overloaded`, the retry delay in ms. Not stored in records. */
   readonly retryAfterMs?: number
-  /** About the program, if there are any. Not stored in records: whoever repeats the request sends the program again. */
+  /** Warnings about the program, if any. Not stored in records, because a retry includes the program again. */
   readonly notes?: readonly Note[]
   /** With `not_allowed`: prefixes of the keys that the access token may read. Not stored in records. */
   readonly readable?: readonly string[]

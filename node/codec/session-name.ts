@@ -1,7 +1,9 @@
 /**
- * The kinds of sessions. `client`: opened by a decree, for many requests. `execute` and `lattiStore`: for a single
- * request, which gets the same response when it is repeated. `reads`: stands for the session in requests of a stream
- * without one; no results are recorded. `restore`: records how far the restore of a backup has come.
+ * The kinds of sessions:
+ * - `client`: opened by a decree and used for many requests.
+ * - `execute` and `lattiStore`: used for a single request, so that a retry gets the same response.
+ * - `reads`: a placeholder for requests on a stream without a session. No results are recorded.
+ * - `restore`: records the progress of restoring a backup.
  */
 export type SessionKind = 'client' | 'execute' | 'lattiStore' | 'reads' | 'restore'
 

@@ -27,7 +27,7 @@ function ofHex(hex: string): Uint8Array {
   return Uint8Array.from(Buffer.from(hex.replaceAll(' ', ''), 'hex'))
 }
 
-/** A part of a message with its tag. */
+/** Encodes a length-delimited field with its tag. */
 function part(tag: number, content: Uint8Array): Uint8Array {
   const length: number[] = []
   let left = content.length

@@ -38,7 +38,7 @@ export class ValueReader {
     this.#bytesMax = bytesMax
   }
 
-  /** How many bytes the remaining values may have together. */
+  /** The size budget left for the remaining values, in bytes. */
   get bytesLeft(): number {
     return this.#bytesMax - this.#spent
   }

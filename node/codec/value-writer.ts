@@ -38,7 +38,7 @@ export function writeValue(writer: BinaryWriter, value: Value, depth = 0): void 
   }
 }
 
-/** Writes a field that has a value. `tag`: that of the field. `depth`: as for `writeValue`. */
+/** Writes a value as a field with the given tag. For `depth`, see `writeValue`. */
 export function writeValueField(writer: BinaryWriter, tag: number, value: Value, depth = 0): void {
   writer.uint32(tag).fork()
   writeValue(writer, value, depth)

@@ -9,8 +9,8 @@ import { StoreModel } from './store-model.ts'
 export interface CrashSubject extends Subject {
   readonly storage: Storage
   /**
-   * Ends the open storage as a loss of power would, perhaps while it writes: keeps what is durable, and may keep or lose
-   * everything else. Returns the storage to continue with. The one before is not closed, and not used any more.
+   * Simulates a power loss, possibly in the middle of a write. Durable data must survive; anything else may be kept or
+   * lost. Returns the storage to continue with. The previous one is abandoned without being closed.
    */
   crash(): Storage | Promise<Storage>
 }
@@ -19,8 +19,8 @@ export interface CrashSubject extends Subject {
 const MOMENTS = [0, 1, 2, 3, 5, 8, 13, 21]
 
 /**
- * Tests that a storage loses nothing in a crash that it has reported as durable, and keeps no half of a commit. `create`
- * makes a new, empty storage for each test.
+ * Tests that data reported as durable survives a crash, and that commits are atomic. `create` returns a new, empty
+ * storage for each test.
  */
 export function crashTests(create: () => CrashSubject | Promise<CrashSubject>): readonly NamedTest[] {
   return Object.entries(TESTS).map(([name, run]) => testOf(create, name, run))
@@ -97,7 +97,7 @@ const TESTS: Readonly<Record<string, (subject: CrashSubject) => Promise<void>>> 
     for (const turns of MOMENTS) {
       const store = await model.open(storage)
       await model.write(store, 20)
-      // These are in progress when the crash comes, and may never end.
+      // These writes are in flight during the crash, and may never complete.
       model.begin(store, 20).catch(() => undefined)
       for (let waited = 0; waited < turns; waited += 1) await turn()
       model.leave()

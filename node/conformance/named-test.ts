@@ -6,13 +6,13 @@ export interface NamedTest {
   run(): Promise<void>
 }
 
-/** Something to test, made anew for each test. */
+/** The implementation under test. Each test gets a new instance. */
 export interface Subject {
-  /** Removes what the test has left, such as files. */
+  /** Cleans up after the test, for example by deleting files. */
   readonly remove?: () => void | Promise<void>
 }
 
-/** A test that makes its subject first, and removes it at the end. */
+/** Builds a test that creates its subject first and cleans it up afterwards. */
 export function testOf<S extends Subject>(
   create: () => S | Promise<S>,
   name: string,

@@ -21,7 +21,7 @@ describe('gRPC', () => {
   for (const { name, run } of networkTests(create)) test(name, run)
 })
 
-/** The network in memory, with links or events that break a promise. */
+/** An in-memory network whose links or events violate the contract. */
 function broken(parts: {
   readonly link?: (link: Link) => Partial<Link>
   readonly events?: (events: NetworkEvents) => Partial<NetworkEvents>

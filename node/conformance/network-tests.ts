@@ -7,18 +7,18 @@ import { until } from './until.ts'
 /** A network to test. */
 export interface NetworkSubject extends Subject {
   readonly network: Network
-  /** Three addresses at which nodes can be. Default: `node-1:50051` and so on. */
+  /** Three addresses that nodes can use. Default: `node-1:50051` and so on. */
   readonly addresses?: readonly [string, string, string]
 }
 
 const ADDRESSES = ['node-1:50051', 'node-2:50051', 'node-3:50051'] as const
 const MIB = 2 ** 20
-/** Nearly the largest message: gRPC needs a few bytes more. */
+/** Just below the maximum message size, to allow for gRPC's overhead. */
 const LARGE_BYTES = 6 * MIB - 1_024
 
 /**
- * Tests that a network keeps the promises of `Network`. `create` makes a new network for each test. Call `run` of each
- * test, one after the other, with any test runner.
+ * Tests that a network satisfies the `Network` contract. `create` returns a new network for each test. Call each test's
+ * `run` sequentially, from any test runner.
  */
 export function networkTests(create: () => NetworkSubject | Promise<NetworkSubject>): readonly NamedTest[] {
   return Object.entries(TESTS).map(([name, run]) =>
@@ -169,7 +169,7 @@ function numberOf(bytes: Uint8Array): number {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).readUInt32BE()
 }
 
-/** The numbers of the messages with which the tests wait for a connection. */
+/** The message numbers of the probes that tests send while waiting for a connection. */
 const PROBES: Readonly<Record<Traffic, number>> = { liveness: 0xffffffff, bulk: 0xfffffffe }
 
 /** A node's end of the network. */
@@ -210,7 +210,7 @@ class End {
     }
   }
 
-  /** Resolves when messages of both kinds arrive there. Until then, a network may lose them. */
+  /** Resolves once both kinds of traffic reach `other`. Until then, the network may drop messages. */
   async reach(other: End): Promise<void> {
     other.#probed.clear()
     for (const traffic of ['liveness', 'bulk'] as const) {

@@ -4,7 +4,7 @@ import { inTime } from './until.ts'
 
 const STORE_ID = new Uint8Array(16).fill(7)
 
-/** A storage as a store has it open, with promises instead of callbacks. */
+/** Wraps an open storage, as a store uses it, with promises instead of callbacks. */
 export class OpenSubject {
   readonly opened: OpenStorage
   /** Rejects when the storage reports that it has failed. */
@@ -16,7 +16,7 @@ export class OpenSubject {
     const failed = new Promise<never>((_, reject) => {
       fail = reject
     })
-    // It matters only to what waits for the storage.
+    // The failure matters only to operations that are waiting for the storage.
     failed.catch(() => undefined)
     return new OpenSubject(await inTime(storage.open(fail), 'the storage is not open'), failed)
   }
@@ -38,7 +38,7 @@ export class OpenSubject {
     return this.#log.position
   }
 
-  /** Reads the log behind `from`, and continues it. Returns its records. */
+  /** Reads the log after `from` and reopens it for appending. Returns the records read. */
   async resume(from: LogPosition): Promise<readonly Uint8Array[]> {
     const reading = this.opened.log.read(STORE_ID, from)
     const records = [...reading.records()].map((record) => Uint8Array.from(record))
@@ -98,7 +98,7 @@ export function latin1Of(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('latin1')
 }
 
-/** A change of the table `entries`, unless another one is given. */
+/** Builds a row change, by default for the `entries` table. */
 export function put(key: string, value: string | null, table: Table = 'entries'): RowChange {
   return { table, key: bytesOf(key), value: value === null ? null : bytesOf(value) }
 }

@@ -28,7 +28,7 @@ describe('the disk in memory', () => {
   for (const { name, run } of crashTests(create)) test(name, run)
 })
 
-/** A storage on a backend that changes its pairs in this way. */
+/** A storage on a map backend that applies writes with `change`. */
 function onMap(change = apply) {
   let backend = new MapBackend(change)
   const crash = () => {

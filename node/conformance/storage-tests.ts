@@ -221,7 +221,7 @@ async function using<T>(storage: Storage, act: (subject: OpenSubject) => Promise
   try {
     result = await act(subject)
   } catch (thrown) {
-    // What has failed says more than that the storage does not close then.
+    // The original error is more informative than a subsequent failure to close.
     await Promise.allSettled([subject.close()])
     throw thrown
   }

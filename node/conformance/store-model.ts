@@ -4,20 +4,20 @@ import { inTime } from './until.ts'
 
 const CONFIG = { cluster: 'c0ffee', version: 1, members: [{ id: '0123456789abcdef', address: 'node-1:50051' }] }
 const BALLOT = { counter: 1, node: '0123456789abcdef' }
-/** Few keys, so that most writes replace others. */
+/** Few keys, so that most writes are overwrites. */
 const KEYS = 40
-/** So small that checkpoints are in progress nearly always. */
+/** Small enough that a checkpoint is almost always in progress. */
 const OPTIONS = { checkpointRows: 7, sliceRows: 2, checkpointsOnClose: false }
 
-/** Writes to a store what can be computed from the number of writes, and so knows what it must contain. */
+/** A reference model: write n is a function of n, so the expected contents of the store can be recomputed. */
 export class StoreModel {
-  /** The number of writes that were reported as durable, and of those that were begun. */
+  /** The number of writes reported as durable, and the number started. */
   #durable = 0
   #begun = 0
-  /** Number of times that the store was left. Writes from before the latest time do not count any more. */
+  /** A generation counter, incremented by `leave`. Write completions from earlier generations are ignored. */
   #lives = 0
 
-  /** Opens the store, and checks that it has every durable write, and no part of others. */
+  /** Opens the store, and checks that it contains every durable write and no partial writes. */
   async open(storage: Storage): Promise<Store> {
     const store = await inTime(openStore(storage, OPTIONS), 'the store is not open')
     const { revision } = store.view
@@ -42,7 +42,7 @@ export class StoreModel {
     return store
   }
 
-  /** Call it before a crash: what the store reports later does not count. */
+  /** Call this before a crash, so that later completions from the store are ignored. */
   leave(): void {
     this.#lives += 1
   }
@@ -52,7 +52,7 @@ export class StoreModel {
     return inTime(this.begin(store, count), 'a write is not durable')
   }
 
-  /** Like `write`, but may never end. Five writes are in progress at any time. */
+  /** Like `write`, but without a timeout. Keeps five writes in flight. */
   async begin(store: Store, count: number): Promise<void> {
     const end = this.#begun + count
     const life = this.#lives
@@ -68,7 +68,7 @@ export class StoreModel {
   }
 }
 
-/** Some are deletions. */
+/** Returns null for some slots, which makes those writes deletions. */
 function valueAt(slot: number): string | null {
   return slot % 11 === 0 ? null : `value ${slot} `.repeat(1 + (slot % 5) * 100)
 }

@@ -1,7 +1,7 @@
 import { AssertionError } from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
 
-/** Much longer than a correct implementation needs, also on a busy machine. */
+/** Much longer than a correct implementation needs, even on a busy machine. */
 const WAIT_MS_MAX = 10_000
 const POLL_MS = 5
 

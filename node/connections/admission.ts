@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net'
 import { LIMITS } from '../shared/limits.ts'
 
-/** Time in ms that a connection beyond the limit gets to send its first call and to receive the refusal. */
+/** How long a connection over the limit has to send its first call and receive the rejection, in ms. */
 const REFUSAL_MS = 1_000
 
-/** `onFull` is called again only after at least this share of the places was free. */
+/** `onFull` is not called again until at least this fraction of the capacity has been free. */
 const FREE_AGAIN = 0.1
 
 /**
@@ -18,20 +18,20 @@ export class Admission {
   readonly #refused = new Set<Socket>()
   #isFull = false
 
-  /** `onFull` is called when the limit is reached and clients are refused. */
+  /** `onFull` is called when the limit is reached and clients are rejected. */
   constructor(clientsMax: number, onFull: () => void) {
     this.#clientsMax = clientsMax
     this.#onFull = onFull
   }
 
-  /** The number of clients' connections. A new connection counts until its first call shows that it is a peer's. */
+  /** The number of client connections. A new connection counts until its first call identifies it as a peer. */
   get clients(): number {
     return this.#clients.size
   }
 
   /**
-   * Counts a new connection as a client's until it is closed. Returns false, and closes the connection, if there is no
-   * place even to refuse it.
+   * Counts a new connection as a client until it closes. If there is no capacity even to send it a rejection, closes
+   * the connection and returns false.
    */
   admit(socket: Socket): boolean {
     if (this.#clients.size < this.#clientsMax) {

@@ -11,24 +11,24 @@ import { LIMITS } from '../shared/limits.ts'
 const SILENT_MS_MAX = 60_000
 
 /**
- * Node.js closes a connection if its client resets calls too often: more than 1,000 at once, and 33 per second. The
- * limits here are half of that, because some resets are not seen here: the response was already on its way.
+ * Node.js closes a connection whose client resets calls too often, beyond a burst of 1,000 and a rate of 33 per second.
+ * These limits are half of that, because resets are not visible here if the response was already in flight.
  */
 const BROKEN_OFF_MAX = 500
 const BROKEN_OFF_PER_MS = 0.016
 
-/** How long calls may go on when the certificate at the other end is not valid any more, in ms. */
+/** The grace period for open calls after the remote certificate becomes invalid, in ms. */
 const LEAVE_MS = 5_000
 
 const LAST_STREAM_MAX = 2 ** 31 - 1
 
 type ConnectionInfo = ReturnType<ServerInterceptingCall['getConnectionInfo']>
 
-/** What is sent on a connection beside its calls. */
+/** Connection-level signals, independent of any call. */
 export interface Signals {
   /** Increases the flow-control window, which needs no response. */
   showLife(): void
-  /** The client makes further calls on a new connection. */
+  /** Asks the client to use a new connection for further calls. */
   goAway(): void
 }
 
@@ -65,8 +65,8 @@ export class Connection {
   }
 
   /**
-   * Sends a sign of life if data has arrived since the last call but nothing was sent. The client's pings queue behind
-   * a large message on a slow line, so without other data it would take this node for dead.
+   * Sends a keepalive if data has arrived since the last call but nothing was sent. On a slow link, the client's pings
+   * queue behind a large message, so it would otherwise consider this node dead.
    */
   showProgress(): void {
     const { bytesRead, bytesWritten } = this.socket
@@ -75,7 +75,7 @@ export class Connection {
     this.#written = bytesWritten
   }
 
-  /** Lets short calls end, and then closes the connection. Idempotent. */
+  /** Closes the connection after a grace period in which short calls can finish. Idempotent. */
   dismiss(): void {
     if (this.#isDismissed) return
     this.#isDismissed = true

@@ -89,7 +89,9 @@ describe('the connections of a server', () => {
     return client
   }
 
-  /** Makes a call on a direct connection of its own. Resolves when it is accepted, or with the status that ends it before. */
+  /**
+   * Makes a call on a new direct connection. Resolves when the call is accepted, or with its status if it closes first.
+   */
   function callDirectly(path: string, message: Uint8Array) {
     const connection = new OutgoingConnection(address, PLAIN_CREDENTIALS)
     ends.push(() => connection.close())

@@ -18,10 +18,13 @@ import { TaskQueue } from './task-queue.ts'
 /** Interval in ms at which connections are checked for incoming data. */
 const LOOK_MS = 500
 
-/** Calls from other nodes. They are served at once, and do not count as clients when the other end has proved to be a node. */
+/**
+ * Calls from other nodes. They are served immediately, and do not count as clients once the caller has proved to be a
+ * node.
+ */
 const OF_PEERS: ReadonlySet<string> = new Set([PeerService.exchange.path, ForwardService.pass.path])
 
-/** Calls that are refused if there are too many clients. Calls for monitoring are still answered. */
+/** Calls that are rejected if there are too many clients. Monitoring calls are still answered. */
 const OF_CLIENTS: ReadonlySet<string> = new Set([
   StoreService.session.path,
   StoreService.execute.path,
@@ -30,11 +33,12 @@ const OF_CLIENTS: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Takes over the connections made to `server`. It limits their number, how many are handled per turn of the event loop,
- * how long they may be silent, and how much data may be in flight; grpc-js leaves this to the defaults of Node.js. Must
- * be called before the server listens. `onFull` is called when there are
- * `clientsMax` clients and further ones are refused. `protection`: null: without TLS. Returns a function that counts the
- * clients.
+ * Takes over the connections made to `server`. Limits their number, how many are handled per event loop turn, how long
+ * they may be idle, and how much data may be in flight; grpc-js leaves these to the Node.js defaults. Must be called
+ * before the server listens.
+ *
+ * `onFull` is called when there are `clientsMax` clients and further ones are rejected. `protection` is null if TLS is
+ * disabled. Returns a function that counts the clients.
  */
 export function takeConnections(
   server: NodeServer,
@@ -44,7 +48,7 @@ export function takeConnections(
 ): () => number {
   const inject = injectorFor(server)
   const open = new Set<Connection>()
-  /** The sockets below TLS of the connections that grpc-js serves, by their ends. */
+  /** The underlying TCP sockets of the connections that grpc-js serves, keyed by their endpoints. */
   const carriers = new Map<string, Socket>()
   const serve: Serve = (socket, carrier, protocol) => {
     server.opening.delete(carrier)
@@ -84,7 +88,7 @@ interface Limits {
   readonly admission: Admission
   readonly tasks: TaskQueue
   readonly clientsMax: number
-  /** Null: without TLS. */
+  /** Null if TLS is disabled. */
   readonly secured: SecureListener | null
 }
 
@@ -93,11 +97,11 @@ interface Arrival {
   readonly path: string
   serve(): void
   refuse(why: Status): void
-  /** Calls `accepted` when the service begins to respond. If it refuses the call, it only sends a status. */
+  /** Calls `accepted` when the service starts to respond. A service that rejects the call sends only a status. */
   onAccepted(accepted: () => void): void
 }
 
-/** Serves or refuses a call on the connection that `carrier` carries. */
+/** Serves or rejects a call. `carrier` is the connection's underlying socket. */
 function route(call: Arrival, carrier: Socket, { admission, tasks, clientsMax, secured }: Limits): void {
   if (OF_PEERS.has(call.path)) {
     if (secured?.isProven(carrier) === false) {

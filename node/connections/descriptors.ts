@@ -10,7 +10,7 @@ export function clientsMax(nodes: number, descriptors: number): number {
   return Math.max(Math.floor(descriptors / 4), descriptors - own)
 }
 
-/** The number of files and connections that such a node reserves for itself and for the other nodes. */
+/** The number of file descriptors that a node reserves for itself and its peers. */
 export function ownDescriptors(nodes: number): number {
   return LIMITS.ownDescriptors + LIMITS.refusedConnectionsMax + LIMITS.peerDescriptors * (nodes - 1)
 }

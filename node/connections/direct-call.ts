@@ -8,15 +8,15 @@ import type { Status, Stream, StreamEvents, Written } from '../../proto/transpor
 const RESPONSE = { ':status': '200', 'content-type': 'application/grpc+proto' } as const
 
 /**
- * The server's end of a call on a direct connection. It behaves as the call of grpc-js does, so that one handler serves both: it emits
- * `data`, `end` and, when it is over, `cancelled`; emitting `error` ends it with a status. It is paused at first.
+ * The server side of a call on a direct connection. It mimics a grpc-js call, so that one handler serves both: it emits
+ * `data`, `end` and finally `cancelled`, and emitting `error` closes it with a status. It starts paused.
  */
 export class DirectCall extends EventEmitter {
   readonly path: string
   readonly metadata: Metadata
   /** Whether a status has been sent, or cannot be sent any more. */
   hasEnded = false
-  /** Is called when the handler accepts the call. */
+  /** Called when the handler accepts the call. */
   onAccepted: () => void = () => {}
   readonly #socket: Socket
   readonly #stream: Stream
@@ -57,7 +57,7 @@ export class DirectCall extends EventEmitter {
     this.#end({ code: status.OK, details: '' })
   }
 
-  /** Ends the call with a status, and tells its handler. */
+  /** Closes the call with a status, and notifies its handler. */
   refuse(why: Status): void {
     this.emit('error', why)
   }
@@ -87,7 +87,7 @@ export class DirectCall extends EventEmitter {
   #end({ code, details }: Status): void {
     if (this.hasEnded) return
     this.hasEnded = true
-    // The detour through bytes replaces lone surrogates, which cannot be escaped.
+    // The round trip through a Buffer replaces lone surrogates, which cannot be escaped.
     const trailers = { 'grpc-status': String(code), 'grpc-message': encodeURI(Buffer.from(details).toString()) }
     this.#stream.end(this.#hasResponded ? trailers : { ...RESPONSE, ...trailers })
   }

@@ -19,7 +19,7 @@ const DIRECT: ReadonlySet<string> = new Set(
 export interface Guard {
   /** For the calls of grpc-js. */
   readonly interceptor: ServerInterceptor
-  /** Calls `enter` if the call may be served, and otherwise refuses it. */
+  /** Calls `enter` if the call may be served, and otherwise rejects the call. */
   enter(call: DirectCall, enter: () => void): void
 }
 
@@ -37,7 +37,7 @@ interface Intake {
 export class NodeServer extends Server {
   /** The open direct connections. */
   readonly direct = new Set<Http2Connection>()
-  /** The connections that have not shown yet what they speak. */
+  /** The connections whose protocol has not been detected yet. */
   readonly opening = new Set<Socket>()
   /** Set by `takeConnections`. */
   intake: Intake | undefined
@@ -55,7 +55,7 @@ export class NodeServer extends Server {
     this.#guard = guard
   }
 
-  /** Whether it takes no more connections. */
+  /** Whether the server has stopped accepting connections. */
   get isClosed(): boolean {
     return this.#isClosed
   }
@@ -101,7 +101,7 @@ export class NodeServer extends Server {
       try {
         handler(call)
       } catch (error) {
-        // As grpc-js does, so that one call cannot end the process.
+        // Catch handler errors, as grpc-js does, so that one call cannot crash the process.
         call.refuse({ code: status.UNKNOWN, details: `The call could not be served: ${reasonOf(error)}` })
       }
     }

@@ -4,15 +4,13 @@ import { OPENINGS } from '../../proto/transport/http2/frames.ts'
 /** How long a new connection may take to send its first bytes, in ms. */
 const OPENING_MS_MAX = 10_000
 
-/** The first byte of a connection with TLS: that of a handshake record. No HTTP/2 connection begins with it. */
+/** The first byte of a TLS handshake record. No plain HTTP/2 connection starts with it. */
 const HANDSHAKE = 0x16
 
-/** What a connection speaks. `direct`: HTTP/2 as `Http2Connection` does. */
+/** The protocol of a connection. `direct` is HTTP/2 as implemented by `Http2Connection`. */
 export type Protocol = 'tls' | 'direct' | 'other'
 
-/**
- * Reads the first bytes of a connection, until they show what it speaks, and puts them back. Closes a connection that takes too long.
- */
+/** Peeks at the first bytes of a connection to detect its protocol. Closes the connection on timeout. */
 export function readOpening(socket: Socket, found: (protocol: Protocol) => void): void {
   const timer = setTimeout(() => socket.destroy(), OPENING_MS_MAX)
   const close = () => socket.destroy()

@@ -15,21 +15,21 @@ export interface Protection {
   readonly isOptional: boolean
   /** Whether clients need a certificate. */
   readonly certifiesClients: boolean
-  /** A connection from this IP address was refused. */
+  /** Called when a connection from this IP address is rejected. */
   readonly onRefused: (ip: string, why: string) => void
 }
 
-/** Serves a connection that was admitted. `carrier` is the socket below TLS, or else `socket` itself. */
+/** Serves an admitted connection. `carrier` is the underlying TCP socket, which is `socket` itself without TLS. */
 export type Serve = (socket: Socket, carrier: Socket, protocol: Protocol) => void
 
-/** Time in ms that a refused connection gets to make a call and to receive the reason. */
+/** How long a rejected connection has to make a call and receive the reason, in ms. */
 const REFUSAL_MS = 1_000
 /** A host among the subject alternative names of a certificate. */
 const HOST = /(?:^|, )(?:DNS|IP Address):/
 
 /**
- * Serves connections with TLS whose other end has a valid certificate, or needs none. Others can make calls, too, but each one is
- * answered with the reason why they are refused.
+ * Serves TLS connections whose remote end has a valid certificate or needs none. Other connections can still make
+ * calls, but each call fails with the reason for the rejection.
  */
 export class SecureListener {
   readonly #protection: Protection
@@ -38,9 +38,12 @@ export class SecureListener {
   readonly #tls: Server
   /** The certificates that `#tls` uses. */
   #contextOptions: SecureContextOptions
-  /** The sockets of connections with TLS, by both their ends. */
+  /** The sockets of TLS connections, keyed by their two endpoints. */
   readonly #sockets = new Map<string, Socket>()
-  /** By the sockets that carry the connections. A client without a certificate has no `trust`. */
+  /**
+   * The remote end of each connection, keyed by the underlying socket. `trust` is null for a client without a
+   * certificate.
+   */
   readonly #others = new WeakMap<Socket, { readonly trust: Trust | null; readonly mayBeNode: boolean }>()
 
   constructor(protection: Protection, serve: Serve) {
@@ -53,14 +56,14 @@ export class SecureListener {
     this.#tls.on('tlsClientError', (_, socket) => socket.destroy())
   }
 
-  /** Takes a new connection, whose first bytes have shown its protocol. */
+  /** Accepts a new connection whose protocol has been detected. */
   accept(socket: Socket, protocol: Protocol): void {
     if (protocol === 'tls') this.#secure(socket)
     else if (this.#protection.isOptional) this.#serve(socket, socket, protocol)
     else this.#refuse(socket, 'it does not use TLS')
   }
 
-  /** Whether the connection that `carrier` carries would be admitted again, by its certificate and the present authorities. */
+  /** Whether the connection on `carrier` would still be admitted under the current certificate authorities. */
   isTrusted(carrier: Socket): boolean {
     const trust = this.#others.get(carrier)?.trust
     return !trust || this.#protection.identity.trusts(trust)

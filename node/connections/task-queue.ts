@@ -1,9 +1,9 @@
-/** How long, in ms, a turn of the event loop may start tasks that can wait. */
+/** The time budget per event loop turn for starting deferrable tasks, in ms. */
 const TURN_MS = 10
 
 /**
- * Runs tasks in order: at once, as long as the current turn of the event loop has spent only a few milliseconds on
- * them. The others wait for later turns, so that timers and other messages are handled in between.
+ * Runs tasks in order. Tasks start immediately until the current event loop turn has spent a few milliseconds on them.
+ * The rest wait for later turns, so that timers and other messages are handled in between.
  */
 export class TaskQueue {
   readonly #waiting: (() => void)[] = []

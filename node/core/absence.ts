@@ -2,7 +2,7 @@ import type { CoreOptions } from './options.ts'
 import type { Follower, State } from './state.ts'
 import type { NodeId } from './types.ts'
 
-/** The tick at which a member was last heard, if it has been silent for too long; otherwise null. */
+/** The tick of the last contact with a member, if it has been silent for too long; otherwise null. */
 export function awaySince(
   state: Readonly<State>,
   options: CoreOptions,

@@ -10,7 +10,7 @@ export function onPrepare(step: Step, from: NodeId, { ballot }: Body<'prepare'>)
   const { state } = step
   const isOwner = ballot.node === from
   if (!isOwner || step.rules.refusesPrepare(state.promised, ballot, isOwner)) return refuse(step, from, ballot)
-  // A removed node that does not know it yet must not disturb the others.
+  // A node that is unaware of its removal must not disrupt the cluster.
   if (from !== state.id && !step.isMember(from) && state.settledVersion >= state.config.version) {
     return tellConfig(step, from)
   }
@@ -35,8 +35,8 @@ export function onPrepare(step: Step, from: NodeId, { ballot }: Body<'prepare'>)
 }
 
 /**
- * Handles a request to accept a decree (rule A). It first decides by the state before the message, then writes
- * everything in one step, then responds.
+ * Handles a request to accept a decree (rule A). Decides based on the state before the message, writes everything in
+ * one step, and then responds.
  */
 export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): void {
   const { state, rules } = step
@@ -52,7 +52,7 @@ export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): voi
   const before = state.accepted
   const isRepetition = before !== null && before.slot === slot && compareBallots(before.ballot, ballot) === 0
   if (!isRepetition) {
-    // A3 and A4: if the ballot of the own accepted decree is high enough, it is the decree chosen for its slot.
+    // A3 and A4: if this node's accepted decree has a high enough ballot, it is the decree chosen for its slot.
     const ownIsChosen = before !== null && before.slot < slot && rules.isChosenOne(before, origin)
     const holdsPrevious =
       slot === 1 || rules.isMerged(state.marks, slot - 1) || (ownIsChosen && before.slot === slot - 1)

@@ -40,7 +40,7 @@ export function tickCollecting(step: Step): void {
   if (state.marks.complete >= state.accepted.slot) raiseFloor(step)
 }
 
-/** A member for whose sake tombstones are kept that the other members do not need. */
+/** A member that forces the other members to keep tombstones they do not need. */
 export interface CollectingDelay {
   readonly member: NodeId
   /** `outdated`: its software does not support floors, so nothing may be dropped before it is updated. */
@@ -50,7 +50,8 @@ export interface CollectingDelay {
   /** Time since it disappeared, ticks; null if it is present. */
   readonly awayTicks: number | null
   /**
-   * Maximum time for which the others still wait for it, ticks; null if they wait until it is back or has caught up.
+   * The maximum remaining time that the other members will wait, in ticks. Null if they wait until this member returns
+   * or catches up.
    */
   readonly leftTicks: number | null
 }

@@ -71,15 +71,15 @@ export class Core {
     return wantsDecree(new Step(this.#state, this.#options, this.#rules), phase)
   }
 
-  /** Whether this node leads and has heard a majority of these members recently. */
+  /** Whether this node is the leader and has recently been in contact with a majority of these members. */
   reaches(config: Config): boolean {
     const { phase } = this.#state
     return phase.type === 'leading' && hasMajority(new Step(this.#state, this.#options, this.#rules), phase, config)
   }
 
   /**
-   * Whether this node leads, and is a majority together with the one that has passed a request on, so that a read needs no round
-   * (rule E).
+   * Whether this node is the leader and forms a majority with the node that forwarded a request. If so, a read needs no
+   * confirmation round (rule E).
    */
   isBackedBy({ node, promised }: Backing): boolean {
     const { id, phase } = this.#state
@@ -108,12 +108,12 @@ export class Core {
     const before = progressOf(this.#state)
     react(step, event)
     for (let own = step.nextToSelf(); own !== undefined; own = step.nextToSelf()) receive(step, own)
-    // A test that breaks a rule must see the damage that follows, so that it also proves its own checks.
+    // Skip the assertions when a test breaks a rule, so that the test's own checks must detect the resulting damage.
     if (this.#rules === RULES) assertStep(before, this.#state)
     return step.finish()
   }
 
-  /** For tests: an independent core that goes on from the same state, which `copy` copies. */
+  /** For tests: returns an independent core that continues from a `copy` of the current state. */
   fork(copy: (state: State) => State): Core {
     const { id, config, promised, accepted, marks } = this.#state
     const restored = { config, promised, accepted, marks, sync: null, recent: [] }
@@ -167,15 +167,15 @@ function react(step: Step, event: Event): void {
 }
 
 /**
- * Handles a message. Ignores messages for other nodes or clusters, and messages that only the owner of their ballot may
- * send.
+ * Handles a message. Ignores messages for other nodes or clusters, and owner-only messages whose sender does not own
+ * the ballot.
  */
 function receive(step: Step, { cluster, from, to, body }: Message): void {
   const { state } = step
   if (cluster !== state.config.cluster) return
   if (to !== state.id) {
-    // This node has taken the address of an earlier one. If the sender was removed meanwhile, perhaps nobody that it
-    // knows is left to tell it.
+    // This node reuses the address of an earlier node. If the sender has since been removed, none of the nodes it knows
+    // may be left to notify it.
     const asks = body.type === 'preVote' || body.type === 'config'
     if (asks && !audienceOf(state.config).some(({ id }) => id === from)) tellConfig(step, from)
     return

@@ -5,8 +5,8 @@ import type { Accepted, Ballot, Config, Decree, Marks, NodeId, SyncMark } from '
 export type Event =
   | { readonly type: 'message'; readonly message: Message }
   /**
-   * One unit of time has passed. `collectMax`: only tombstones of slots up to this one may be dropped; others are still of
-   * use to clients. Default: no limit.
+   * One unit of time has passed. `collectMax` is the highest slot whose tombstones may be dropped; clients still use
+   * later ones. Default: no limit.
    */
   | { readonly type: 'tick'; readonly collectMax?: number }
   /**
@@ -26,8 +26,9 @@ export type Event =
    */
   | { readonly type: 'handoff'; readonly to?: NodeId }
   /**
-   * Begins or cancels a change of members, or records the address of one: the next decree introduces this configuration.
-   * Ignored unless this node leads and the configuration follows the present one; see `membership.ts`.
+   * Starts or cancels a membership change, or records a member's address. The next decree introduces this
+   * configuration. Ignored unless this node is the leader and the configuration directly follows the current one; see
+   * `membership.ts`.
    */
   | { readonly type: 'reconfigure'; readonly config: Config }
 
@@ -41,11 +42,11 @@ export type Write =
   | ({ readonly type: 'accepted' } & Accepted)
   /**
    * The decree of this slot is chosen. Keeps it among the recent decrees, and merges its patch into the entries; for
-   * each key the entry of the highest slot remains. If the decree changes the configuration, the node takes it over.
+   * each key, the entry with the highest slot wins. If the decree changes the configuration, the node adopts it.
    *
-   * A sync in progress has already delivered the effects of all decrees up to slot `upTo` on the rows up to its cursor.
-   * If the decree is one of these, the values that it puts there are ignored: a later decree may have deleted them, and
-   * its tombstone may be gone.
+   * For rows up to its cursor, a sync in progress has already delivered the effects of all decrees up to slot `upTo`.
+   * Puts by such a decree to those rows are ignored: a later decree may have deleted them, and its tombstone may be
+   * gone.
    */
   | { readonly type: 'merge'; readonly slot: number; readonly decree: Decree }
   /** Changes the marks. Tombstones of slots up to `floor` are not needed any more. */
@@ -69,9 +70,9 @@ export type Write =
   | { readonly type: 'formed'; readonly config: Config }
 
 /**
- * The part of a whole snapshot that a chunk covers: the rows behind the cursor `behind`, up to `through` (empty: to the
- * end). If the node has a row in this range of a slot up to `upTo`, and the chunk lacks it, the row was deleted. Its
- * tombstone is kept, because the node's floor promises tombstones until it rises.
+ * The part of a whole snapshot that a chunk covers: the rows after the cursor `behind`, up to `through` (or to the end,
+ * if empty). A local row in this range with a slot up to `upTo` was deleted if it is missing from the chunk. Its
+ * tombstone is kept, because the node guarantees to have all tombstones above its floor.
  */
 export interface WholeRange {
   readonly behind: string
@@ -125,8 +126,8 @@ export type Notice =
    */
   | { readonly type: 'deposed'; readonly leader: NodeId | null }
   /**
-   * A peer requests a chunk of a snapshot. Read it from the store, then send `syncChunk` with these fields, and with
-   * this node's floor as it is after the reading.
+   * A peer requests a snapshot chunk. Read it from the store, then send `syncChunk` with these fields and with this
+   * node's floor as of the end of the read.
    */
   | {
       readonly type: 'serve'

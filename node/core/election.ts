@@ -9,8 +9,8 @@ import type { Step } from './step.ts'
 import { type Ballot, compareBallots, NO_BALLOT, type NodeId } from './types.ts'
 
 /**
- * Ticks between repetitions of a pre-vote. Other members may notice the leader's failure slightly later than this node
- * and then refuse at first. With a single request, the candidate would lose a whole suspicion time.
+ * Ticks between pre-vote retries. Other members may notice the leader's failure slightly later than this node, and so
+ * refuse at first. Without retries, the candidate would lose a whole suspicion timeout.
  */
 const PRE_VOTE_TICKS = 2
 
@@ -20,8 +20,8 @@ export function tickElection(step: Step): void {
   const { phase } = state
   if (phase.type === 'preparing') {
     const waited = state.tick - phase.since
-    // First the own promise must become durable, then those of others. `since` restarts in between, so each phase has
-    // the full time.
+    // This node's promise must become durable first, then those of the other members. `since` is reset in between, so
+    // each phase gets the full timeout.
     if (waited >= options.suspectTicksMin * patience(step)) becomeFollower(step, null)
     else if (waited > 0 && waited % options.heartbeatTicks === 0) askForPromises(step, phase)
   } else if (state.tick >= state.electionAt) {
@@ -36,7 +36,7 @@ export function tickElection(step: Step): void {
 }
 
 /**
- * Asks whether the others would support a candidacy. So a node that was only cut off for a while does not disturb a
+ * Asks whether the other members would support a candidacy, so that a temporarily partitioned node does not disrupt a
  * working leader.
  */
 function askForPreVotes(step: Step): void {
@@ -71,7 +71,7 @@ export function onPreVote(step: Step, from: NodeId, { nonce, credentials }: Body
 function grantsPreVote(step: Step, from: NodeId, credentials: Credentials): boolean {
   const { state, options } = step
   if (!step.isMember(from)) {
-    // Either the sender has been removed, or this node has not heard yet that it has joined.
+    // Either the sender has been removed, or this node does not know yet that the sender has joined.
     tellConfig(step, from)
     return false
   }
@@ -79,7 +79,7 @@ function grantsPreVote(step: Step, from: NodeId, credentials: Credentials): bool
   if (state.tick - state.leaderHeardAt < options.suspectTicksMin) return false
   const isBetter = compareCredentials(ownCredentials(step), state.id, credentials, from) > 0
   if (!isBetter) return true
-  // This node should lead instead, so it becomes a candidate soon. It refuses for one suspicion time only; otherwise
+  // This node should lead instead, so it becomes a candidate soon. It refuses for only one suspicion timeout; otherwise
   // there might never be a leader.
   if (state.deferUntil === 0) state.deferUntil = state.tick + options.suspectTicksMax
   if (state.tick >= state.deferUntil) return true
@@ -96,7 +96,7 @@ export function onPreVoteReply(step: Step, from: NodeId, message: Body<'preVoteR
   if (hasPreVotes(step, phase.granted)) prepare(step)
 }
 
-/** The leader asks this node to take over. No pre-vote is needed: it protects the present leader, which agrees. */
+/** The leader asks this node to take over. The pre-vote is skipped, because it only protects the current leader. */
 export function onHandoff(step: Step, from: NodeId, { ballot }: Body<'handoff'>): void {
   const { state } = step
   // The ballot may be unknown here, if earlier messages of the leader were lost.
@@ -112,7 +112,7 @@ export function onUnreachable(step: Step, node: NodeId): void {
   if (state.phase.type === 'leading' && state.phase.handoff?.to === node) giveUpHandoff(step, state.phase)
   if (node !== state.leader || state.phase.type !== 'follower') return
   state.leaderHeardAt = Number.NEGATIVE_INFINITY
-  // No random delay is needed: if several nodes become candidates at once, their credentials decide.
+  // No random delay is needed, because credentials decide between concurrent candidates.
   state.electionAt = Math.min(state.electionAt, state.tick + 1)
 }
 
@@ -140,7 +140,7 @@ export function onPromise(step: Step, from: NodeId, message: Body<'promise'>): v
   const { state } = step
   const { phase } = state
   if (phase.type !== 'preparing' || compareBallots(phase.ballot, message.ballot) !== 0) return
-  // The majority that counts is one of the latest configuration that any of the promisers knows.
+  // The quorum is determined by the latest configuration that any promiser knows.
   learnConfig(step, message.config)
   phase.promises.set(from, { accepted: message.accepted, complete: message.complete })
   if (from === state.id) {

@@ -1,6 +1,6 @@
 import { audienceOf, type Config, type Member, type NodeId } from './types.ts'
 
-/** The messages between nodes before a cluster exists, and the reply of nodes that are already members of one. */
+/** The message that nodes exchange before a cluster exists. Members of an existing cluster also reply with it. */
 export interface FormNews {
   readonly from: NodeId
   /** Address of the sender, `host:port`. */
@@ -10,7 +10,7 @@ export interface FormNews {
   /** The configuration that the sender has durably pledged to found. It never pledges another one. */
   readonly pledge: Config | null
   readonly formed: Config | null
-  /** The sender wants to be a member, at this address, of the cluster that the receiver belongs to. */
+  /** Whether the sender wants to join the receiver's cluster, at this address. */
   readonly joins: boolean
 }
 
@@ -21,19 +21,18 @@ export type FormStep =
   | { readonly type: 'pledge'; readonly config: Config }
   /** This node is a member of this cluster. Make that durable, then start. */
   | { readonly type: 'formed'; readonly config: Config }
-  /** There is a cluster, and this node is not a member. It waits until it is. */
+  /** A cluster exists, but this node is not a member. It waits until it is added. */
   | { readonly type: 'outside'; readonly config: Config; readonly why: string }
   /** A message for the operator. */
   | { readonly type: 'trouble'; readonly why: string }
 
 /**
- * The first start: forms a cluster from a list of addresses. It is deterministic and does no input or output, like the
- * core.
+ * Bootstraps a cluster from a list of addresses on first start. Like the core, it is deterministic and does no I/O.
  *
- * Each node learns the ids behind the addresses. When it knows all of them, it durably **pledges** to found exactly
- * this cluster and no other. When all members have pledged the same, the cluster is formed. Without the pledge, a node
- * that loses its disk while the others decide could end up in two clusters: one with acknowledged data, and an empty
- * one.
+ * Each node learns the id of the node at each address. Once it knows them all, it durably **pledges** to found exactly
+ * this cluster and no other. The cluster is formed when all members have made the same pledge. Without the pledge, a
+ * node that loses its disk while the others decide could end up in two clusters: one with acknowledged data, and an
+ * empty one.
  */
 export class Formation {
   readonly #id: NodeId

@@ -6,7 +6,7 @@ import { type Accepted, type Ballot, compareBallots, type Marks, NO_BALLOT } fro
 /** Identifies an accepted decree. */
 export type Vote = Pick<Accepted, 'ballot' | 'slot'>
 
-/** Leaves out the decree, which is too large for a message. Returns slot 0 if nothing is accepted. */
+/** Omits the decree, which is too large for an assertion message. Returns slot 0 if nothing is accepted. */
 export function voteOf(accepted: Vote | null): Vote {
   return { ballot: accepted?.ballot ?? NO_BALLOT, slot: accepted?.slot ?? 0 }
 }

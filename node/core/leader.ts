@@ -48,8 +48,8 @@ export function lead(step: Step, { ballot, promises }: Preparing): void {
 }
 
 /**
- * The decree of the highest slot, and among these the one of the highest ballot. No other decree can have been chosen
- * for that slot.
+ * Returns the decree with the highest slot, breaking ties by highest ballot. No other decree can have been chosen for
+ * that slot.
  */
 function newestAccepted(promises: Iterable<{ readonly accepted: Accepted | null }>): Accepted | null {
   let newest: Accepted | null = null
@@ -65,8 +65,8 @@ function newestAccepted(promises: Iterable<{ readonly accepted: Accepted | null 
 }
 
 /**
- * Proposes again as soon as this node has merged every slot before the re-proposed one, because a leader may not
- * execute on less. Until then, fetches what is missing.
+ * Fetches missing slots, and re-proposes once this node has merged every slot before the re-proposed one. A leader must
+ * not execute on an incomplete state.
  */
 function completeOneself(step: Step, phase: Leading): void {
   const { state, rules } = step
@@ -86,8 +86,8 @@ function completeOneself(step: Step, phase: Leading): void {
   if (phase.union === null && best !== undefined && best[1].complete >= last) {
     return startSync(step, best[0])
   }
-  // No single promiser is complete that far. But every chosen slot below is merged at one of them, so together they
-  // have everything.
+  // No single promiser is complete up to that slot. However, every earlier chosen slot is merged on at least one
+  // promiser, so their union is complete.
   phase.union ??= [...phase.promises.keys()].filter((id) => id !== state.id)
   const source = phase.union[0]
   if (source !== undefined) return startSync(step, source, true)
@@ -116,8 +116,8 @@ function establish(step: Step, phase: Leading): void {
 }
 
 /**
- * The host requests a configuration without or with another change, or with another address. The members are still the
- * same.
+ * Handles the host's request to start or cancel a membership change, or to update an address. The set of members does
+ * not change yet.
  */
 export function onReconfigure(step: Step, config: Config): void {
   const { phase } = step.state
@@ -254,8 +254,8 @@ export function tickLeader(step: Step, phase: Leading): void {
 }
 
 /**
- * Ticks that the transmission of a decree takes over a slow line of 1 Mbit/s. Repeating the `accept` earlier would only
- * delay it further, and a new leader would have to send the decree as well.
+ * The ticks needed to transmit a decree over a slow link of 1 Mbit/s. Resending the `accept` earlier would only delay
+ * it further, and a new leader would have to send the decree as well.
  */
 function ticksOnTheWay({ body }: Decree): number {
   return Math.floor(body.length / BYTES_PER_TICK)

@@ -15,7 +15,10 @@ import {
 /** Number of removed members that a configuration remembers. Every decree contains them. */
 const REMOVALS_KEPT = 8
 
-/** A new node may be silent for this many suspicion times. Then the change is cancelled, because it blocks others. */
+/**
+ * A joining node may be silent for this many suspicion timeouts. After that, the change is cancelled, because it blocks
+ * other changes.
+ */
 const LEARNER_SILENCE = 200
 
 /** The configuration that begins a change, or cancels the one in progress. The members stay the same. */
@@ -62,10 +65,10 @@ export function nextConfig(step: Step, phase: Leading, slot: number): Config | n
   const { add, remove } = change
   if (add !== null && isLost(step, phase, add.id)) return withChange(ruling, null)
   if (add !== null && !step.rules.hasEnough(knownComplete(step, phase, add.id), slot)) return null
-  // A member that is away does not help the majority, so it leaves before the new one joins. One that is present leaves
-  // after that, so that the cluster can lose a node at any time.
+  // An absent member does not contribute to a majority, so it is removed before the new one joins. A live member is
+  // removed afterwards, so that the cluster can tolerate a node failure throughout.
   const isLeavingFirst = add === null || (remove !== null && !isPresent(step, phase, remove))
-  // A leader does not remove itself: it hands over, and its successor continues.
+  // A leader does not remove itself. It hands off leadership, and its successor continues the change.
   if (isLeavingFirst && remove === step.state.id) return null
   const half = isLeavingFirst ? withoutRemoved(ruling, change) : withAdded(ruling, change)
   const next = step.rules.replacesAtOnce() && half.change !== undefined ? otherHalf(half, half.change) : half
@@ -99,7 +102,7 @@ function hasAnswered(step: Step, phase: Leading, id: NodeId): boolean {
   return isPresent(step, phase, id) && (phase.followers.get(id)?.round ?? 0) > phase.rulingSince
 }
 
-/** Whether a majority of these members has been heard recently. */
+/** Whether a majority of these members has been in contact recently. */
 export function hasMajority(step: Step, phase: Leading, config: Config): boolean {
   return step.rules.isQuorum(config, (id) => isPresent(step, phase, id))
 }
@@ -116,11 +119,11 @@ function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
   const follower = phase.followers.get(id)
   if (follower === undefined) return -1
   const { complete, votedFrom, votedTo } = follower
-  // A vote for slot n shows that slot n - 1 is merged. Under load, votes tell more than the last heartbeat.
+  // A vote for slot n shows that slot n - 1 is merged. Under load, votes are more up to date than the last heartbeat.
   return complete >= votedFrom - 2 ? Math.max(complete, votedTo - 1) : complete
 }
 
-/** Whether a change can go on as soon as a decree is chosen, even if no client needs one. */
+/** Whether a membership change needs a decree to make progress, even if no client needs one. */
 export function wantsDecree(step: Step, phase: Leading): boolean {
   // Until a slot is chosen by the new members, the removed one may still be needed.
   return step.state.settledVersion < phase.ruling.version || nextConfig(step, phase, phase.chosen + 1) !== null
@@ -132,7 +135,7 @@ export function isLeaving({ state }: Step, { ruling }: Leading): boolean {
   return ruling.change?.remove === state.id && ruling.change.add === null
 }
 
-/** Takes over a later configuration, which is chosen. */
+/** Adopts a chosen configuration if it is newer than the current one. */
 export function learnConfig(step: Step, config: Config): void {
   const { state } = step
   if (config.version <= state.config.version) return
@@ -140,7 +143,7 @@ export function learnConfig(step: Step, config: Config): void {
   if (state.phase.type === 'leading') updateFollowers(step, state.phase)
 }
 
-/** Adapts the followers of a leader to the configurations that matter to it. */
+/** Updates the leader's followers to cover both the ruling configuration and the latest known one. */
 export function updateFollowers({ state }: Step, phase: Leading): void {
   const needed = new Set([...audienceOf(phase.ruling), ...audienceOf(state.config)].map(({ id }) => id))
   needed.delete(state.id)
@@ -164,14 +167,20 @@ function newFollower(tick: number): Follower {
   }
 }
 
-/** Answers a node whose configuration may be outdated. A removed one is told only when it is not needed any more. */
+/**
+ * Sends the configuration to a node whose copy may be outdated. A removed node is notified only once it is no longer
+ * needed.
+ */
 export function tellConfig(step: Step, to: NodeId): void {
   const { config, settledVersion } = step.state
   const isIncluded = audienceOf(config).some(({ id }) => id === to)
   if (isIncluded || step.rules.mayDismiss(config, settledVersion)) step.send(to, { type: 'config', config })
 }
 
-/** Sends the configuration to all members. Who has a later one answers with it; so a removed node learns whether it is one. */
+/**
+ * Sends the configuration to all members. Any member with a newer one replies with it, which is how a node learns that
+ * it was removed.
+ */
 export function shareConfig(step: Step): void {
   step.broadcast({ type: 'config', config: step.state.config })
 }

@@ -7,7 +7,7 @@ import type { Decree, Marks } from './types.ts'
 export function merge(step: Step, slot: number, decree: Decree): void {
   const { state, rules, options } = step
   if (rules.isMerged(state.marks, slot)) {
-    // If the slot has come with a snapshot, its decree is new here. Watches need the latest one.
+    // If the slot arrived in a snapshot, this node has not seen its decree yet. Watches need the latest decree.
     if (slot === state.marks.complete && options.recentSlotsMax > 0) remember(step, slot, decree)
     return
   }
@@ -18,7 +18,7 @@ export function merge(step: Step, slot: number, decree: Decree): void {
   remember(step, slot, decree)
 }
 
-/** Takes over the configuration that a chosen decree introduces, or else the one that ruled it. */
+/** Adopts the configuration that a chosen decree introduces, or else the one under which it was chosen. */
 export function learnFrom(step: Step, { header }: Decree): void {
   const { state } = step
   state.settledVersion = Math.max(state.settledVersion, header.config.version)

@@ -83,9 +83,9 @@ export type MessageBody =
       readonly configVersion: number
     }
   /**
-   * The latest configuration that the sender knows. A node sends it to members that may have missed a change, and a node
-   * that is not a member sends it to ask whether that is still so. If it excludes its receiver, the change is complete:
-   * the receiver is not needed any more.
+   * The latest configuration that the sender knows. It is sent to members that may have missed a change. A non-member
+   * also sends it to check whether it is still excluded. If the configuration excludes the receiver, the change is
+   * complete and the receiver is no longer needed.
    */
   | { readonly type: 'config'; readonly config: Config }
   /** Asks whether the receiver would support a candidacy. Changes nothing durable. */
@@ -96,16 +96,16 @@ export type MessageBody =
       readonly granted: boolean
       readonly promised: Ballot
     }
-  /** The leader of `ballot` asks the receiver to take over at once. */
+  /** The leader of `ballot` asks the receiver to take over immediately. */
   | { readonly type: 'handoff'; readonly ballot: Ballot }
   /** This decree is chosen for this slot. */
   | { readonly type: 'chosen'; readonly slot: number; readonly decree: Decree }
-  /** Requests everything of the slots above `after`, which is 0 for a whole snapshot. */
+  /** Requests all data from slots above `after`, which is 0 for a whole snapshot. */
   | {
       readonly type: 'syncRequest'
       readonly nonce: number
       readonly after: number
-      /** For a snapshot: continue behind this row; empty: from the start. */
+      /** For a snapshot, the row to resume after. Empty to start from the beginning. */
       readonly cursor: string
       /**
        * Include rows beyond the source's `complete`, as a snapshot. A new leader needs them to complete its state (rule
@@ -115,8 +115,9 @@ export type MessageBody =
       /** Send rows, not decrees. A node that requests a whole snapshot already has most of the decrees. */
       readonly whole: boolean
       /**
-       * The rows are only compared with those of the sender, so the rows on the disk suffice, if they include every slot
-       * up to this one. The core never sees such a request: its host answers. Absent from syncs.
+       * Set if the sender only compares the rows with its own. The rows on disk are then sufficient, provided they
+       * include every slot up to this one. The host answers such requests, so the core never sees them. Absent for
+       * syncs.
        */
       readonly compares?: number
     }

@@ -3,12 +3,13 @@ export interface CoreOptions {
   /** Time between heartbeats of a leader. Default 5 (50 ms). */
   readonly heartbeatTicks: number
   /**
-   * Silence of the leader after which a node suspects it. The time is drawn between these two for each wait. Defaults
-   * 15 and 30 (150 and 300 ms). The lower one should be at least twice `heartbeatTicks`.
+   * The suspicion timeout: how long the leader may be silent before a node suspects it has failed. Each timeout is
+   * drawn randomly between these bounds. Defaults 15 and 30 (150 and 300 ms). The minimum should be at least twice
+   * `heartbeatTicks`.
    */
   readonly suspectTicksMin: number
   readonly suspectTicksMax: number
-  /** Time after which a leader hands over; 0: never. Default 500 (5 s). */
+  /** Time after which a leader hands off leadership, or 0 to disable rotation. Default 500 (5 s). */
   readonly rotateTicks: number
   /** Time until an unanswered `accept` is repeated. It doubles with each repetition. Default 20. */
   readonly resendTicks: number

@@ -2,17 +2,18 @@ import type { CoreOptions } from './options.ts'
 import type { Rules } from './rules.ts'
 import type { Leading, State } from './state.ts'
 
-/** A heartbeat is overdue after so many ticks more than usual. */
+/** A heartbeat is overdue when it is this many ticks late. */
 const OVERDUE_TICKS = 2
 
 /**
- * The number of the next tick that must come on time, from 1. Those before it notice no failure, and nobody waits for them. So they may
- * come late and together, as long as they come before the next other event.
+ * Returns the number of ticks until the next one that must be delivered on time (at least 1). Earlier ticks detect no
+ * failure and nothing waits for them. The host may deliver them late, in a batch, as long as they precede any other
+ * event.
  */
 export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules): number {
   const { phase, tick } = state
   if (state.sync !== null || state.marks.complete < state.knownChosen) return 1
-  // A disk that blocks the process must not count as the silence of others.
+  // Time spent blocked on the disk must not be mistaken for peer silence.
   if (state.durableToken < state.token) return 1
   if (phase.type === 'leading') {
     const heartbeatAt = tick - (tick % options.heartbeatTicks) + options.heartbeatTicks
@@ -21,12 +22,13 @@ export function restTicks(state: Readonly<State>, options: CoreOptions, rules: R
     return Math.max(1, Math.min(heartbeatAt, rotateAt) - tick)
   }
   if (phase.type !== 'follower') return 1
-  // Not until the election: a host that wakes up late cannot tell whether the leader was silent, or the whole machine stood still.
+  // Do not sleep until the election timeout: a host that wakes up late cannot distinguish a silent leader from a pause
+  // of the whole machine.
   const overdueAt = state.leaderHeardAt + options.heartbeatTicks + OVERDUE_TICKS
   return state.electionAt > overdueAt + 1 ? Math.max(1, overdueAt - tick) : 1
 }
 
-/** Whether a leader has nothing in progress, and has heard a majority at the tick `since` or later. */
+/** Whether the leader has nothing in progress, and has been in contact with a majority at or after tick `since`. */
 function isQuiet({ id }: Readonly<State>, phase: Leading, since: number, rules: Rules): boolean {
   if (phase.stage !== 'established' || phase.inFlight !== null || phase.handoff !== null || phase.wantsRound)
     return false

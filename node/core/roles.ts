@@ -15,7 +15,7 @@ export function patience({ state }: Step): number {
   return 2 ** Math.min(Math.max(0, state.vainCandidacies - VAIN_FREE), DOUBLINGS_MAX)
 }
 
-/** A leader, or a candidate that received a promise, has shown a sign of life. No higher ballot is known here. */
+/** Records contact from a leader, or from a candidate that received a promise. No higher ballot is known here. */
 export function hearLeader(step: Step, leader: NodeId): void {
   const { state } = step
   state.leaderHeardAt = state.tick
@@ -26,8 +26,8 @@ export function hearLeader(step: Step, leader: NodeId): void {
 }
 
 /**
- * Draws the time after which the leader's silence is suspicious. A narrow range is sufficient: credentials decide
- * between candidates, not their timing.
+ * Picks a random election timeout. A narrow range is sufficient, because credentials decide between candidates, not
+ * timing.
  */
 export function waitForElection(step: Step): void {
   const { state, options } = step

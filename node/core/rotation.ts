@@ -3,27 +3,27 @@ import type { Follower, Leading } from './state.ts'
 import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
-/** A member that was at most this many slots behind when last heard counts as caught up. */
+/** A member that was at most this many slots behind at last contact counts as caught up. */
 export const LAG_SLOTS_MAX = 8
 /**
- * Maximum time until the successor is heard of, in durations of one vote. It covers the message to the successor and
+ * How long to wait for the successor, as a multiple of its vote latency. This covers the message to the successor and
  * its durable promise.
  */
 const TAKE_OVER_VOTES = 3
 /**
- * After a member disappears or returns, there is no rotation for this many suspicion times. A killed process is usually
- * restarted at once, and is then busy: it starts, catches up, and runs code that is not optimized yet. Other nodes on
- * the same machine slow down too.
+ * After a member disappears or returns, rotation is suspended for this many suspicion timeouts. A killed process is
+ * usually restarted immediately, and is then busy starting, catching up, and running code that is not optimized yet.
+ * Other nodes on the same machine slow down too.
  */
 const UNSETTLED_SUSPICIONS = 10
-/** Maximum time for a successor that was chosen explicitly, in suspicion times. It may be far away. */
+/** How long to wait for an explicitly requested successor, in suspicion timeouts. It may be far away. */
 const WANTED_SUSPICIONS = 3
-/** Tolerated delay of a heartbeat's response, ticks. */
+/** How late a heartbeat response may be, in ticks. */
 const LATE_TICKS = 2
 
 /**
- * Handles a tick of an established leader. Begins a hand-over when one is due, and gives it up if the successor does
- * not take over.
+ * Handles a tick of an established leader. Starts a handoff when one is due, and abandons it if the successor does not
+ * take over.
  */
 export function tickRotation(step: Step, phase: Leading): void {
   const { state, options } = step
@@ -72,7 +72,7 @@ export function beginHandoff(step: Step, phase: Leading, wanted?: NodeId): void 
   continueHandoff(step, phase)
 }
 
-/** Tells the successor, as soon as no slot is in flight. */
+/** Notifies the successor once no slot is in flight. */
 export function continueHandoff(step: Step, phase: Leading): void {
   if (phase.handoff === null || phase.handoff.sentAt > 0 || phase.inFlight !== null) return
   phase.handoff.sentAt = step.state.tick
@@ -80,8 +80,8 @@ export function continueHandoff(step: Step, phase: Leading): void {
 }
 
 /**
- * The next member in ring order that is alive, caught up and quick; or `wanted`, if it is. A member that has just
- * returned is chosen only if there is no other.
+ * Returns the next member in ring order that is alive, caught up and fast. If `wanted` is given, only that member is
+ * considered. A member that has just returned is chosen only as a last resort.
  */
 function successor(step: Step, phase: Leading, wanted: NodeId | undefined): NodeId | null {
   const { state, options } = step
@@ -92,9 +92,9 @@ function successor(step: Step, phase: Leading, wanted: NodeId | undefined): Node
     const follower = phase.followers.get(id)
     if (follower === undefined || (wanted !== undefined && id !== wanted)) continue
     const isLive = isHeard(step, follower) && follower.round > 0
-    // A wanted successor may be slower: perhaps all members are far away from the present leader.
+    // A requested successor is allowed to be slower, because all members may be far from the current leader.
     const ticksMax = wanted === undefined ? options.suspectTicksMin : options.suspectTicksMax
-    // While nobody writes, no vote can show that a member has become quick.
+    // Ignore old measurements: without writes, no vote can show that a member has become fast.
     const isSlow = follower.voteTicks > ticksMax && !isLongAgo(step, follower.timedAt)
     if (!isLive || isSlow || follower.lag > LAG_SLOTS_MAX) continue
     if (!hasJustReturned(step, follower)) return id
@@ -103,12 +103,12 @@ function successor(step: Step, phase: Leading, wanted: NodeId | undefined): Node
   return returned
 }
 
-/** Whether the member has been heard as recently as expected. */
+/** Whether the member has responded as recently as expected. */
 function isHeard({ state, options }: Step, { heardAt }: Follower): boolean {
   return state.tick - heardAt <= options.heartbeatTicks + LATE_TICKS
 }
 
-/** Whether the member has been there, or gone, for a long time. */
+/** Whether the member has been continuously up, or continuously down, for a long time. */
 function isSettled(step: Step, follower: Follower): boolean {
   return (isHeard(step, follower) || isLongAgo(step, follower.heardAt)) && !hasJustReturned(step, follower)
 }

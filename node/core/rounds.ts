@@ -25,17 +25,20 @@ export function beginRound(step: Step, phase: Leading): void {
 }
 
 /**
- * Tells the configuration to followers that may have missed a change. Without it, they would not even know the address
+ * Sends the configuration to followers that may have missed a change. Without it, they would not even know the address
  * of a leader that joined while they were away.
  */
 function tellOutdated(step: Step, phase: Leading): void {
   const { config } = step.state
-  // Older software does not know the message, and supports no change either.
+  // Older versions support neither this message nor membership changes.
   if (config.version === 1) return
   for (const [id, { configVersion }] of phase.followers) if (configVersion < config.version) tellConfig(step, id)
 }
 
-/** Reads are waiting: starts a round at once, or as soon as the current one has ended, but no later than the next tick. */
+/**
+ * Starts a round for waiting reads. If one is already running, the new round starts when it finishes, or at the next
+ * tick at the latest.
+ */
 export function onConfirm(step: Step): void {
   const { phase } = step.state
   if (phase.type !== 'leading') return
@@ -85,7 +88,7 @@ export function onHeartbeatAck(step: Step, from: NodeId, message: Body<'heartbea
   follower.configVersion = message.configVersion
   follower.lag = chosenThen === undefined ? Number.POSITIVE_INFINITY : Math.max(0, chosenThen - message.complete)
   const own = phase.inFlight?.slot ?? phase.chosen
-  // A slot beyond the own one is chosen, so another leader exists and this ballot is outdated.
+  // A slot beyond this leader's is chosen, so another leader exists and this ballot is outdated.
   if (phase.stage === 'established' && message.applied > own) return tryAgain(step, 0)
   countRounds(step, phase)
 }

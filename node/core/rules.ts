@@ -15,7 +15,7 @@ export interface Rules {
    * `chosenIn`.
    */
   isChosenOne(accepted: Accepted, chosenIn: Ballot): boolean
-  /** D: votes count for one ballot and slot. Here these are the ones of the node's own accepted decree. */
+  /** D: a vote counts for only one ballot and slot, which must match this node's accepted decree. */
   isVoteFor(accepted: Accepted, ballot: Ballot, slot: number): boolean
   /** A3: an acceptor that lacks the patch of the previous slot responds with `missing` … */
   mayAcceptWithoutPrevious(): boolean
@@ -30,15 +30,15 @@ export interface Rules {
   /** Whether rows from a source with this floor may lack tombstones that a node complete up to `after` needs. */
   isBelowFloor(after: number, floor: number): boolean
   /**
-   * Whether a whole snapshot is sufficient that is valid for slot `upTo` and comes from sources with floors up to
+   * Whether a whole snapshot is sufficient, given that it is valid for slot `upTo` and its sources have floors up to
    * `floor`.
    */
   mayEnd(upTo: number, floor: number): boolean
-  /** C, D: whether these nodes are a majority of the members of `config`. Nobody else counts. */
+  /** C, D: whether these nodes are a majority of the members of `config`. Non-members do not count. */
   isQuorum(config: Config, has: (id: NodeId) => boolean): boolean
   /**
-   * Membership: whether a node that is durably complete up to this slot counts when a change of members is proposed in
-   * `slot`. A majority of the new members must.
+   * Membership: whether a node that is durably complete up to `complete` is sufficiently caught up for a change
+   * proposed in `slot`. This must hold for a majority of the new members.
    */
   hasEnough(complete: number, slot: number): boolean
   /** Membership: a replacement takes two decrees, never one. */

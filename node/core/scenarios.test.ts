@@ -101,7 +101,7 @@ describe('the transcripts of the core', () => {
       try {
         return retell(read(file), file, { ...RULES, ...mistake }).text === read(file)
       } catch {
-        // The scenario took another course, so that a later command failed.
+        // The scenario diverged, which made a later command fail.
         return false
       }
     }

@@ -25,7 +25,7 @@ export interface State {
   recent: Map<number, Decree>
   recentBytes: number
 
-  /** The durable part of `marks.complete`. Other nodes are told only this value. */
+  /** The durable part of `marks.complete`. Only this value is reported to other nodes. */
   durableComplete: number
   /** The latest token given out, and the latest one known to be durable. */
   token: number
@@ -45,7 +45,7 @@ export interface State {
   leaderHeardAt: number
   /** The highest slot known to be chosen. */
   knownChosen: number
-  /** The latest version of the configuration that is known to have ruled a chosen slot. */
+  /** The latest configuration version under which a slot is known to have been chosen. */
   settledVersion: number
   /** Tick at which a follower becomes a candidate. */
   electionAt: number
@@ -64,11 +64,11 @@ export interface State {
    * node that is only slightly behind needs no tombstones up to this slot. Never decreases while this node runs.
    */
   collectable: number
-  /** As a leader, this node lets tombstones of later slots be kept for clients. */
+  /** While this node is the leader, tombstones of slots above this one are retained for clients. */
   collectMax: number
   /** Members whose software is known to support floors. */
   collectors: Set<NodeId>
-  /** Members that this node missed while it was the leader, with the tick since which they are away. */
+  /** Members found to be absent while this node was the leader, with the tick at which each absence began. */
   absentSince: Map<NodeId, number>
   /** The highest floor reported by any source of a sync. */
   floorMet: number
@@ -98,7 +98,7 @@ export type Phase =
 export interface Preparing {
   readonly type: 'preparing'
   readonly ballot: Ballot
-  /** Tick at which the candidacy began, or later the tick at which the own promise became durable. */
+  /** Tick at which the candidacy began. Reset when this node's promise becomes durable. */
   since: number
   readonly promises: Map<NodeId, PromiseMade>
 }
@@ -116,20 +116,20 @@ export interface Leading {
   /** The decree that must be proposed again; null if no slot was ever accepted. */
   readonly reproposed: Accepted | null
   /**
-   * Tick of the latest progress before the establishment; afterwards the tick of the establishment or of the latest
-   * failed hand-over.
+   * Until the leader is established, the tick of its latest progress. Afterwards, the tick at which it was established
+   * or a handoff last failed.
    */
   since: number
   stage: 'completing' | 'reproposing' | 'established'
-  /** The configuration that rules the slot in flight, or the next one. */
+  /** The configuration in effect for the slot in flight, or for the next slot. */
   ruling: Config
-  /** The latest round when `ruling` began to rule. */
+  /** The latest round at the time `ruling` took effect. */
   rulingSince: number
   /** The configuration that the next decree should introduce, by request; null if there is none. */
   requested: Config | null
   /**
-   * When this node completes its state from a majority of promisers: those that it still has to ask. Null if that has
-   * not been necessary.
+   * The promisers still to be asked while this node catches up from a majority of them. Null if that has not been
+   * necessary.
    */
   union: NodeId[] | null
   /** The latest slot chosen in this ballot; 0 if there is none. */
@@ -151,7 +151,7 @@ export interface Leading {
 
 export interface Handoff {
   readonly to: NodeId
-  /** Tick at which the successor was told; 0 if that has not happened yet. */
+  /** Tick at which the successor was notified; 0 if that has not happened yet. */
   sentAt: number
   /** Maximum time for the successor to take over, ticks. After that, this node continues to lead. */
   readonly patienceTicks: number
@@ -159,15 +159,15 @@ export interface Handoff {
 
 export interface Follower {
   heardAt: number
-  /** Tick at which it was heard again after a suspicious silence; -Infinity if that has not happened in this ballot. */
+  /** Tick at which contact resumed after a suspected failure; -Infinity if that has not happened in this ballot. */
   returnedAt: number
   /** The highest round that it has answered. */
   round: number
   /** Its durable `complete` as reported in this ballot; -1 if not reported yet. */
   complete: number
-  /** Number of slots that it was behind when last heard. */
+  /** Number of slots that it was behind at last contact. */
   lag: number
-  /** Duration of its latest vote, ticks; infinity if it has not taken over when asked since. */
+  /** Latency of its latest vote, in ticks; Infinity if a handoff to it has failed since. */
   voteTicks: number
   /** Tick at which `voteTicks` was set. */
   timedAt: number
@@ -202,7 +202,7 @@ export interface Sync {
   readonly whole: boolean
   /** The request covers rows of slots above this one; 0 for a whole snapshot. */
   readonly after: number
-  /** The request covers rows behind this cursor. */
+  /** The request covers rows after this cursor. */
   readonly cursor: string
   /** Tick of the latest response. */
   progressAt: number

@@ -46,7 +46,7 @@ export class Step {
     for (const { id } of audienceOf(this.state.config)) if (id !== this.state.id) this.send(id, body)
   }
 
-  /** Sends a message of a leader to everybody who needs it. */
+  /** Sends a message from the leader to all its followers. */
   toFollowers(phase: Leading, body: MessageBody): void {
     for (const id of phase.followers.keys()) this.send(id, body)
   }

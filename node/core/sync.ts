@@ -3,7 +3,7 @@ import type { Body } from './messages.ts'
 import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
-/** A source may be silent for this many suspicion times, because it reads its disk and sends much data. */
+/** A source may be silent for this many suspicion timeouts, because it reads from disk and sends a lot of data. */
 const SILENCE_FACTOR = 3
 
 /** Handles a tick: begins a sync if this node stays behind, and changes the source if it is silent. */
@@ -30,8 +30,8 @@ export function tickSync(step: Step): void {
 }
 
 /**
- * The leader has the latest decrees at hand. But a snapshot would take time that it needs for clients, so a node that is
- * far behind begins with another member.
+ * Prefers the leader, which has the latest decrees. A node that is far behind starts with another member, because
+ * serving a snapshot would take the leader's time away from clients.
  */
 function firstSource(step: Step): NodeId {
   const { state, options, rules } = step
@@ -97,8 +97,8 @@ export function onSyncEnd(step: Step, from: NodeId, message: Body<'syncEnd'>): v
 }
 
 /**
- * The source of the last sync had nothing new. If two nodes that are far behind went on asking each other, neither would
- * ever catch up, so the leader has to spare the time.
+ * Falls back to the leader when the last source had nothing new. Otherwise two nodes that are far behind could keep
+ * asking each other and never catch up.
  */
 function askLeader(step: Step, source: NodeId): void {
   const { state, rules } = step

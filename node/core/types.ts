@@ -13,8 +13,8 @@ export interface Ballot {
 export const NO_BALLOT: Ballot = { counter: 0, node: '' }
 
 /**
- * What a node had promised when it passed a client's request on to the leader. If that is no higher ballot than the leader's, the
- * node has confirmed the leadership for this request, as by its answer to a heartbeat.
+ * The ballot that a node had promised when it forwarded a client's request. If it is not above the leader's ballot, it
+ * confirms the leadership for this request, just like a heartbeat response.
  */
 export interface Backing {
   readonly node: NodeId
@@ -49,7 +49,10 @@ export interface Config {
 
 /** A change of members. A replacement adds one member and removes another one, in two decrees. */
 export interface MemberChange {
-  /** The new member. Until it is one, it learns: it receives everything, and its votes and promises do not count. */
+  /**
+   * The new member. Until it is added, it is a learner: it receives everything, but its votes and promises do not
+   * count.
+   */
   readonly add: Member | null
   readonly remove: NodeId | null
   /** When the change was requested, ms since 1970. */
@@ -65,7 +68,7 @@ export function isMemberOf({ members }: Config, id: NodeId): boolean {
   return members.some((member) => member.id === id)
 }
 
-/** All nodes that need to hear of decrees: the members, and a new one that is still learning. */
+/** All nodes that must receive decrees: the members, and a joining node that is still a learner. */
 export function audienceOf({ members, change }: Config): readonly Member[] {
   return change === undefined || change.add === null ? members : [...members, change.add]
 }
@@ -75,7 +78,7 @@ export function majority(config: Config): number {
 }
 
 export interface DecreeHeader {
-  /** The configuration that rules the decree's slot. */
+  /** The configuration in effect for the decree's slot. */
   readonly config: Config
   /** The configuration from the next slot on. Absent if it stays the same. */
   readonly next?: Config

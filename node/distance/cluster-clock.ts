@@ -1,6 +1,9 @@
 import { type Config, majority, type NodeId } from '../core/types.ts'
 
-/** Responses with a longer round trip, in ms, are ignored: they tell the peer's clock too inaccurately. */
+/**
+ * Responses with a longer round trip, in ms, are ignored, because the estimate of the peer's clock would be too
+ * imprecise.
+ */
 const ROUND_TRIP_MS_MAX = 500
 /** How long a peer's response is used, in ms. */
 const FRESH_MS = 5_000
@@ -40,8 +43,8 @@ export class ClusterClock {
   }
 
   /**
-   * Takes a peer's response. `clockMs`: the peer's clock when it responded, about `roundTripMs` / 2 ago; 0: its
-   * software does not send it.
+   * Records a peer's response. `clockMs` is the peer's clock when it responded, about `roundTripMs` / 2 ago, or 0 if
+   * its version does not send it.
    */
   hear(from: NodeId, clockMs: number, roundTripMs: number, nowMs: number): void {
     if (roundTripMs > ROUND_TRIP_MS_MAX || nowMs - roundTripMs <= this.#advancedAtMs) return
@@ -82,7 +85,7 @@ export class ClusterClock {
     return Math.floor(this.#firstMs + nowMs)
   }
 
-  /** All nodes' clocks were set forward by `ms`, on purpose. */
+  /** Records that all nodes' clocks were deliberately advanced by `ms`. */
   advance(ms: number, nowMs: number): void {
     this.#advancedAtMs = nowMs
     for (const [id, { baseMs, atMs }] of this.#heard) {

@@ -7,7 +7,7 @@ import { SlotTiming } from './slot-timing.ts'
 
 /** Interval between pings to the peers, in ticks: 500 ms. */
 const PING_TICKS = 50
-/** Interval between decisions on the leader's place, in ticks: 1 s. */
+/** Interval between leader placement decisions, in ticks: 1 s. */
 const LOOK_TICKS = 100
 
 /** What a node knows about round trips and clocks, and the decisions based on it. Times are monotonic, in ms. */
@@ -30,9 +30,9 @@ export class Distances {
     this.#placement = isPlacing ? new Placement() : null
   }
 
-  /** Must be called once per tick. Returns the member that this node, if it leads, should hand over to; null: none. */
+  /** Must be called once per tick. Returns the member that this node should hand off leadership to, or null. */
   tick(config: Config, leads: boolean, nowMs: number): NodeId | null {
-    // The first ping is sent at once, because the next leader must know the clocks.
+    // The first ping is sent immediately, because the next leader must know the clocks.
     if (this.#ticks % PING_TICKS === 0) {
       this.#roundTrips.ask(config, nowMs)
       this.clock.look(config, nowMs)
@@ -54,14 +54,14 @@ export class Distances {
   }
 
   /**
-   * How a peer has responded to pings lately. `silentMs`: the time since its last response. Both are null if it has not responded
-   * since this node's start.
+   * Returns the time since a peer's last ping response (`silentMs`) and its round-trip time. Both are null if it has
+   * not responded since this node started.
    */
   peer(id: NodeId, nowMs: number) {
     return { silentMs: this.#roundTrips.silence(id, nowMs), roundTripMs: this.#roundTrips.between(this.#id, id) }
   }
 
-  /** Takes a caller's report of its distances to the nodes. */
+  /** Records a caller's report of its distances to the nodes. */
   near(report: NearReport, config: Config): void {
     this.#placement?.near(report, config, this.#roundTrips)
   }

@@ -7,7 +7,7 @@ export interface NearReport {
   readonly distances: ReadonlyMap<string, number>
 }
 
-/** A hand-over must reduce the latency of a call by at least this many ms, and by at least this share. */
+/** A handoff must reduce call latency by at least this many ms, and by at least this fraction. */
 const GAIN_MS_MIN = 5
 const GAIN_MIN = 0.2
 /** Number of consecutive checks, one per second, in which the same node must be better. */
@@ -18,8 +18,8 @@ const KEPT = 0.9
 const CALLS_MIN = 10
 
 /**
- * Finds the member with which, as the leader, the mean latency of recent calls would be lowest. The latency of a call
- * is the caller's round trip to the leader plus the leader's round trip to a majority.
+ * Finds the leader that would minimize the mean latency of recent calls. The latency of a call is the caller's round
+ * trip to the leader plus the leader's round trip to a majority.
  */
 export class Placement {
   /** For each node, the sum of all calls' round trips to it. */
@@ -28,7 +28,7 @@ export class Placement {
   #better: NodeId | null = null
   #looks = 0
 
-  /** Takes a caller's report. */
+  /** Records a caller's report. */
   near({ calls, distances }: NearReport, { members }: Config, roundTrips: RoundTrips): void {
     const all = members.map(({ id, address }) => {
       const direct = distances.get(address)
@@ -73,7 +73,7 @@ export class Placement {
     this.#looks = 0
   }
 
-  /** The mean latency of a call in ms if `node` led; null: not enough is known. */
+  /** The mean call latency in ms if `node` were the leader; null if there is not enough data. */
   #cost(node: NodeId, config: Config, roundTrips: RoundTrips): number | null {
     const sum = this.#sums.get(node)
     const majorityMs = roundTrips.majority(node, config)

@@ -1,7 +1,7 @@
 import type { Config, NodeId } from '../core/index.ts'
 import type { PingMessage } from '../peer/index.ts'
 
-/** Number of recent measurements kept per peer. The shortest one counts, because the others include other delays. */
+/** Number of recent samples kept per peer. The minimum is used, because longer samples include unrelated delays. */
 const KEPT = 8
 /** Longer round trips, in ms, are ignored. */
 const ROUND_TRIP_MS_MAX = 60_000
@@ -15,7 +15,7 @@ export type RoundTrips = ReturnType<typeof createRoundTrips>
  */
 export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, wallClockMs: () => number) {
   const measured = new Map<NodeId, number[]>()
-  /** The shortest of each peer. */
+  /** The shortest recent round trip to each peer. */
   const own = new Map<NodeId, number>()
   /** Monotonic time of each peer's last response. */
   const heardAtMs = new Map<NodeId, number>()
@@ -52,7 +52,7 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
       }
       told.set(from, new Map(answer.map(({ node, ms }) => [node, ms])))
       const ms = nowMs - sentAtUs / 1_000
-      // A response to a ping from before a restart of this process gives no valid time.
+      // The time is invalid if the ping was sent before this process restarted.
       if (!(ms >= 0 && ms < ROUND_TRIP_MS_MAX)) return null
       const latest = [...(measured.get(from) ?? []), ms].slice(-KEPT)
       measured.set(from, latest)
@@ -65,7 +65,7 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
       const atMs = heardAtMs.get(peer)
       return atMs === undefined ? null : nowMs - atMs
     },
-    /** How long `node` needs to hear from a majority, including itself, in ms; null: not enough is known. */
+    /** The round-trip time from `node` to a majority, including itself, in ms; null if there is not enough data. */
     majority: (node: NodeId, { members }: Config): number | null => {
       const known = members.map((member) => between(node, member.id) ?? Number.POSITIVE_INFINITY)
       const ms = known.sort((a, b) => a - b)[Math.floor(members.length / 2)]

@@ -35,10 +35,10 @@ interface Caller {
  * Decides when the leader begins its next slot in a multi-region deployment.
  *
  * Slots do not overlap, so a request that arrives just after a slot has begun waits for the whole slot. A caller that
- * has just received a response sends its next request a round trip later. If the next slot begins at once, that request
- * usually arrives shortly after its beginning. So the leader learns the usual delay of each caller, and begins the next
- * slot at the time for which the sum of all waiting times is expected to be lowest. Each caller that is waited for
- * saves one slot. The pause delays each waiting request and each expected caller. It is never longer than half a slot.
+ * has just received a response sends its next request a round trip later. If the next slot begins immediately, that
+ * request usually just misses it. The leader therefore learns each caller's usual delay, and times the next slot to
+ * minimize the expected total wait. Waiting for a caller saves that caller one slot, but delays every queued request
+ * and every expected caller. The pause is never longer than half a slot.
  *
  * If the nodes are close to each other, nothing is measured and no slot is delayed. This class reads no clock: all
  * times are passed in, monotonic and in ms.
@@ -75,8 +75,8 @@ export class SlotTiming {
   }
 
   /**
-   * Registers a request. Returns the function to be called with its response. `nowMs` returns the time, also when the
-   * response is given.
+   * Registers a request, and returns the function to call with its response. The clock `nowMs` is read again at that
+   * point.
    */
   watch(request: Pick<Request, 'session' | 'number' | 'acked'>, respond: Respond, nowMs: () => number): Respond {
     const { session, number, acked } = request
@@ -116,9 +116,7 @@ export class SlotTiming {
     }
   }
 
-  /**
-   * When the next slot should begin, as far as is known. If that is not later than `nowMs`, it should begin at once.
-   */
+  /** The current estimate of when the next slot should begin. A time at or before `nowMs` means immediately. */
   beginAtMs(nowMs: number): number {
     if (this.#awaited === 0 || this.#untilMs <= nowMs) this.#decide(nowMs)
     return this.#untilMs
@@ -150,7 +148,7 @@ export class SlotTiming {
     // The caller already knows this response, so its next request may have arrived.
     if (number < caller.settledBelow) return
     caller.answeredAtMs = nowMs
-    // Reinserting the caller moves it to the end of the order in which callers are forgotten.
+    // Reinserting the caller moves it to the end of the eviction order.
     this.#callers.delete(session)
     this.#callers.set(session, caller)
     if (this.#callers.size <= CALLERS_MAX) return

@@ -3,11 +3,11 @@ import { audienceOf, type Config, type NodeId } from '../core/index.ts'
 import type { ReadView } from '../store/index.ts'
 
 /**
- * Who may use this node. It decides by the decrees that the node has merged, so it may be a moment behind the leader, which
- * decides for each program again.
+ * Decides who may use this node, based on the decrees that it has merged. It may lag slightly behind the leader, which
+ * checks each program again.
  *
- * A member with a data directory has a secret in it, and tells the others the hash. Whoever can read the directory may do
- * everything: the data is there anyway.
+ * A member with a data directory stores a secret there and sends its hash to the other members. Anyone who can read the
+ * directory gets full access, since the directory contains the data anyway.
  */
 export class AccessControl {
   readonly #view: ReadView
@@ -16,21 +16,21 @@ export class AccessControl {
   #tokens: Tokens | null = null
   /** The revision of the entry from which the tokens were read. */
   #revision = 0
-  /** Whether tokens were needed at the end; null: the node runs. */
+  /** Whether tokens were required at shutdown; null while the node is running. */
   #wasSecured: boolean | null = null
 
-  /** `localAdmin`: the hash of the own secret; undefined: there is none. */
+  /** `localAdmin` is the hash of this node's secret, if it has one. */
   constructor(view: ReadView, id: NodeId, localAdmin: string | undefined) {
     this.#view = view
     if (localAdmin !== undefined) this.#localAdmins.set(id, localAdmin)
   }
 
-  /** The node ends, and the view cannot be read any more. Calls that are still there go on as before. */
+  /** Called at shutdown, after which the view cannot be read. Remaining calls keep their current access. */
   end(): void {
     this.#wasSecured ??= this.#view.isSecured
   }
 
-  /** Another node has told the hash of its secret; empty: it has none. */
+  /** Records the hash of another node's secret. An empty hash means that the node has none. */
   heard(node: NodeId, localAdmin: string): void {
     if (localAdmin === '') this.#localAdmins.delete(node)
     else this.#localAdmins.set(node, localAdmin)

@@ -95,7 +95,7 @@ export class FakeHandler implements ApiHandler {
   membership: Membership | null = null
   /** Must be called after each change of `membership`. */
   changed: () => void = () => {}
-  /** If set, requests are answered at once. */
+  /** If set, requests are answered immediately. */
   answer: ((request: Request) => Response) | null = null
 
   submit(request: Request, respond: Respond): void {

@@ -1,4 +1,4 @@
-/** A part of a message: tag, length and content. */
+/** Encodes a length-delimited field: tag, length and content. */
 export function part(tag: number, ...contents: readonly Uint8Array[]): Buffer {
   const content = Buffer.concat(contents)
   return Buffer.concat([Buffer.of(tag), varint(content.length), content])

@@ -4,7 +4,7 @@ import type { Value } from '../../../lang/index.ts'
 /** Any text that is valid as a value or a key. */
 export const anyText = fc.string({ unit: 'binary' })
 
-/** Any value, including negative zero and maps in any order. `more`: generators of further values without elements. */
+/** Any value, including negative zero and unsorted maps. `more` adds generators for further leaf values. */
 export function anyValue(...more: readonly fc.Arbitrary<Value>[]): fc.Arbitrary<Value> {
   const { value } = fc.letrec<{ value: Value }>((tie) => ({
     value: fc.oneof(

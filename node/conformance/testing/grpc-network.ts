@@ -5,7 +5,7 @@ import { SERVER_OPTIONS } from '../../shared/limits.ts'
 
 const NODE = '0000000000000001'
 
-/** The transport between servers as a network for any bytes, which travel inside of messages that have room for them. */
+/** Adapts the gRPC peer transport to `Network` by wrapping arbitrary bytes in peer messages that carry a payload. */
 export function grpcNetwork(): Network {
   return {
     connect: async (address, events) => {

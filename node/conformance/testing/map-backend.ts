@@ -1,10 +1,10 @@
 import type { Backend, Pair } from '../../store/index.ts'
 
-/** A backend in memory that can crash: a write is durable some turns of the event loop after it began. */
+/** An in-memory backend that can crash. A write becomes durable a few event loop turns after it starts. */
 export class MapBackend implements Backend {
   readonly name = 'the map'
   readonly #pairs: Map<string, Pair>
-  /** How a write changes the pairs. The mutants among the tests replace it. */
+  /** Applies a write to the pairs. Mutation tests replace this function. */
   readonly #change: (pairs: Map<string, Pair>, changes: readonly Pair[]) => void
   #hasCrashed = false
 
@@ -26,7 +26,7 @@ export class MapBackend implements Backend {
     }
   }
 
-  /** Ends all writes. Returns a backend with what was durable. */
+  /** Abandons all pending writes. Returns a new backend containing the durable data. */
   crash(): MapBackend {
     this.#hasCrashed = true
     return new MapBackend(this.#change, new Map(this.#pairs))

@@ -4,7 +4,7 @@ import { type Config, type DurableState, NO_BALLOT, NO_MARKS } from '../types.ts
 export const IDS = ['1', '2', '3'].map((digit) => digit.padStart(16, '0'))
 export const [A = '', B = '', C = ''] = IDS
 export const CONFIG: Config = { cluster: 'c', version: 1, members: IDS.map((id) => ({ id, address: `${id}:1` })) }
-/** What a member without data begins with. */
+/** The initial state of a member without data. */
 export const EMPTY: DurableState = {
   config: CONFIG,
   promised: NO_BALLOT,

@@ -75,7 +75,7 @@ const COMMANDS: readonly Command[] = [
       }),
   ],
 
-  // Network. `deliver C->A,B accept 1.C`, `drop first C->A`. Messages on a cut connection are lost at once.
+  // Network. `deliver C->A,B accept 1.C`, `drop first C->A`. Messages on a cut connection are dropped immediately.
   [
     /^deliver (.+)$/,
     (world, which) => {
@@ -164,7 +164,7 @@ const COMMANDS: readonly Command[] = [
     (world, name, gone, added) => change(world, name, { add: newMember(world, added), remove: nodeIdOf(world, gone) }),
   ],
   [/^cancel ([A-Z])$/, (world, name) => change(world, name, null)],
-  // Starts a node without data that the cluster is adding. It has the configuration in which it learns.
+  // Starts an empty node that the cluster is adding, with the configuration in which it is a learner.
   [/^join ([A-Z])$/, join],
 
   // Shortcuts for the normal course of events, and the resulting states.

@@ -6,7 +6,10 @@ import type { Node, World } from './world.ts'
 const TICKS_MAX = 1000
 const DELIVERIES_MAX = 1000
 
-/** Lets time pass: for `5` ticks, or `until heartbeat`, until a reported line contains these words. */
+/**
+ * Advances time. `howLong` is a tick count such as `5`, or a condition such as `until heartbeat`, which waits for an
+ * output line containing the given words.
+ */
 export function pass(world: World, howLong: string, tick: (count: number) => void): void {
   const [, wanted] = /^until (.+)$/.exec(howLong) ?? []
   const last = wanted === undefined ? Number(howLong) : TICKS_MAX

@@ -4,9 +4,8 @@ import { type Accepted, type Ballot, type Config, type Decree, type Marks, NO_BA
 import { decodePiece, text } from './disk.ts'
 
 /**
- * Prints the output of a core for scenarios, one line for each item, without values that are as usual. An omitted value
- * (an unchanged configuration, a floor of 0) must be exactly the usual one, so that every change of behaviour changes a
- * line.
+ * Prints the output of a core for scenarios, one line per item. A value is omitted only if it equals its default (an
+ * unchanged configuration, a floor of 0), so that every change of behaviour changes a line.
  */
 export class Telling {
   readonly #config: string

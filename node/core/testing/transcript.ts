@@ -9,12 +9,12 @@ export interface Retold {
 }
 
 /**
- * Runs a scenario again. Lines that begin with `> ` are commands, the indented lines below them are their consequences,
- * and all other lines are prose. Returns the text with the present consequences; commands and prose stay unchanged.
- *
- * @param rules other than `RULES` only in tests that expect a difference
+ * Replays a scenario. Lines that begin with `> ` are commands, the indented lines below them are their output, and all
+ * other lines are prose. Returns the text with the current output; commands and prose stay unchanged.
  *
  * Throws an Error with `file` and line if the text is not a scenario.
+ *
+ * @param rules other than `RULES` only in tests that expect a difference
  */
 export function retell(text: string, file: string, rules = RULES): Retold {
   const commands = new Commands(rules)

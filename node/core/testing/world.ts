@@ -31,7 +31,7 @@ export interface Node {
   view: Disk
   /** Writes in progress, oldest first. */
   underWay: Batch[]
-  /** A fast disk completes each write at once; a slow one only on command. */
+  /** A fast disk completes each write immediately; a slow one only on command. */
   isSlow: boolean
   /** Null after a crash. */
   core: Core | null
@@ -118,7 +118,7 @@ export class World {
       this.#send([{ cluster, from: idOf(node.name), to, body }])
     }
     while (!node.isSlow && node.underWay.length > 0) this.persistOldest(node)
-    // The host of a removed node ends it properly, so no write is lost.
+    // The host shuts a removed node down cleanly, so no write is lost.
     if (notices.some(({ type }) => type === 'removed')) this.crash(node, node.underWay.length)
   }
 
@@ -169,7 +169,9 @@ export class World {
     return `${[`${name} ${does}`, ...facts].join(', ')}${this.#telling.under(core?.state.config ?? disk.config)}`
   }
 
-  /** Sends messages. Equal messages to several nodes share a line; messages that are lost at once are marked. */
+  /**
+   * Sends messages. Identical messages to several nodes share a line; messages that are dropped immediately are marked.
+   */
   #send(messages: readonly Message[]): void {
     const lines = new Map<string, string[]>()
     for (const message of messages) {
