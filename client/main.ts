@@ -12,7 +12,7 @@ await Promise.all([written(process.stdout), written(process.stderr)])
 // An attempt to connect to a machine that does not answer would keep the process alive for minutes.
 process.exit()
 
-/** Resolves when the stream has passed on everything, or cannot. */
+/** Resolves once the stream has been flushed or has failed. */
 function written(stream: Writable): Promise<void> {
   return new Promise((resolve) => {
     stream.write('', () => resolve())

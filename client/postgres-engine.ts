@@ -13,7 +13,7 @@ export async function openEngine(options: EngineOptions): Promise<PostgresEngine
   }
 }
 
-/** The transport from this process to an engine in it. */
+/** Returns a transport to an in-process engine. */
 export function dialEngine(engine: PostgresEngine): Dial {
   const server = new InProcessServer(engine)
   return (address) => localChannel(address, () => server)

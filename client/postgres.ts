@@ -11,25 +11,31 @@ export type { EmbeddedDatabase } from './in-process/channel.ts'
 
 /** Options of `connectPostgres`. */
 export interface PostgresOptions extends NoteWarningsOption {
-  /** The schema that has the tables, or gets them. Each schema is a store of its own. Default `decree`. */
+  /**
+   * The schema that contains the tables, or in which they are created. Each schema is a separate store. Default
+   * `decree`.
+   */
   readonly schema?: string
   /** Milliseconds until `connectPostgres` fails with `unreachable`. Default 5,000. */
   readonly timeoutMs?: number
-  /** Receives warnings about the server, each a sentence. Default: they are discarded. */
+  /** Receives one-sentence warnings about the server. By default they are discarded. */
   readonly warn?: (warning: string) => void
 }
 
-/** The library needs an address. It is only told in errors. */
+/** A placeholder, because the library requires an address. It appears only in errors. */
 const ADDRESS = 'postgres:5432'
 
 /**
- * Opens a store in a PostgreSQL database: the API of `connect` without a cluster. `url` is
- * `postgres://user:password@host:port/database`. Programs run in this process, and each is one transaction of the database.
- * The first use creates the tables. An open store keeps the process alive: call `close`, or declare it with `await using`.
+ * Opens a store in a PostgreSQL database, providing the same API as `connect` without a cluster. `url` has the form
+ * `postgres://user:password@host:port/database`. Programs run in this process, each as one PostgreSQL transaction. The
+ * tables are created on first use. An open store keeps the process alive, so call `close` or declare it with `await
+ * using`.
  *
- * Throws `DecreeError`: `unreachable` if there is no server, or if it is a standby; `not_allowed` if it refuses the user;
- * `invalid_argument` for an invalid address or option, and if the package `pg` is missing; `version_mismatch` for data that
- * newer software has written, and for a server that is too old.
+ * Throws `DecreeError`:
+ * - `unreachable` if there is no server, or if it is a standby.
+ * - `not_allowed` if the server rejects the user.
+ * - `invalid_argument` if the address or an option is invalid, or if the `pg` package is missing.
+ * - `version_mismatch` if the data was written by a newer version of Decree, or if the server is too old.
  */
 export async function connectPostgres(url: string, options: PostgresOptions = {}): Promise<EmbeddedDatabase> {
   const GIVEN = 'the options'

@@ -33,7 +33,7 @@ async function start(options: ServerOptions): Promise<Server> {
   return server
 }
 
-/** A storage that keeps nothing. */
+/** A storage backend that discards all writes. */
 function storageOf(backend: Partial<OpenBackend>): Storage {
   const open = async () => ({ pairs: [], write: async () => undefined, close: async () => undefined, ...backend })
   return createStorage({ name: 'the bucket', open })

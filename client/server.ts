@@ -19,26 +19,30 @@ import { startError } from './in-process/start-error.ts'
 
 export type { Log, Network, Storage } from '../node/server/embedded.ts'
 
-/** Options of `startServer`: the settings of the `server` command in camelCase, and parts of your own. */
+/** Options of `startServer`: the settings of the `server` command in camelCase, plus custom components. */
 export interface ServerOptions extends SettingOptions {
-  /** Keeps the node's data instead of `dataDir`. */
+  /** Custom storage for the node's data, used instead of `dataDir`. */
   readonly storage?: Storage
-  /** Carries the messages between the nodes instead of gRPC; the same on all nodes. Clients still use gRPC. */
+  /**
+   * A custom transport between nodes, used instead of gRPC. It must be the same on all nodes. Clients still use gRPC.
+   */
   readonly network?: Network
   /** Receives the log messages. Default: they are printed to standard output, according to `logLevel` and `logFormat`. */
   readonly log?: Log
 }
 
-/** Why a server has ended. */
+/** Why a server shut down. */
 export interface ServerEnd {
   /**
-   * `stopped`: `stop` was called. `removed`: the node is not a member of its cluster any more. `failed`: it could not go on,
-   * for example because its disk was full, also if `stop` was called afterwards.
+   * - `stopped`: `stop` was called.
+   * - `removed`: the node is no longer a member of its cluster.
+   * - `failed`: the node could not continue, for example because its disk was full. This applies even if `stop` was
+   *   called afterwards.
    */
   readonly reason: 'stopped' | 'removed' | 'failed'
   /** The reason in one sentence; empty for `stopped`. */
   readonly message: string
-  /** The error that has ended it, if there was one. */
+  /** The error that caused the shutdown, if any. */
   readonly cause?: unknown
 }
 
@@ -48,24 +52,26 @@ export interface Server extends AsyncDisposable {
   readonly id: string
   /** `ip:port`, for `connect` and for other nodes. */
   readonly address: string
-  /** Resolves when the server has ended for any reason, and has released its ports and its data. Never rejects. */
+  /** Resolves once the server has shut down for any reason and released its ports and data. Never rejects. */
   readonly ended: Promise<ServerEnd>
   /**
-   * Stops the server as SIGTERM stops the command: it hands over leadership, and responds to pending requests where it
-   * can. Resolves when its ports and its data are released. May be called repeatedly.
+   * Stops the server gracefully, as SIGTERM does for the command: it hands off leadership and responds to pending
+   * requests where it can. Resolves once its ports and data are released. May be called repeatedly.
    *
-   * Throws `DecreeError`: `internal` if something could not be released, for example because a storage of your own does
-   * not close.
+   * Throws `DecreeError` with code `internal` if a resource could not be released, for example because custom storage
+   * fails to close.
    */
   stop(): Promise<void>
 }
 
 /**
- * Starts a node in this process, with everything that the `server` command does. Resolves when it serves clients; the
- * cluster then needs a majority of its nodes to work.
+ * Starts a node in this process, with all the features of the `server` command. Resolves once the node is serving
+ * clients. The cluster still needs a majority of its nodes to work.
  *
- * Throws `DecreeError`: `invalid_argument` if an option is wrong, and if an address or the data cannot be used;
- * `version_mismatch` for data that newer software has written; `internal` for corrupt data and for a failed write.
+ * Throws `DecreeError`:
+ * - `invalid_argument` if an option is invalid, or if an address or the data cannot be used.
+ * - `version_mismatch` if the data was written by a newer version.
+ * - `internal` if the data is corrupt or a write fails.
  */
 export async function startServer(options: ServerOptions): Promise<Server> {
   checkObject(options, 'the options')

@@ -24,10 +24,10 @@ interface StartOptions {
   readonly http?: string
 }
 
-/** The usual port of the web console, and how many further ones are tried if it is in use. */
+/** The default port of the web console, and how many more ports are tried if it is in use. */
 const HTTP_PORT = 8080
 const HTTP_PORTS_TRIED = 20
-/** How often the address is tried while the node starts to serve it, in milliseconds. */
+/** The polling interval while waiting for the node to serve HTTP, in milliseconds. */
 const HTTP_POLL_MS = 50
 
 /** `npm start` and `decree-start`: three nodes and a prompt. Exit status: 0 done, 1 failed, 2 wrong usage. */
@@ -112,7 +112,7 @@ async function runCluster(servers: readonly LocalServer[]): Promise<number> {
   }
 }
 
-/** Waits until the address that the greeting names can be used. */
+/** Waits until the HTTP address shown in the greeting is reachable. */
 async function awaitHttp(servers: readonly LocalServer[], signal: AbortSignal): Promise<void> {
   const http = servers.find((server) => server.http !== null)?.http
   if (http === undefined) return
@@ -144,7 +144,10 @@ async function layOut(port: number, memory: boolean): Promise<{ servers: readonl
   return { servers, note }
 }
 
-/** Where the first node serves HTTP; null: nowhere. Throws `UsageError` if the wanted port cannot be used. */
+/**
+ * Returns the first node's HTTP address, or null if it has none. Throws `UsageError` if the requested port cannot be
+ * used.
+ */
 async function httpAddress(wanted: string | undefined, nodes: readonly LocalServer[]): Promise<string | null> {
   const [first] = nodes
   if (wanted === 'off' || first === undefined) return null

@@ -5,7 +5,7 @@ import { type Parameters as ProgramParameters, program } from './program/program
 import type { Result } from './program/result.ts'
 import type { Value } from './value.ts'
 
-// The types in this file are checked by `npm run check:static`. An expected error that is missing is an error too.
+// The types in this file are checked by `npm run check:static`, which also fails if an expected error does not occur.
 
 interface Address {
   readonly city: string

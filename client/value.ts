@@ -13,8 +13,8 @@ import { stringValue, type ValueWriter, writeValue } from './wire/writer.ts'
 
 /**
  * A value from the store. An int is a `number` if it is a safe integer, otherwise a `bigint`. A float is a `number`.
- * Bytes are a `Uint8Array`. A map is a plain object, whose values are `Value`s again; every key is an own property,
- * also `__proto__`.
+ * Bytes are a `Uint8Array`. A map is a plain object of `Value`s in which every key, including `__proto__`, is an own
+ * property.
  */
 export type Value =
   | null
@@ -78,9 +78,9 @@ export function encodeValue(value: unknown, path: string): WireValue {
 }
 
 /**
- * Encodes `value`, which replaces `before`. A number stays a float if it replaces one, also inside lists (same index)
- * and maps (same key): JavaScript does not tell 4.0 from 4, but the store does. A bigint is always an int. Throws as
- * `encodeValue` does.
+ * Encodes `value` as the replacement for `before`. A number that replaces a float stays a float, including inside lists
+ * (same index) and maps (same key), because the store distinguishes 4.0 from 4 and JavaScript does not. A bigint is
+ * always an int. Throws the same errors as `encodeValue`.
  */
 export function encodeInPlaceOf(before: WireValue | undefined, value: unknown, path: string): WireValue {
   return writeValue((writer) => new Encoder(writer, path).value(value, 0, before && findFloats(before)))
@@ -149,7 +149,7 @@ const INHERITED: ReadonlySet<string> = new Set(Object.getOwnPropertyNames(Object
 class Encoder {
   readonly #writer: ValueWriter
   readonly #name: string
-  /** The index or key at each depth that leads to the current part. It only becomes text for an error. */
+  /** The path to the current part, with one index or key per level. It is only formatted for error messages. */
   readonly #steps: (number | string)[] = []
 
   constructor(writer: ValueWriter, name: string) {
@@ -157,7 +157,7 @@ class Encoder {
     this.#name = name
   }
 
-  /** `floats`: where whole numbers are written as floats. */
+  /** `floats` marks the positions at which whole numbers are encoded as floats. */
   value(value: unknown, depth: number, floats: Floats): void {
     const writer = this.#writer
     if (depth > limits.valueNestingMax) throw tooDeep(this.#path(depth))

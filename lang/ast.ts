@@ -1,10 +1,10 @@
 /**
- * The syntax tree of a program: plain frozen data. `at` is the number of a token in the text: that of the operator if
- * there is one, otherwise the first. A chain of operators is a list, so the tree is no deeper than the program is
- * nested. Parentheses are not part of the tree.
+ * The syntax tree of a program, as plain frozen data. `at` is a token index: the node's operator if it has one,
+ * otherwise its first token. Operator chains are stored as lists, so the tree is no deeper than the program's nesting.
+ * Parentheses are not part of the tree.
  *
- * The tree refers to strings and numbers by the number of the literal, not by value. So programs that differ only in
- * literals have the same tree.
+ * The tree refers to string and number literals by index rather than by value, so programs that differ only in literals
+ * have the same tree.
  */
 interface Node {
   readonly at: number
@@ -64,7 +64,7 @@ export interface CallStatement extends Node {
   readonly call: Call
 }
 
-/** `ttl` is the time in ms after which the key expires, the key that owns it, or the variable `keep`. Null: not given. */
+/** `ttl` is the time to live in ms, the owner key, or the variable `keep`. It is null if omitted. */
 export interface Put extends Node {
   readonly type: 'put'
   readonly key: Expression
@@ -78,7 +78,7 @@ export interface Delete extends Node {
   readonly key: Expression
 }
 
-/** Assigns a variable or, with `steps`, the part of its value to which they lead. `+=` and `-=` change what was there. */
+/** Assigns to a variable, or to the part of it selected by `steps`. `+=` and `-=` update the existing value. */
 export interface Assignment extends Node {
   readonly type: 'assignment'
   readonly name: string
@@ -148,7 +148,7 @@ export interface Constant extends Node {
   readonly value: null | boolean | string
 }
 
-/** A string, int or float. `slot` is the number of the literal in the text, from 0. */
+/** A string, int or float. `slot` is the zero-based index of the literal in the source text. */
 export interface Literal extends Node {
   readonly type: 'literal'
   readonly slot: number
@@ -204,8 +204,8 @@ export interface Get extends Node {
 }
 
 /**
- * Reads entries whose keys start with `prefix`, at most `limit` of them. Behind the prefix, the keys have a text from
- * `from` up to before `to`. The scan goes on after the key `after`. Null: not given.
+ * Reads up to `limit` entries whose keys start with `prefix`. The rest of each key must lie between `from` (inclusive)
+ * and `to` (exclusive). The scan resumes after the key `after`. Omitted clauses are null.
  */
 export interface Scan extends Node {
   readonly type: 'scan'
@@ -289,7 +289,10 @@ export interface Path extends Node {
 export type Step = IndexStep | MemberStep
 
 interface PathStep extends Node {
-  /** Set if the step begins with `?.`, which is then its token. If the value before it is null, so is the whole path. */
+  /**
+   * Set if the step begins with `?.`, in which case `at` is that token. If the preceding value is null, the whole path
+   * is null.
+   */
   readonly isOptional?: true
 }
 

@@ -4,7 +4,7 @@ import { leastCpuMs } from './testing/cpu-time.ts'
 import { errorOf } from './testing/errors.ts'
 import { Memory } from './testing/memory.ts'
 
-/** A program that would run for very long or fill the memory, and the limit that must stop it. */
+/** A program that would run for a very long time or exhaust memory, and the limit that must stop it. */
 interface Nasty {
   readonly what: string
   readonly text: string
@@ -239,7 +239,9 @@ const keys: readonly Nasty[] = [
   },
 ]
 
-/** How many times as long as a loop of plain arithmetic any program may take until a limit stops it. */
+/**
+ * The longest that any program may run before a limit stops it, as a multiple of the time for a plain arithmetic loop.
+ */
 const SLOWDOWN_MAX = 25
 
 describe('a limit stops a runaway program, in a time comparable to that of plain arithmetic', () => {
@@ -327,7 +329,7 @@ describe('what is within the limits', () => {
       cost = units
     }
     store.run(text, {}, { onCost })
-    // There is room for a little more than that.
+    // The limit leaves some headroom.
     expect(cost).toBeLessThan(0.9 * limits.costMax)
   })
 

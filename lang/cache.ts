@@ -91,7 +91,7 @@ export class ProgramCache {
     return program
   }
 
-  /** `outcome`: of parsing the shape, if that was done. Throws a TokenError. */
+  /** `outcome` is the parse result, if the shape has already been parsed. Throws a TokenError. */
   #fromScan(text: string, scanned: Scanned, outcome?: ParseOutcome): Program {
     const known = this.#shapes.get(scanned.shape)
     if (known !== undefined) {
@@ -135,14 +135,14 @@ export class ProgramCache {
 }
 
 interface KnownShape {
-  /** The shape's text. Its programs share this string, which has its hash already. */
+  /** The shape's text. Its programs share this string, whose hash has already been computed. */
   readonly key: string
   readonly shape: Shape
   /** The last text with this shape that was not cached; null if it was too long. */
   lastText: string | null
 }
 
-/** An error of a shape does not depend on literals, so all texts of the shape have it. */
+/** A shape's error does not depend on literals, so it applies to every text with that shape. */
 type ShapeFault = Pick<TokenError, 'code' | 'message' | 'at'>
 
 // These thresholds keep `prepare` below about 50 ms in a new process, where the parser is several times slower than later. Followers
@@ -161,12 +161,12 @@ const NESTING_HERE_MAX = 12
 const SHAPES_SHARE = 0.75
 const TEXTS_SHARE = 0.2
 
-/** The last text of a shape is kept if it is at most this much longer than twice the shape. */
+/** A shape's last text is retained if its length is at most twice the shape's length plus this amount. */
 const LAST_TEXT_UNITS = 512
 
 /**
- * Estimated memory of a shape. Closures grow with the shape, and so does its last text. The numbers are measured with
- * dense and sparse programs and rather too high.
+ * The estimated memory use of a shape. Its closures and its last text both grow with its length. The numbers were
+ * measured with dense and sparse programs and err on the high side.
  */
 const SHAPE_BYTES = 2_048
 const SHAPE_BYTES_PER_UNIT = 96

@@ -8,21 +8,21 @@ export function keyProblem(value: Value): string | undefined {
   return value === '' ? 'must not be empty' : prefixProblem(value)
 }
 
-/** The later one of two keys. */
+/** Returns the greater of two keys. */
 export function later(one: string, other: string): string {
   return compareKeys(one, other) < 0 ? other : one
 }
 
 /**
- * The end of a scan: behind all keys that start with `prefix`, or `to` if that is earlier and not empty. It need not be a
- * valid key.
+ * Returns the upper bound of a scan: a string that sorts after all keys with `prefix`, or `to` if that is non-empty and
+ * smaller. The bound need not be a valid key.
  */
 export function endOfScan(prefix: string, to: string): string {
   const end = prefix + BEHIND_ALL
   return to === '' || compareKeys(end, to) < 0 ? end : to
 }
 
-/** It is behind all keys, because each of its characters has four bytes. */
+/** Sorts after every key: at four bytes per character, it exceeds the maximum key length. */
 const BEHIND_ALL = '\u{10ffff}'.repeat(limits.keyBytesMax / 4 + 1)
 
 /** Like `keyProblem`, for the prefix and the bounds of a scan, which may be empty. */
@@ -36,7 +36,7 @@ export function prefixProblem(value: Value): string | undefined {
   return value.includes('\0') ? 'must not contain U+0000' : undefined
 }
 
-/** Returns the value if it has no problem as a key or a part of one. `role` is the subject of the error message. */
+/** Returns the value if it is valid as a key or part of a key. `role` is the subject of the error message. */
 export function checkedKey(
   value: Value,
   problemOf: (value: Value) => string | undefined,

@@ -7,11 +7,11 @@ const MiB = 1024 * KiB
  * amount.
  */
 export const limits = {
-  /** The text of a program. Scanning takes time in proportion to it, and data belongs into parameters. */
+  /** The text of a program. Scanning time is proportional to its size, and data belongs in parameters. */
   programBytesMax: 64 * KiB,
   /**
-   * The tokens of a program: words, literals and signs. Parsing takes up to 45 µs per token, and other new programs
-   * wait in the meantime.
+   * The tokens of a program: words, literals and punctuation. Parsing takes up to 45 µs per token, and other new
+   * programs wait in the meantime.
    */
   programTokensMax: 8_000,
   /** The source of a module. Nodes parse only one exported program at a time, with its helpers, under the limits above. */
@@ -23,7 +23,9 @@ export const limits = {
   nameLengthMax: 64,
   /** The number of programs in a chain of calls, including the first. Each call uses the stack. */
   callDepthMax: 16,
-  /** The depths of the syntax trees of these programs together, because evaluating each level uses the stack too. */
+  /**
+   * The combined syntax tree depth of the programs in a call chain, because evaluating each level also uses the stack.
+   */
   callNestingMax: 600,
   /**
    * The depth of brackets, blocks and prefix operators in a program. The parser and everything that walks the tree is
@@ -60,13 +62,13 @@ export const limits = {
 export type Limit = keyof typeof limits
 
 /**
- * The units that `costMax` counts. Each takes up to 0.2 µs, measured with LMDB in a process that has run such programs
- * before. The first ones of a process take several times as long, until their code is optimized.
+ * Costs in the units that `costMax` counts. A unit takes up to 0.2 µs, measured with LMDB in a warmed-up process. The
+ * first programs in a process take several times as long, until the code has been optimized.
  */
 export const costs = {
   /** A statement, an operator, an iteration, or an element of a list or map that is built or compared. */
   step: 1,
-  /** A call of a function, without the work that grows with its arguments. */
+  /** The fixed cost of a function call, excluding work that grows with its arguments. */
   call: 4,
   /** Calling a program of a module also costs 1 for this many parameters and variables of that program. */
   variablesPerUnit: 8,
@@ -79,7 +81,9 @@ export const costs = {
    * Added to the step of the first `put` or `delete` of a key that was not read, because the old entry must be read.
    */
   untouched: 18,
-  /** Added to the step of a scan, without its entries. Finding the start takes longer than reading a key. */
+  /**
+   * Added to a scan's step cost. Entries are charged separately. Seeking to the start takes longer than reading a key.
+   */
   scan: 50,
   /** An entry that a scan visits, including keys that the transaction itself has deleted. */
   entry: 4,
@@ -88,8 +92,8 @@ export const costs = {
   /** Reading this many bytes of a value from the store costs 1. */
   bytesReadPerUnit: 256,
   /**
-   * Opening one level of a stored list or map costs this many times as much as reading it. Released versions charged four
-   * times for reading the whole value, so a higher weight would stop programs that they ran.
+   * The cost of opening one level of a stored list or map, as a multiple of the cost of reading it. Released versions
+   * charged four times the read cost for the whole value, so a higher weight would reject programs that they accepted.
    */
   openedWeight: 3,
 } as const

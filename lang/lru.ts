@@ -1,5 +1,5 @@
 /**
- * A cache for values by text that drops the least recently used ones. It never exceeds `bytesMax` of estimated memory.
+ * An LRU cache with string keys. Its estimated memory use never exceeds `bytesMax`.
  *
  * There are two generations, so that a hit usually costs one lookup and no reordering. A hit in the old generation
  * moves the value to the young one. When the young generation reaches half of `bytesMax`, the old one is dropped and
@@ -24,7 +24,7 @@ export class Lru<V> {
     return this.#youngBytes + this.#oldBytes
   }
 
-  /** All values, those used lately last. */
+  /** All values, with the recently used ones last. */
   *values(): Generator<V, void, undefined> {
     for (const { value } of this.#old.values()) yield value
     for (const { value } of this.#young.values()) yield value

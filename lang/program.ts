@@ -18,15 +18,15 @@ export interface Program {
   readonly text: string
   /** The qualified name of a module's program, such as `bank.transfer`. Bare statements have none. */
   readonly name?: string | undefined
-  /** The same text for all programs that differ only in literals, comments and spacing. It is not for people. */
+  /** A key shared by all programs that differ only in literals, comments and spacing. It is not human-readable. */
   readonly shapeKey: string
   /** False if no execution can write, whatever the state and the parameters. */
   readonly canWrite: boolean
-  /** Whether the text has `ttl` or `expires`, which older servers do not know. */
+  /** Whether the text uses `ttl` or `expires`, which older servers do not support. */
   readonly usesExpiry: boolean
   /** The names of the parameters that the text uses, without `$`. */
   readonly parameters: ReadonlySet<string>
-  /** What the program probably does not mean. */
+  /** Warnings about probable mistakes in the program. */
   readonly notes: readonly Note[]
   /**
    * Checks, without running anything, that `parameters` has exactly the names that the text uses. Throws the same
@@ -36,9 +36,9 @@ export interface Program {
   /** Like `checkNames`, but also checks the values, and their types in a module. The errors do not depend on the state. */
   checkArguments(parameters: ReadonlyMap<string, Value>): void
   /**
-   * The keys that the text reads or writes by a literal or a parameter, or that a module builds from its arguments,
-   * even in branches that never run. A program may use
-   * others, which it computes, and may not use all of these. For callers that fetch the state before they run the program.
+   * Returns the keys known before execution, for callers that prefetch state: keys given as a literal or parameter, and
+   * keys that a module builds from its arguments. Branches that never run are included, so the program might not use
+   * all of these keys. It may also compute others.
    */
   knownKeys(parameters: ReadonlyMap<string, Value>): readonly string[]
   /**
@@ -68,10 +68,10 @@ export class BoundProgram implements Program {
   readonly #compiled: Shape
   readonly #literals: readonly Value[]
   #notes: readonly Note[] | undefined
-  /** The notes of earlier executions, because finding a position means scanning the text again. */
+  /** Caches the notes from earlier executions, because finding a position requires scanning the text again. */
   #runNotes: Map<string, readonly Note[]> | undefined
 
-  /** `compiled`: the shape that `shapeKey` names. Throws a TokenError for a literal that is not valid in its place. */
+  /** `compiled` is the shape identified by `shapeKey`. Throws a TokenError if a literal is invalid where it is used. */
   constructor(text: string, shapeKey: string, compiled: Shape, literals: readonly Value[]) {
     const { facts } = compiled
     bind(facts, literals)
@@ -176,7 +176,7 @@ export class BoundProgram implements Program {
 
   #reads(frame: Frame): RunResult['reads'] {
     const { literalReads, parameterReads } = this.#compiled.facts
-    // They have been checked to be keys.
+    // These values have already been validated as keys.
     for (const slot of literalReads) frame.promise(this.#literals[slot] as string)
     for (const name of parameterReads) frame.promise(frame.parameters.get(name) as string)
     const reads = new Map<string, Value>()

@@ -3,17 +3,17 @@ import { DecreeError } from '../errors.ts'
 import { checkTtl } from '../program/ttl.ts'
 import { checkText } from '../value.ts'
 
-/** Default of `ttlMs`. */
+/** The default for `ttlMs`. */
 const TTL_MS = 10_000
-/** With a shorter time, renewals would keep the cluster busy, and any delay would end the lock. */
+/** With a shorter TTL, renewals would keep the cluster busy, and any delay would let the lock expire. */
 const TTL_MS_MIN = 100
 
 /** Options of `Database.lock`, `Database.tryLock` and `Database.elect`. */
 export interface LockOptions {
   /**
-   * Milliseconds after which others get the lock if its holder does not renew it. The library renews it three times as
-   * often. Default 10,000. A shorter time lets others follow sooner, but a change of leader in the cluster must fit into
-   * it.
+   * Milliseconds after which the lock expires unless its holder renews it. The library renews it three times per
+   * period. Default 10,000. A shorter TTL lets waiters take over sooner, but it must be long enough to outlast a leader
+   * change in the cluster.
    */
   readonly ttlMs?: number | undefined
   /**
@@ -22,7 +22,7 @@ export interface LockOptions {
    */
   readonly timeoutMs?: number | undefined
   /**
-   * The keys of the lock begin with this, so that an access token for the application's prefix covers them. Callers share a
+   * A prefix for the lock's keys, so that an access token for the application's prefix covers them. Callers share a
    * lock only if both the prefix and the name are equal. Default: empty.
    */
   readonly prefix?: string | undefined
@@ -30,7 +30,7 @@ export interface LockOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-/** Options with their defaults. */
+/** The options with defaults applied. */
 export type LockTerms = ReturnType<typeof termsOf>
 
 /** Throws `invalid_argument` for an invalid name or option. */
@@ -48,7 +48,7 @@ export function prefixOf({ prefix = '' }: Pick<LockOptions, 'prefix'>): string {
   return checkText(prefix, 'the prefix')
 }
 
-/** Throws `invalid_argument` unless the name is a text. */
+/** Throws `invalid_argument` unless the name is a valid string. */
 export function checkName(name: unknown): void {
   if (typeof name !== 'string' || name === '') throw new DecreeError('invalid_argument', 'the name must be a string')
   checkText(name, 'the name')

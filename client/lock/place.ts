@@ -10,7 +10,7 @@ import type { WatchBatch, WatchOptions } from '../watch/options.ts'
 import type { LockTerms } from './options.ts'
 import { LEAD, lockProgram, RENEW, RESIGN, UNLOCK } from './programs.ts'
 
-/** What locks need of a database. */
+/** The database methods that locks use. */
 export interface LockStore {
   /** The result has no `reads`. */
   run(text: string, parameters: Parameters, options: CallOptions): Promise<Result>
@@ -20,7 +20,7 @@ export interface LockStore {
 
 /** What a candidate publishes when it leads. */
 interface Candidacy {
-  /** The key that gets the value. */
+  /** The key under which the value is published. */
   readonly leader: string
   readonly value: Input
 }
@@ -37,7 +37,9 @@ type Ahead = readonly (readonly [key: string, owner: Value])[]
 
 type Call = readonly [text: string, parameters: Parameters]
 
-/** How long a caller who gives up waits until the place is left. Without a connection it expires. */
+/**
+ * How long a caller that gives up waits for its place to be deleted. Without a connection, the place expires instead.
+ */
 const LEAVE_MS = 1_000
 
 export type LockPlace = NonNullable<Awaited<ReturnType<typeof takePlace>>>
@@ -45,11 +47,14 @@ export type LockPlace = NonNullable<Awaited<ReturnType<typeof takePlace>>>
 /** How a caller joins the queue. */
 interface Entry {
   readonly candidacy?: Candidacy
-  /** Take no place unless the queue is empty. */
+  /** Join the queue only if it is empty. */
   readonly onlyIfFree?: boolean
 }
 
-/** Waits in the queue of a lock. Returns a place that is the first one; with `onlyIfFree`, null if the lock is not free. */
+/**
+ * Joins a lock's queue and returns the place once it reaches the front. With `onlyIfFree`, returns null if the lock is
+ * held.
+ */
 export function takeTurn(
   store: LockStore,
   name: string,
@@ -98,10 +103,11 @@ async function untilTimeout<T>(
 }
 
 /**
- * Renews the place until it is the first one. Returns false if it has expired, which happens if the process was paused.
+ * Renews the place until it reaches the front of the queue. Returns false if it has expired, which happens if the
+ * process was paused.
  *
- * It watches only the place directly ahead, so that a release wakes one waiter. That place may also be gone because its
- * owner has given up. Then there is another one ahead.
+ * Only the place directly ahead is watched, so that a release wakes a single waiter. That place may also disappear
+ * because its owner gave up waiting, in which case another place is still ahead.
  */
 async function comesFirst(store: LockStore, place: LockPlace, signal: AbortSignal | undefined): Promise<boolean> {
   let departure: ReturnType<typeof departureOf> | undefined
@@ -121,7 +127,7 @@ async function comesFirst(store: LockStore, place: LockPlace, signal: AbortSigna
   }
 }
 
-/** Finds out when another place, which existed at the revision `after`, is gone, because it was left or has expired. */
+/** Watches for the release or expiry of another place, which existed at revision `after`. */
 function departureOf(store: LockStore, key: string, after: bigint, signal: AbortSignal | undefined) {
   const batches = store.watch(key, { after, signal })[Symbol.asyncIterator]()
   const watch = async (): Promise<void> => {
@@ -131,22 +137,22 @@ function departureOf(store: LockStore, key: string, after: bigint, signal: Abort
   }
   return {
     key,
-    /** Waits until the place is gone, but at most for so many milliseconds. Rejects if the watch fails. */
+    /** Waits up to the given number of milliseconds for the place to disappear. Rejects if the watch fails. */
     wait: repeatedlyWithin(watch()),
-    /** Ends the watch. */
+    /** Cancels the watch. */
     ignore: () => void batches.return?.(),
   }
 }
 
-/** The value of a key after this batch of a watch. Null: the key does not exist. Undefined: it has not changed. */
+/** Returns a key's value after this watch batch: null if the key does not exist, or undefined if it has not changed. */
 export function valueIn({ changes, reset }: WatchBatch, key: string): Value | undefined {
   const change = changes.find((each) => each.key === key)
   return change === undefined && reset ? null : change?.value
 }
 
 /**
- * Takes the last place in the queue of a lock. It is a key, which exists until `leave`, or until it was not renewed for `ttlMs`. If this
- * fails, it leaves no place behind, provided that the cluster can be reached.
+ * Takes a place at the back of a lock's queue. The place is a key that exists until `leave` is called or `ttlMs` passes
+ * without a renewal. On failure, no place is left behind, provided that the cluster is reachable.
  */
 async function takePlace(store: LockStore, name: string, terms: LockTerms, { candidacy, onlyIfFree = false }: Entry) {
   const { ttlMs, signal, prefix } = terms
@@ -166,7 +172,7 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
   const renewal: Call = candidacy === undefined ? [RENEW, held] : [LEAD, { ...held, ...candidacy }]
   const departure: Call =
     candidacy === undefined ? [UNLOCK, { place: key }] : [RESIGN, { place: key, leader: candidacy.leader }]
-  // In terms of `performance.now()`.
+  // Both times are on the `performance.now()` clock.
   let triedAtMs = Number.NEGATIVE_INFINITY
   let endMs = Number.NEGATIVE_INFINITY
 
@@ -174,17 +180,17 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
     key,
     /** The revision at which the place was taken. Later places have higher ones. */
     token: BigInt(token),
-    /** The key of the place directly ahead, when this one was last renewed. */
+    /** The key of the place directly ahead, as of the last renewal. */
     ahead: undefined as string | undefined,
     /** The revision at which `ahead` existed. */
     revision: 0n,
 
-    /** Whether nobody is ahead and the place certainly exists, by the local clock. */
+    /** Whether the place is at the front of the queue and, by the local clock, cannot have expired. */
     get isFirst(): boolean {
       return place.ahead === undefined && place.leftMs > 0
     },
 
-    /** For how long the place certainly exists, by the local clock. The cluster counts from a later moment. */
+    /** How much longer the place is guaranteed to exist, by the local clock. The cluster's countdown starts later. */
     get leftMs(): number {
       return Math.max(0, endMs - performance.now())
     },
@@ -204,7 +210,10 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
       return true
     },
 
-    /** Gives up the place, so that the next one follows at once. If the cluster cannot be reached, the place expires. */
+    /**
+     * Gives up the place, so that the next waiter advances immediately. If the cluster is unreachable, the place
+     * expires.
+     */
     leave(timeoutMs = LEAVE_MS): Promise<void> {
       return orExpire(store.run(...departure, { timeoutMs: Math.max(timeoutMs, LEAVE_MS) }))
     },
@@ -217,12 +226,12 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
     if (result.status === 'committed') place.revision = result.revision
   }
 
-  // `LOCK` publishes nothing, so a candidate renews the place at once.
+  // `LOCK` publishes nothing, so a candidate renews the place immediately.
   if (candidacy === undefined) renewed(takenAtMs, ahead, result)
   return place
 }
 
-/** Adds the rights that a lock needs to a `not_allowed`. Returns other errors as they are. */
+/** Extends a `not_allowed` error to name the rights that a lock requires. Returns other errors unchanged. */
 function explainRights(error: unknown, prefix: string): unknown {
   if (!(error instanceof DecreeError) || error.code !== 'not_allowed') return error
   const { code, outcome, requestId, readable } = error
@@ -231,7 +240,7 @@ function explainRights(error: unknown, prefix: string): unknown {
   return new DecreeError(code, message, { outcome, requestId, readable, cause: error })
 }
 
-/** Leaves the place that a call has taken whose result did not arrive. */
+/** Releases the place, if any, taken by a call whose result never arrived. */
 async function leaveIfTaken(store: LockStore, error: unknown): Promise<void> {
   const { requestId } = DecreeError.from(error)
   if (requestId === undefined) return
@@ -245,7 +254,7 @@ async function leaveIfTaken(store: LockStore, error: unknown): Promise<void> {
   await orExpire(leave())
 }
 
-/** Waits for a place to be left. Without a connection this fails, and the place expires instead. */
+/** Waits for a place to be released. Without a connection the release fails, and the place expires instead. */
 async function orExpire(leaving: Promise<unknown>): Promise<void> {
   try {
     await leaving

@@ -2,10 +2,11 @@
 // in other languages can take part.
 
 /**
- * Takes a place in the queue of a lock. The places are keys, newest first, so that the next key after one's own is that of
- * the caller who came directly before. Whoever has no place ahead holds the lock.
+ * Takes a place in a lock's queue. Places are keys sorted newest first, so the key after a caller's own belongs to its
+ * immediate predecessor. The caller with no predecessor holds the lock.
  *
- * `hasPrefix`: the keys begin with `$prefix`. `onlyIfFree`: the program returns null unless the queue is empty.
+ * With `hasPrefix`, the keys begin with `$prefix`. With `onlyIfFree`, the program returns null unless the queue is
+ * empty.
  */
 export function lockProgram({ hasPrefix = false, onlyIfFree = false }): string {
   const queue = `queue = ${hasPrefix ? '$prefix + ' : ''}"lock/" + text($name) + "/";\n`
@@ -21,7 +22,7 @@ return {token: token, place: place, ahead: scan queue after place limit 1};`
 
 export const LOCK = lockProgram({})
 
-/** Keeps a place, and returns who is ahead. Null: the place has expired. */
+/** Renews a place and returns the place ahead of it. Returns null if the place has expired. */
 export const RENEW = `if !exists $place { return null; }
 put $place get $place ttl $ms;
 return scan (slice($place, 0, -19)) after $place limit 1;`
@@ -30,7 +31,7 @@ export const UNLOCK = `held = exists $place;
 delete $place;
 return held;`
 
-/** Like `RENEW`. Also publishes a value under the key `$leader` if nobody is ahead. */
+/** Like `RENEW`, but also publishes a value under the key `$leader` if the place is first in the queue. */
 export const LEAD = `if !exists $place { return null; }
 put $place get $place ttl $ms;
 ahead = scan (slice($place, 0, -19)) after $place limit 1;

@@ -13,7 +13,7 @@ export interface Statements {
   readonly parameters: Readonly<Record<string, WireValue>>
 }
 
-/** The list of rows and the row itself are around each value. */
+/** The list of rows and the row itself add two levels of nesting to each value. */
 const ROW_VALUE_NESTING_MAX = limits.valueNestingMax - 2
 
 /**

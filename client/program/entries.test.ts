@@ -144,7 +144,7 @@ const TRIALS: readonly (readonly [name: string, trial: Trial])[] = [
   [
     'scan in a transaction',
     async (db, name) => {
-      // Each takes the next number.
+      // Each transaction takes the next number.
       const add = () =>
         db.transact(async (tx) => {
           let last = 10

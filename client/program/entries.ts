@@ -24,7 +24,7 @@ const WITHOUT_READS = { reads: false }
 
 const DELETE = 'existed = exists $key; delete $key; return existed;'
 
-/** A `get` would send the value to the caller, too. A scan does not. */
+/** Uses a scan, because a `get` would also send the value to the caller. */
 const TOUCH = `
 for key, value in scan $key limit 1 {
   if key == $key { put key value ttl $ttl; return true; }
@@ -67,7 +67,7 @@ export class Entries {
       return withJson({ ...written(result), existed: isTrue(result) })
     } catch (error) {
       if (!(error instanceof DecreeError) || error.code !== 'not_allowed' || error.outcome !== 'none') throw error
-      // The access token may be one that can write the key, but not read it.
+      // The access token may allow writing the key but not reading it.
       return written(await this.#run('delete $key;', { key }, options))
     }
   }
@@ -89,7 +89,10 @@ export class Entries {
   }
 }
 
-/** Returns the keys as a list. Throws `invalid_argument` if they are none, and `limit_exceeded` if they are too many. */
+/**
+ * Returns the keys as an array. Throws `invalid_argument` if `keys` is not a collection, or `limit_exceeded` if there
+ * are too many.
+ */
 export function checkKeys(keys: Iterable<string>): readonly string[] {
   if (typeof keys !== 'object' || keys === null || !(Symbol.iterator in keys)) throw invalid('the keys must be a list')
   const list = [...keys]

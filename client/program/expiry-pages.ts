@@ -3,8 +3,8 @@ import type { Request } from './requests.ts'
 import { type KeysRange, type Page, pageText, type ScanRange, scanPages } from './scan.ts'
 
 /**
- * The entries with a prefix, and when they expire. `say` receives a sentence if the cluster cannot tell that, because some
- * of its nodes run older software.
+ * Yields the entries with a prefix, along with their expiry times. Calls `say` with a warning if the cluster cannot
+ * report expiry times because some nodes run an older version.
  */
 export async function* expiryPages(
   request: Request,
@@ -21,13 +21,13 @@ export async function* expiryPages(
   } catch (error) {
     const isOld = error instanceof DecreeError && ['syntax_error', 'version_mismatch'].includes(error.code)
     if (!isOld || hasBegun) throw error
-    // Where no node knows expiry, no entry expires.
+    // If no node supports expiry, no entry can expire, so no warning is needed.
     if (error.code === 'version_mismatch') say(`The export does not tell when entries expire: ${error.message}.`)
     yield* scanPages(request, prefix, range)
   }
 }
 
-/** Whether an entry with the prefix expires. */
+/** Whether any entry with the prefix has an expiry time. */
 export async function hasExpiring(request: Request, prefix: string): Promise<boolean> {
   for await (const { entries } of expiryPages(request, prefix, () => {}, { keysOnly: true })) {
     if (entries.some(({ expiresMs }) => expiresMs !== undefined)) return true

@@ -20,8 +20,8 @@ export interface Program {
 /** Options of `Database.run`. */
 export interface RunOptions extends CallOptions, NoteWarningsOption {
   /**
-   * False: the result's `reads` is empty. The values that the program reads are then neither sent nor recorded, and do not
-   * count toward the size limit of results. Default true.
+   * If false, the result's `reads` is empty. The values that the program reads are then neither sent nor recorded, and
+   * do not count toward the result size limit. Default true.
    */
   readonly reads?: boolean | undefined
 }
@@ -85,8 +85,8 @@ export function encodeProgram(
 }
 
 /**
- * False only if the program certainly writes nothing: no `put` or `delete` is where a statement can begin. A call by name may
- * always write, because a deployment can replace the program at any time.
+ * Returns false only if the program cannot write, that is, if no `put` or `delete` appears where a statement can begin.
+ * A call by name may always write, because a deployment can replace the program at any time.
  */
 export function mayWrite(text: string): boolean {
   return WRITES.test(text) || calledName(text) !== undefined
@@ -95,7 +95,10 @@ export function mayWrite(text: string): boolean {
 /** A statement follows white space, the end of a comment, or one of `;{}`. */
 const WRITES = /(?:^|[\s;{}]|\*\/)(?:put|delete)\b/
 
-/** Explains why the program does not use a parameter that it has: it stands in a string. Returns other errors as they are. */
+/**
+ * Adds a hint to an unused-parameter error if the parameter appears inside a string literal. Returns other errors
+ * unchanged.
+ */
 export function explainUnused(error: unknown, text: string): unknown {
   if (!(error instanceof DecreeError) || error.code !== 'unknown_parameter') return error
   const [, name] = /parameter \$(\w+)/.exec(error.message) ?? []

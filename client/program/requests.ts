@@ -6,10 +6,10 @@ import type { Session } from '../session/session.ts'
 import { asInt, asList } from '../wire/parts.ts'
 import { mayWrite } from './program.ts'
 
-/** Sends one of the requests of a call that takes several. */
+/** Sends one request of a multi-request call. */
 export type Ask = (program: WireProgram, options: CallOptions) => Promise<ProgramResult>
 
-/** Like `Ask`, with the time that the call has left. */
+/** Like `Ask`, but uses the call's remaining time as the timeout. */
 export type Request = (program: WireProgram) => Promise<ProgramResult>
 
 /** Sends requests through the session. Removes positions from errors, since the caller did not write the program. */
@@ -37,7 +37,7 @@ export function programOf(
   return { text, parameters: named, omitReads: omitReads || undefined }
 }
 
-/** A list that a program of this library has returned. */
+/** Unwraps a list returned by one of the library's own programs. */
 export function listOf(value: WireValue | undefined): readonly WireValue[] {
   const items = asList(value)
   if (items === undefined) throw unexpected('a list')
@@ -48,8 +48,8 @@ export function listOf(value: WireValue | undefined): readonly WireValue[] {
 export type Reads = ReadonlyMap<string, WireValue | undefined>
 
 /**
- * The encoded values in the `reads` of a result, by key. The deepest values can only be returned there, because a list or map
- * around them would exceed the limit on nesting.
+ * Returns the encoded values in a result's `reads`, by key. Maximally nested values can only be returned this way,
+ * because wrapping them in a list or map would exceed the nesting limit.
  */
 export function readsOf(answer: ProgramResult): Reads {
   return new Map(answer.value.reads.map(({ key, value }) => [key, value]))
@@ -59,7 +59,7 @@ export function readsOf(answer: ProgramResult): Reads {
 export interface State {
   /** The state includes every transaction up to this revision. */
   readonly at: bigint
-  /** Whether it includes no later transaction. Only exact states are equal if their revisions are. */
+  /** Whether the state includes no later transaction. Equal revisions imply equal states only if both are exact. */
   readonly isExact: boolean
 }
 
@@ -88,8 +88,8 @@ export async function readKey(request: Request, key: WireValue): Promise<StoredV
 }
 
 /**
- * Waits for a program of this library that has words which older servers do not know. They answer with `syntax_error`,
- * which becomes `version_mismatch`. `feature`: what the words are for.
+ * Awaits a library program that uses keywords unknown to older servers, and converts their `syntax_error` to
+ * `version_mismatch`. `feature` names the feature that requires those keywords.
  */
 export async function needing<T>(feature: string, call: Promise<T>): Promise<T> {
   try {

@@ -12,21 +12,21 @@ import { notesIn } from './notes.ts'
 export type Result<Returned extends Value = Value, Aborted extends Value = Returned> =
   | {
       readonly status: 'committed'
-      /** The revision of the commit. If the program wrote nothing: the revision of the state that it read. */
+      /** The revision of the commit or, if the program wrote nothing, of the state that it read. */
       readonly revision: bigint
       /**
        * The keys that the program read, with their values from before the transaction, in key order. Keys without a
        * value are left out.
        */
       readonly reads: ReadonlyMap<string, Value>
-      /** The value of `return`; null without one, and if `complete` is false. */
+      /** The value of `return`. Null if the program returned nothing or `complete` is false. */
       readonly value: Returned
       /**
        * False if the transaction committed, but the cluster no longer held its large result when a retry asked for it.
        * Then `reads` is empty.
        */
       readonly complete: boolean
-      /** What the program probably does not mean. Absent if there is nothing to say. */
+      /** Warnings about probable mistakes in the program. Absent if there are none. */
       readonly notes?: readonly Note[]
     }
   | {
@@ -49,7 +49,7 @@ export type CallResult<Returned = Value> = { readonly notes?: readonly Note[] } 
   | { readonly status: 'aborted'; readonly complete?: undefined; readonly value: Value }
 )
 
-/** How an earlier call ended, from `Database.outcome`. */
+/** The outcome of an earlier call, as returned by `Database.outcome`. */
 export type Ended<Returned extends Value = Value, Aborted extends Value = Returned> =
   | Result<Returned, Aborted>
   /** The program failed with `error` and had no effect. */

@@ -22,21 +22,21 @@ export type ScanKey = Omit<ScanEntry, 'value'>
 
 /** Which entries of a prefix to scan. */
 export interface Bounds {
-  /** Only the keys in which this text, or a later one, follows the prefix. */
+  /** Inclusive lower bound on the part of the key after the prefix. */
   readonly from?: string | undefined
-  /** Only the keys in which an earlier text than this one follows the prefix. */
+  /** Exclusive upper bound on the part of the key after the prefix. */
   readonly to?: string | undefined
-  /** Start after this key, which need not exist. With `reverse`: before it. Default: start at the first key. */
+  /** Start after this key (before it, with `reverse`). The key need not exist. Default: start at the first key. */
   readonly after?: string | undefined
-  /** The last keys first. */
+  /** Scan in descending key order. */
   readonly reverse?: boolean | undefined
-  /** Maximum number of entries, a whole number from 0. Default: all. */
+  /** The maximum number of entries, a non-negative integer. Default: all. */
   readonly limit?: number | undefined
 }
 
 /** Which entries of a prefix to scan. */
 export interface ScanRange extends Bounds {
-  /** True: leave out the values, which are then not transferred. See `KeysRange`. */
+  /** If true, values are omitted and not transferred. See `KeysRange`. */
   readonly keysOnly?: false | undefined
 }
 
@@ -59,13 +59,16 @@ export interface FoundEntry {
   readonly key: string
   readonly value: WireValue
   readonly revision: bigint
-  /** When the entry expires, in ms since 1970. Undefined: never, or the program of the page does not tell. */
+  /**
+   * The expiry time in ms since 1970. Undefined if the entry never expires or the page's program does not return expiry
+   * times.
+   */
   readonly expiresMs?: number | undefined
 }
 
 /**
- * Consecutive entries of a range after the key `after`, all from one state of the store. Fewer than `asked` only at
- * the end of the range.
+ * Consecutive entries of a range after the key `after`, all from one state of the store. Only the last page of a range
+ * has fewer than `asked` entries.
  */
 export interface Page extends State {
   readonly after: string | null
@@ -74,12 +77,15 @@ export interface Page extends State {
   readonly entries: readonly FoundEntry[]
 }
 
-/** Whether the range needs the parts of a scan that came last into the language. */
+/** Whether the range needs the scan clauses that were added to the language most recently. */
 function isBounded({ from, to, reverse }: Bounds): boolean {
   return from !== undefined || to !== undefined || reverse === true
 }
 
-/** The program of a page. With `keysOnly`, the values are null. `hasEnds`: it also tells when the entries expire. */
+/**
+ * Builds the program that fetches a page. With `keysOnly`, the values are null. With `hasEnds`, it also returns expiry
+ * times.
+ */
 export function pageText(range: ScanRange | KeysRange, hasEnds = false): string {
   const scan = isBounded(range)
     ? `scan $prefix from $from to $to after $after ${range.reverse ? 'reverse' : ''} limit $limit`
@@ -98,8 +104,9 @@ return [found, revisions${hasEnds ? ', ends' : ''}];
 }
 
 /**
- * A page wraps each value in three lists, which the most deeply nested values do not fit into. This variant of a page's
- * program returns the values in the result's `reads` instead. Undefined if the program returns no stored values.
+ * A page wraps each value in three lists, which pushes the deepest values over the nesting limit. This rewrites the
+ * page's program to return the values in the result's `reads` instead. Returns undefined if the program returns no
+ * stored values.
  */
 function withValuesInReads(text: string): string | undefined {
   if (!text.includes('found = scan ')) return undefined
@@ -136,8 +143,8 @@ export function checkRange(prefix: unknown, { from, to, after, reverse, limit }:
 }
 
 /**
- * Scans a prefix page by page. Pages get smaller if one exceeds a limit of programs or if the entries are large. `text`
- * is the program of a page. It returns the entries, their revisions and, if it tells them, the times at which they expire.
+ * Scans a prefix page by page. The page size shrinks if a page exceeds a program limit or the entries are large. `text`
+ * is the program that fetches a page. It returns the entries, their revisions and, optionally, their expiry times.
  */
 export async function* scanPages(
   request: Request,

@@ -13,7 +13,7 @@ let db: Database
 beforeAll(async () => {
   context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
   db = await openLocal()
-  // Even an application that registers it late gets a span of its next call.
+  // Even an application that registers its provider late gets a span for its next call.
   trace.setGlobalTracerProvider(provider)
 })
 

@@ -6,8 +6,8 @@ import { DecreeError } from '../errors.ts'
 import type { Session } from '../session/session.ts'
 
 /**
- * Where all copies of `@opentelemetry/api` keep what the application has registered. Nothing of the package needs to be
- * loaded here.
+ * The global under which every copy of `@opentelemetry/api` stores the application's registrations. Reading it avoids
+ * loading the package.
  */
 const REGISTRY = Symbol.for('opentelemetry.js.api.1')
 
@@ -29,8 +29,8 @@ function currentTracer(): Tracer | undefined {
 }
 
 /**
- * Makes a call within a span, if the application uses OpenTelemetry. Names and attributes are those of the semantic
- * conventions for database clients. `operation`: the function of the library. `text`: the program that the caller wrote.
+ * Wraps a call in a span if the application uses OpenTelemetry. Names and attributes follow the semantic conventions
+ * for database clients. `operation` is the library function, and `text` is the caller's program.
  */
 export function traced<T>(
   session: Pick<Session, 'routes'>,
@@ -67,7 +67,7 @@ export function traced<T>(
   })
 }
 
-/** Returns undefined for a text that is no program. The server reports what is wrong with it. */
+/** Returns undefined if the text is not a valid program. The server reports the error. */
 function shownText(text: string): string | undefined {
   try {
     return withoutLiterals(text)
@@ -76,7 +76,7 @@ function shownText(text: string): string | undefined {
   }
 }
 
-/** The conventions call everything `_OTHER` that has no name of its own. */
+/** The semantic conventions use `_OTHER` for errors without a name. */
 function nameOf(error: unknown): string {
   return error instanceof Error ? error.name : '_OTHER'
 }

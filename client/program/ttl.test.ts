@@ -88,7 +88,7 @@ test('servers that do not know ttl are told as a version_mismatch', async () => 
 })
 
 describe('the expiry of a key', () => {
-  /** Writes `k` as a transaction that has not read it, one that has, and one that has scanned it; and by `change`. */
+  /** Ways to write `k`: with `change`, or in a transaction that writes it blindly, after a read, or after a scan. */
   const WRITERS: readonly (readonly [name: string, write: (db: Database, options?: object) => Promise<unknown>])[] = [
     ['change', (db, options) => db.change('k', () => 2, options)],
     ['put', (db, options) => db.transact((tx) => tx.put('k', 2, options))],

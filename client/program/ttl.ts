@@ -7,17 +7,17 @@ import { needing } from './requests.ts'
 
 /** Options of `Database.put`. */
 export interface PutOptions extends CallOptions {
-  /** Milliseconds until the key expires, unless it is put again before. Default: it does not expire. */
+  /** Milliseconds until the key expires, unless it is overwritten first. Default: no expiry. */
   readonly ttlMs?: number | undefined
-  /** Another key, with which this one is deleted: in the same transaction, also if the other one expires. */
+  /** The key that owns this one. When the owner is deleted or expires, this key is deleted in the same transaction. */
   readonly owner?: string | undefined
 }
 
-/** When a key expires that a transaction writes. */
+/** The expiry of a key written by a transaction. */
 export interface TtlOption {
   /**
-   * Milliseconds until the key expires; null: it does not expire. Default: an existing key keeps its expiry, and a new one
-   * does not expire.
+   * Milliseconds until the key expires, or null for no expiry. By default, an existing key keeps its expiry and a new
+   * key does not expire.
    */
   readonly ttlMs?: number | null | undefined
 }
@@ -27,14 +27,14 @@ export type Ttl = TtlOption['ttlMs']
 /** Options of `Database.change`. */
 export interface ChangeOptions extends CallOptions, TtlOption {}
 
-/** Throws `invalid_argument` unless `ttlMs` is a whole number from `min`. */
+/** Throws `invalid_argument` unless `ttlMs` is an integer of at least `min`. */
 export function checkTtl(ttlMs: unknown, min = 1): void {
   if (Number.isSafeInteger(ttlMs) && Number(ttlMs) >= min) return
   const message = `ttlMs is ${shownArgument(ttlMs)}; it must be a whole number of milliseconds from ${min}`
   throw invalid(message)
 }
 
-/** What stands behind `ttl` in a program; undefined: nothing. Throws `invalid_argument`. */
+/** Returns the operand of the program's `ttl` clause, or undefined if there is none. Throws `invalid_argument`. */
 export function ttlFor({ ttlMs, owner }: Pick<PutOptions, 'ttlMs' | 'owner'> = {}): number | string | undefined {
   if (ttlMs !== undefined) checkTtl(ttlMs)
   if (owner === undefined) return ttlMs
@@ -48,12 +48,15 @@ export function checkTtlOption({ ttlMs }: TtlOption = {}): void {
   if (ttlMs !== undefined && ttlMs !== null) checkTtl(ttlMs)
 }
 
-/** Waits for a program of this library that has `ttl`. */
+/** Awaits a library program that uses `ttl`. */
 export function needingTtl<T>(call: Promise<T>): Promise<T> {
   return needing('keys that expire, and for locks', call)
 }
 
-/** The `ttlMs` of a key after several writes: `last` after those before, `ttlMs` that of the next one. */
+/**
+ * Returns a key's effective `ttlMs` after another write. `last` results from the earlier writes, and `ttlMs` belongs to
+ * the new one.
+ */
 export function nextTtl(last: Ttl, value: WireValue, ttlMs: Ttl): Ttl {
   // A key that is deleted and created again does not expire.
   if (isNull(value)) return null
@@ -61,18 +64,18 @@ export function nextTtl(last: Ttl, value: WireValue, ttlMs: Ttl): Ttl {
 }
 
 /**
- * Writes of `key`, a name in a program, that keep the expiry and the owner of the entry that it replaces. Older servers know only
- * the second form; they have no owners.
+ * Returns two alternative statements that write `key`, a name in the program, while preserving the entry's expiry and
+ * owner. Older servers, which have no owners, support only the second.
  */
 export function keepingPuts(key: string, value: string): readonly string[] {
-  // A key whose time has passed exists until a decree deletes it. It must still expire.
+  // A key past its expiry time exists until a decree deletes it. It must still expire after this write.
   const kept = `put ${key} ${value} ttl max(1, expires ${key} - now());`
   return [`put ${key} ${value} ttl keep;`, `if expires ${key} == null { put ${key} ${value}; } else { ${kept} }`]
 }
 
 /**
- * Makes a request with the first of the texts, which keep the expiry of keys, that is not refused, or with `plain`, which
- * only writes them. Older servers have no keys that expire, and some access tokens may write the keys but not read them.
+ * Tries each expiry-preserving program in `texts` until one is accepted, then falls back to `plain`, which only writes
+ * the keys. Older servers do not support expiry, and some access tokens may write the keys but not read them.
  */
 export async function keepingExpiry<T>(
   texts: readonly string[],
@@ -83,7 +86,7 @@ export async function keepingExpiry<T>(
     try {
       return await request(text)
     } catch (error) {
-      // If the write may have taken effect, another one could do the same twice.
+      // If the write may have taken effect, a retry could apply it twice.
       if (!(error instanceof DecreeError) || !REFUSALS.has(error.code) || error.outcome !== 'none') throw error
     }
   }

@@ -2,12 +2,12 @@ import { LIMITS } from '../limits.ts'
 import type { Call } from './call.ts'
 
 /**
- * Calls that back off before they are sent again. The backoff doubles with each consecutive failure, up to a bound, and
- * is randomized so that clients which failed together do not retry together. While the leader is unknown, one call at a
+ * Holds calls that are waiting to be retried. The backoff doubles with each consecutive failure, up to a limit, and is
+ * randomized so that clients that failed together do not retry together. While the leader is unknown, one call at a
  * time is sent to find it, and backoffs stay short.
  *
- * If a server says when to retry, the call waits for at least that time, even if the leader becomes known, and for up
- * to half as long again, at random.
+ * If a server specifies a retry delay, the call waits for that delay plus up to 50% jitter, even if the leader becomes
+ * known sooner.
  */
 export class Backoff {
   readonly #wake: (call: Call) => boolean
@@ -31,7 +31,7 @@ export class Backoff {
     this.#start()
   }
 
-  /** Calls `wake` after the time that a server asked for, but no later than after `msMax`. */
+  /** Calls `wake` after the delay requested by a server, capped at `msMax`. */
   addFor(call: Call, ms: number, msMax: number, wake: () => void): void {
     this.remove(call)
     const restMs = Math.min(ms * (1 + Math.random() / 2), msMax, TOLD_MS_MAX)
@@ -41,19 +41,19 @@ export class Backoff {
     }, Math.ceil(restMs))
   }
 
-  /** The call is settled. */
+  /** Removes a call that has settled. */
   remove(call: Call): void {
     this.#resting.delete(call)
     clearTimeout(call.pause)
     call.pause = undefined
   }
 
-  /** A server gave a final response, so the next backoff is the shortest again. */
+  /** Resets the backoff after a final response from a server. */
   succeeded(): void {
     this.#failuresInARow = 0
   }
 
-  /** Sends all calls, because the leader is known. Calls that wait for a time set by a server stay. */
+  /** Sends all calls once the leader is known, except those waiting out a delay requested by a server. */
   wakeAll(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined
@@ -62,7 +62,7 @@ export class Backoff {
     for (const call of calls) this.#wake(call)
   }
 
-  /** All calls are settled, and there are no further ones. */
+  /** Called once all calls have settled and no more will be added. */
   close(): void {
     clearTimeout(this.#timer)
   }

@@ -5,8 +5,8 @@ import type { Routes } from './routes.ts'
 import type { Stream } from './stream.ts'
 
 /**
- * Checks the pending calls at intervals for passed deadlines and silent servers. `isOver` is called when the deadline
- * of a call has passed, `ask` when a call must also be sent to another server.
+ * Periodically checks pending calls for expired deadlines and silent servers. Calls `isOver` when a call's deadline has
+ * passed, and `ask` when a call must also be sent to another server.
  */
 export function monitorOf(
   calls: Calls,
@@ -15,10 +15,10 @@ export function monitorOf(
   ask: (call: Call, stream: Stream) => void,
 ) {
   let timer: NodeJS.Timeout | undefined
-  // All times are in terms of `performance.now()`.
+  // All times are on the `performance.now()` clock.
   /** When the next check is due. */
   let dueMs = Number.POSITIVE_INFINITY
-  /** When a call last asked another server because its own was silent. */
+  /** When a call was last sent to another server because its own was silent. */
   let probedAtMs = Number.NEGATIVE_INFINITY
   /** When a call was last sent to the home server while another server was in use. */
   let homeAtMs = Number.NEGATIVE_INFINITY
@@ -37,7 +37,8 @@ export function monitorOf(
     const now = performance.now()
     for (const stream of routes.all) stream.look(now)
     let waiting: Call | undefined
-    // No later call can be silent before. Each check costs a process with few calls as much as a call.
+    // No call started after now can count as silent any sooner. In a process with few calls, each check costs as much
+    // as a call.
     let nextMs = now + LIMITS.silenceMs
     for (const call of calls) {
       if (now >= call.deadlineMs) {
@@ -57,8 +58,8 @@ export function monitorOf(
   }
 
   /**
-   * While another server is in use, sends a copy of a pending call to the home server once a second. If that responds
-   * in time, calls go there again.
+   * While another server is in use, sends a copy of a pending call to the home server once a second. If the home server
+   * responds in time, the client switches back to it.
    */
   const goHome = (call: Call, now: number): void => {
     const { home, leader } = routes
@@ -68,7 +69,7 @@ export function monitorOf(
     homeNumber = call.number
   }
 
-  /** If a server is silent, sends the call that has waited longest to another one, on behalf of all. */
+  /** If a server is silent, sends the longest-waiting call to another server as a probe on behalf of all calls. */
   const probe = (call: Call, now: number): void => {
     const silent = isSilent(call, now)
     if (!silent && now - call.sentAtMs < LIMITS.patienceMs + call.bytes / LIMITS.slowBytesPerMs) return
@@ -82,16 +83,16 @@ export function monitorOf(
   }
 
   return {
-    /** There is a new call with this deadline. The checks go on for as long as there are calls. */
+    /** Registers a new call's deadline. Checks continue as long as calls are pending. */
     begin(deadlineMs: number): void {
       if (isClosed || (timer !== undefined && deadlineMs >= dueMs)) return
       const now = performance.now()
-      // Or the first check would take what has arrived before this call for a sign of life.
+      // Otherwise the first check would mistake data that arrived before this call for a sign of life.
       if (timer === undefined) for (const stream of routes.all) stream.look(now)
       lookAt(Math.min(now + LIMITS.silenceMs, deadlineMs), now)
     },
 
-    /** Whether this is the home server's response to the copy that tested it, and came in time. */
+    /** Whether this is a timely response from the home server to the copy that probed it. */
     isBack(stream: Stream, number: number): boolean {
       if (stream !== routes.home || number !== homeNumber) return false
       return performance.now() - homeAtMs < LIMITS.silenceMs + stream.waitMs.value
@@ -111,7 +112,7 @@ export function isMoreUrgent(one: Call, other: Call, now: number): boolean {
   return one.sentAtMs < other.sentAtMs
 }
 
-/** Whether the call has waited for long and none of its servers has sent anything recently. */
+/** Whether the call has waited a long time and none of its servers has sent anything recently. */
 export function isSilent(call: Call, now: number): boolean {
   const waitedMs = now - call.sentAtMs
   const silenceMs = LIMITS.silenceMs + takingInMs(call)

@@ -33,7 +33,7 @@ export interface CallStart {
   readonly kind: RequestKind
   /** Estimated size of the encoded request. */
   readonly bytes: number
-  /** False if the program certainly writes nothing, so that it may run any number of times. */
+  /** False if the program cannot write, in which case it may safely run any number of times. */
   readonly mayWrite: boolean
   /** The session that the call must be sent in; undefined if any session will do. */
   readonly session?: number | undefined
@@ -48,22 +48,22 @@ export class Call implements CallStart {
   readonly mayWrite: boolean
   readonly resolve: (answer: Conclusion) => void
   readonly reject: (error: DecreeError) => void
-  /** In terms of `performance.now()`, like all times of a call. */
+  /** On the `performance.now()` clock, like all of a call's timestamps. */
   readonly deadlineMs: number
   /** The time from the beginning of the call to its deadline. */
   readonly allowedMs: number
   /** Removes the listener on the caller's signal. Called when the call is settled. */
   readonly release: (() => void) | undefined
   /**
-   * All copies of the call carry this number, by which servers recognize copies. It is never used for another call. 0:
-   * the call has no number, and no copy of it is in flight. See `Calls`.
+   * Every copy of the call carries this number, which servers use to detect duplicates. It is never reused for another
+   * call. 0 means that the call has no number and no copy in flight. See `Calls`.
    */
   number = 0
   /** The session that the copies belong to. It stays the same while any copy may have been executed. */
   session: number | undefined
-  /** A copy was sent without a session. Older servers refuse that. */
+  /** Whether a copy was sent without a session, which older servers reject. */
   isBare = false
-  /** The number of copies that were sent and not certainly refused. At 0 the call had no effect. */
+  /** The number of copies sent and not known to have been rejected. If 0, the call had no effect. */
   uncertain = 0
   /** Start of the current wait: when a copy was sent while no other was in flight. */
   sentAtMs = 0
@@ -73,9 +73,9 @@ export class Call implements CallStart {
   isAdmitted = false
   /** The streams on which a copy waits for its response; rarely more than one. */
   readonly askedOn: Stream[] = []
-  /** The servers that have refused this client. Undefined in the usual case, which needs no set. */
+  /** The servers that have rejected this client. Allocated lazily, because there are usually none. */
   #refusedBy: Set<Stream> | undefined
-  /** Runs while the call waits for as long as a server has asked for. */
+  /** The timer for a retry delay requested by a server. */
   pause: NodeJS.Timeout | undefined
 
   /** `allowedMs` is the time from now to the deadline. */
@@ -103,13 +103,15 @@ export class Call implements CallStart {
     return index >= 0
   }
 
-  /** Records that a copy was certainly not executed. Without other copies the call may change its session. */
+  /**
+   * Records that a copy was definitely not executed. If no other copies remain, the call may move to another session.
+   */
   forgetCopy(): void {
     this.uncertain = Math.max(0, this.uncertain - 1)
     if (this.uncertain === 0 && this.kind.$case !== 'outcome') this.session = undefined
   }
 
-  /** Records that the server refuses this client. Returns whether all of `servers` have done so. */
+  /** Records that the server rejected this client. Returns whether all of `servers` have done so. */
   refused(stream: Stream, servers: readonly Stream[]): boolean {
     this.#refusedBy ??= new Set()
     this.#refusedBy.add(stream)
@@ -117,13 +119,16 @@ export class Call implements CallStart {
   }
 }
 
-/** `unknown` if a copy that may write may have been executed, and for questions about an earlier request. */
+/**
+ * Returns `unknown` if the call can write and a copy may have been executed, or if it queries an earlier request's
+ * outcome.
+ */
 export function outcomeOf(call: Call): Outcome {
   if (call.kind.$case === 'outcome') return 'unknown'
   return call.mayWrite && call.uncertain > 0 ? 'unknown' : 'none'
 }
 
-/** The error that ends the call. Its message says whether the call may have taken effect. */
+/** Builds the error for a failed call. The message states whether the call may have taken effect. */
 export function failureOf(call: Call, code: ErrorCode, why: string, cause?: unknown): DecreeError {
   const outcome = outcomeOf(call)
   if (outcome === 'none') return new DecreeError(code, `${why}; it had no effect`, { outcome, cause })
@@ -135,7 +140,7 @@ export function failureOf(call: Call, code: ErrorCode, why: string, cause?: unkn
   return new DecreeError(code, `${why}; ${effect}`, { outcome, requestId, cause })
 }
 
-/** The error that ends the call at its deadline. Its message includes the last errors of the servers. */
+/** Builds the error for a call that timed out. The message includes each server's last error. */
 export function timeoutOf(call: Call, servers: readonly Stream[]): DecreeError {
   const troubles = servers.flatMap(({ lastError }) => (lastError === undefined ? [] : [lastError.message]))
   const noted = troubles.length === 0 ? '' : ` (${troubles.join('; ')})`
@@ -143,8 +148,8 @@ export function timeoutOf(call: Call, servers: readonly Stream[]): DecreeError {
 }
 
 /**
- * The error that ends a call whose request a proxy has rejected as too large. An earlier copy may have been executed, so the code is not
- * `limit_exceeded`, which promises that the call had no effect.
+ * Builds the error for a request that a proxy rejected as too large. An earlier copy may have been executed, so the
+ * code is not `limit_exceeded`, which guarantees that the call had no effect.
  */
 export function tooLargeForProxy(call: Call, cause: DecreeError): DecreeError {
   const why = `a request of about ${call.bytes} bytes is too large for the proxy: ${cause.message}`
@@ -164,7 +169,7 @@ export function requestIdOf({ kind, session = 0, number }: Call): string {
   return `${session}/${kind.$case === 'outcome' ? kind.value.number : number}`
 }
 
-/** Estimates the encoded size of a program, rather too high than too low. */
+/** Estimates the encoded size of a program, erring on the high side. */
 export function programBytes(program: Program): number {
   let bytes = 32 + Buffer.byteLength(program.text)
   for (const { name, value } of program.parameters) bytes += 16 + name.length + valueBytes(value)
@@ -177,19 +182,23 @@ export function valueBytes(value: WireValue | undefined): number {
   return 6 + (value?.length ?? 0)
 }
 
-/** Whether the request certainly was not executed, and not because of its content, so that a retry makes sense. */
+/** Whether the request is worth retrying: it was definitely not executed, for a reason unrelated to its content. */
 export function isRefusal(code: ErrorCode, { unknown }: Failed): boolean {
   return !unknown && (code === 'overloaded' || code === 'unreachable' || code === 'closed' || code === 'timeout')
 }
 
-/** The error that ends the call. `isRecord`: the cluster has recorded it, so every copy of the call gets it. */
+/**
+ * Converts a failure response to the call's error. `isRecord` means that the cluster has recorded the error, so every
+ * copy of the call receives it.
+ */
 export function endOf(
   call: Call,
   code: ErrorCode,
   { message, position, unknown, notes, readable }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
-  // The cluster records how a program itself fails. Any other failure concerns this copy only. That includes compile
-  // errors: an older leader rejects newer syntax without looking for the result of a copy that a newer leader has executed.
+  // The cluster records failures of the program itself. Any other failure applies only to this copy. That includes
+  // compile errors: an older leader rejects newer syntax without checking whether a newer leader has already executed
+  // another copy.
   const isRecord =
     !unknown &&
     (call.kind.$case === 'outcome'

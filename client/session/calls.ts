@@ -12,12 +12,12 @@ interface Chunk {
 }
 
 /**
- * All calls that are not settled. Calls that may have been executed have numbers. A call without a copy in flight waits
- * without a number, because the cluster keeps the results of all numbers above the lowest one in use.
+ * All unsettled calls. Calls that may have been executed have numbers. A call with no copy in flight waits without a
+ * number, because the cluster retains the results for all numbers above the lowest one in use.
  *
- * Calls are stored in arrays by number, since numbers are assigned and mostly settled in sequence. A map would be
- * rehashed every few hundred calls, and its old tables would keep settled calls from being collected by the young
- * generation's garbage collector.
+ * Calls are stored in arrays indexed by number, since numbers are assigned and mostly settled in sequence. A map would
+ * be rehashed every few hundred calls, and its old tables would keep settled calls alive through young-generation
+ * garbage collections.
  */
 export class Calls implements Iterable<Call> {
   readonly #chunks = new Map<number, Chunk>()
@@ -66,19 +66,19 @@ export class Calls implements Iterable<Call> {
     this.#numbered += 1
   }
 
-  /** Adds a call that is not sent yet. */
+  /** Adds a call that has not been sent yet. */
   enrol(call: Call): void {
     this.#waiting.add(call)
   }
 
-  /** Takes the number from the call, which then waits. The number is never used again. */
+  /** Releases the call's number and moves the call to the waiting set. The number is never reused. */
   wait(call: Call): void {
     if (!this.#remove(call)) return
     call.number = 0
     this.#waiting.add(call)
   }
 
-  /** Puts `other` in the place of `one`, with its number. */
+  /** Replaces `one` with `other`, which inherits its number. */
   replace(one: Call, other: Call): void {
     const chunk = this.#chunkOf(one.number)
     const place = one.number % CHUNK_CALLS
@@ -93,7 +93,7 @@ export class Calls implements Iterable<Call> {
     return call.number === 0 ? this.#waiting.delete(call) : this.#remove(call)
   }
 
-  /** Iterates over the calls that exist at the beginning, without those that are removed during the iteration. */
+  /** Iterates over a snapshot of the calls, skipping any that are removed during the iteration. */
   *[Symbol.iterator](): IterableIterator<Call> {
     const waiting = [...this.#waiting]
     for (const { calls, from } of [...this.#chunks.values()]) {
@@ -109,7 +109,7 @@ export class Calls implements Iterable<Call> {
     chunk.calls[place] = undefined
     chunk.size -= 1
     this.#numbered -= 1
-    // The chunk of the next number stays, or a client with few calls would make a new one for each.
+    // Keep the chunk for the next number. Otherwise a client with few calls would allocate a chunk per call.
     const index = indexOf(call.number)
     if (chunk.size === 0 && index !== indexOf(this.#nextNumber)) this.#chunks.delete(index)
     return true

@@ -2,8 +2,8 @@
 const waiting = new WeakMap<AbortSignal, Set<() => void>>()
 
 /**
- * Calls `cancel` once when the signal fires. The returned function prevents that. Each signal gets a single listener,
- * because Node warns of a leak from the eleventh on.
+ * Calls `cancel` once when the signal fires, and returns a function that unregisters it. Each signal gets a single
+ * listener, because Node warns of a leak when there are more than ten.
  */
 export function onAbort(signal: AbortSignal, cancel: () => void): () => void {
   const all = waiting.get(signal) ?? listen(signal)

@@ -12,21 +12,23 @@ export interface Ending {
   readonly error: DecreeError
   /** This server is incompatible, so there is no point in trying it again. */
   readonly fatal: boolean
-  /** False if there was no connection, so that certainly nothing has arrived. True if something may have arrived. */
+  /** Whether any data may have reached the server. False if no connection was established. */
   readonly arrived: boolean
   /** A proxy has rejected the data of the line as too large. */
   readonly isTooLarge?: boolean
 }
 
-/** What a server says about itself when it accepts a line. */
+/** What a server announces when it accepts a line. */
 export interface Greeting {
   /** The server forwards requests to the leader instead of sending redirects. */
   readonly passesOn: boolean
-  /** The server forwards those requests for which it is asked to. */
+  /** The server forwards requests if the client asks it to. */
   readonly canPassOn: boolean
-  /** The server is older, and refuses programs without a session even if they cannot write. */
+  /** The server is an older version that requires a session even for read-only programs. */
   readonly readsNeedSession: boolean
-  /** The members of its cluster; undefined if the server is older or belongs to none yet. */
+  /**
+   * The members of the server's cluster. Undefined if the server is an older version or has not joined a cluster yet.
+   */
   readonly members: Membership | undefined
 }
 
@@ -46,10 +48,10 @@ export interface WatchEvents {
   ended(ending: Ending): void
 }
 
-/** One stream to a server, with ordered frames in both directions: by default that of a session. */
+/** One stream to a server, with ordered frames in both directions. It carries session frames by default. */
 export interface Line<Frame = ClientFrame> {
   write(frame: Frame): void
-  /** Ends the line. Pending responses are lost. */
+  /** Closes the line. Pending responses are lost. */
   cancel(): void
   /**
    * The number of bytes received on this line alone, if its connection may lead to an HTTP/2 proxy. Other data on such a connection
@@ -60,12 +62,9 @@ export interface Line<Frame = ClientFrame> {
 
 /** The transport to one server, used for as long as the client is open. */
 export interface Channel {
-  /** Whether the server is known to forward requests to the leader before it says so. Default false. */
+  /** Whether the server is known to forward requests to the leader even before its greeting arrives. Default false. */
   readonly passesOn?: boolean
-  /**
-   * Runs a function that writes the requests that were sent until then. By default this is after the current callback of the event
-   * loop.
-   */
+  /** Schedules the function that flushes queued requests. By default it runs after the current event loop callback. */
   readonly soon?: (write: () => void) => void
   open(events: LineEvents): Line
   /** Opens a line for watches, which does not depend on the line for requests. */

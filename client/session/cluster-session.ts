@@ -17,7 +17,7 @@ export class ClusterSession {
   /** Calls that wait for a session, in order. */
   readonly #waiting = new Set<Call>()
 
-  /** `ask` makes a call without a deadline, `fail` ends one. */
+  /** `ask` starts a call without a deadline. `fail` rejects a call. */
   constructor(ask: (start: CallStart) => Call, fail: (call: Call, error: DecreeError) => void) {
     this.#ask = ask
     this.#fail = fail
@@ -67,7 +67,7 @@ export class ClusterSession {
   }
 }
 
-/** Whether the call opens a session, so that it belongs to none itself. */
+/** Whether the call opens a session, and therefore does not belong to one. */
 export function isOpening({ kind }: Call): boolean {
   return kind.$case === 'open'
 }

@@ -2,11 +2,12 @@ import type { DecreeError } from '../errors.ts'
 import type { Routes } from './routes.ts'
 import type { Session } from './session.ts'
 
-/** What a database needs of its session. */
+/** The part of a session that a database uses. */
 export interface Connection extends Pick<Session, 'execute' | 'outcome' | 'routes' | 'close'> {
   /**
-   * Servers of `routes` have refused the access token. Resolves when there is another one and `routes` are replaced; rejects
-   * if there is none, with `refusal` or more. Absent: the token does not change.
+   * Called after the servers of `routes` have rejected the access token. Resolves once a new token is available and
+   * `routes` has been replaced. If there is no new token, rejects with `refusal` or a more detailed error. Absent if
+   * the token never changes.
    */
   readonly renewed?: (routes: Routes, refusal: DecreeError) => Promise<void>
 }

@@ -7,7 +7,7 @@ test('a wait that begins after the deadline ends at once, without a negative tim
   const setTimer = vi.spyOn(globalThis, 'setTimeout')
   const deadline = new Deadline({ timeoutMs: -5 })
   const waiting = deadline.wait(() => new Promise(() => undefined))
-  // Read at once: other code in this process sets timers too.
+  // Read the delays immediately, because other code in this process also sets timers.
   const delays = setTimer.mock.calls.map(([, ms]) => ms)
   await expect(waiting).rejects.toMatchObject({ code: 'timeout' })
   expect(delays).toEqual([0])

@@ -6,7 +6,7 @@ import { onAbort } from './cancellation.ts'
 /** Maximum delay of Node's timers: 24.8 days. */
 export const TIMER_MS_MAX = 2 ** 31 - 1
 
-/** The deadline of a call that takes several requests, with its waits. */
+/** The deadline of a multi-request call, including the waits between requests. */
 export class Deadline {
   readonly timeoutMs: number
   readonly #signal: AbortSignal | undefined
@@ -18,7 +18,7 @@ export class Deadline {
     this.#endMs = performance.now() + timeoutMs
   }
 
-  /** Options for a request that is sent now, with the remaining time. Throws `timeout` if there is none. */
+  /** Returns request options whose timeout is the remaining time. Throws `timeout` if no time remains. */
   options(): CallOptions {
     const timeoutMs = this.#endMs - performance.now()
     if (timeoutMs <= 0) throw this.#timeout()
@@ -31,8 +31,9 @@ export class Deadline {
   }
 
   /**
-   * The backoff after so many consecutive conflicts: random, below a bound that doubles, so that the same calls do not
-   * collide again. The bound depends on the response time, because responses take longer when many calls compete.
+   * Returns the backoff after `conflicts` consecutive conflicts. It is random, with an upper bound that doubles each
+   * time, so that the same calls do not collide again. The bound scales with the response time, which grows under
+   * contention.
    */
   restMs(conflicts: number, answerMs: number): number {
     return Math.min(answerMs * 2 ** conflicts, LIMITS.conflictLastMs, this.timeoutMs / 4) * Math.random()
@@ -46,7 +47,7 @@ export class Deadline {
   }
 
   /**
-   * Waits for `restMs`. Returns false at once if there would be no time for another attempt afterwards. Rejects with
+   * Waits for `restMs`. Returns false immediately if that would leave no time for another attempt. Rejects with
    * `cancelled` when the signal fires.
    */
   async rest(restMs: number): Promise<boolean> {
@@ -62,8 +63,8 @@ export class Deadline {
   }
 
   /**
-   * Waits for `work` until the deadline or the signal. Then rejects with `timeout` or `cancelled`, which `late` can
-   * replace with another error. The work itself is not stopped, and its result is ignored.
+   * Waits for `work`. If the deadline passes or the signal fires first, rejects with `timeout` or `cancelled`, which
+   * `late` can map to another error. The work itself is not stopped, and its result is ignored.
    */
   wait<T>(work: () => T | Promise<T>, late: (error: DecreeError) => DecreeError = (error) => error): Promise<T> {
     return new Promise<T>((resolve, reject) => {
@@ -105,8 +106,8 @@ export class Deadline {
 export const LATE = Symbol('late')
 
 /**
- * As `within`, for work that is waited for again and again, one wait after the other. It listens to the work once:
- * `Promise.race` would leave a callback behind each time.
+ * Like `within`, for work that is awaited repeatedly, one wait at a time. It subscribes to the promise only once,
+ * whereas `Promise.race` would leak a callback on every wait.
  */
 export function repeatedlyWithin<T>(work: Promise<T>): (ms: number) => Promise<T | typeof LATE> {
   let isOver = false

@@ -4,7 +4,7 @@ import { type Call, failureOf } from './call.ts'
 
 /** After a sign of overload, the limit is reduced to this share of the calls in flight. */
 const CUT = 0.7
-/** When as many responses have arrived as the limit allows calls in flight, the limit has grown by this. */
+/** How much the limit grows per full window of responses. */
 const GROWTH = 16
 const CALM = 2
 /** The weight of each new response time in the moving averages. */
@@ -13,17 +13,17 @@ const LEARNED = 1 / 64
 const DEVIATIONS = 4
 
 /**
- * Limits the number of calls in flight. The limit is cut when a server refuses calls because of overload or does not
- * respond in time, and grows slowly with every response. Calls above the limit wait in the client, where they cost the
- * cluster nothing and certainly have no effect if their deadline passes.
+ * Limits the number of calls in flight. The limit is cut when a server rejects calls because of overload or does not
+ * respond in time, and grows slowly with every response. Excess calls wait in the client, where they cost the cluster
+ * nothing and are guaranteed to have no effect if their deadline passes.
  *
- * If nobody needs the limit, it could grow for hours. So it ends when `CALM` times as many responses as it allows calls in
- * flight have arrived while no call waited.
+ * Under light load, the limit could take hours to recover. It is therefore reset once `CALM` full windows of responses
+ * have arrived with no call waiting.
  */
 export class Flow {
   #limit: number = LIMITS.inFlightMax
   #cutAtMs = Number.NEGATIVE_INFINITY
-  /** Responses in a row that arrived while no call waited. */
+  /** Consecutive responses that arrived while no call was waiting. */
   #calm = 0
   #meanMs = 0
   #deviationMs = 0
@@ -42,7 +42,7 @@ export class Flow {
     return this.#meanMs + DEVIATIONS * this.#deviationMs
   }
 
-  /** A call got its response after `tookMs`. `isWaiting`: whether other calls wait because of the limit. */
+  /** Records a response that took `tookMs`. `isWaiting` is true if the limit is holding back other calls. */
   answered(tookMs: number, isWaiting = false): void {
     this.#learn(tookMs)
     this.#calm = isWaiting ? 0 : this.#calm + 1
@@ -50,7 +50,7 @@ export class Flow {
     this.#limit = isOver ? LIMITS.inFlightMax : Math.min(LIMITS.inFlightMax, this.#limit + GROWTH / this.#limit)
   }
 
-  /** A call that was sent at `sentAtMs` was refused or got no response, while `inFlight` calls were in flight. */
+  /** Records that a call sent at `sentAtMs` was rejected or got no response while `inFlight` calls were in flight. */
   overloaded(sentAtMs: number, inFlight: number, nowMs: number): void {
     this.#learn(Math.max(this.#meanMs, nowMs - sentAtMs))
     this.#calm = 0
@@ -68,9 +68,9 @@ export class Flow {
 }
 
 /**
- * Whether it is too late to send the call. Its response, which takes about `answerMs`, would hardly arrive before the
- * deadline, and the outcome would then be unknown. False if a copy may already have been executed, and for a question: it
- * occupies a number for as long as it is open.
+ * Whether it is too late to send the call: its response, which takes about `answerMs`, would probably miss the deadline
+ * and leave the outcome unknown. Always false if a copy may already have been executed. Also false for an outcome
+ * query, which holds a request number for as long as it is pending.
  */
 export function isTooLate({ kind, uncertain, deadlineMs }: Call, answerMs = 0): boolean {
   return (

@@ -29,10 +29,10 @@ export function dialGrpc(credentials: ChannelCredentials): Dial {
   }
 }
 
-/** Begins a call with encoded messages. It must copy those that it keeps. */
+/** Starts a call that exchanges encoded messages. The implementation must copy any message that it retains. */
 export type BeginCall = (method: 'session' | 'watch', events: Required<CallEvents>) => Line<Uint8Array>
 
-/** A method with streams, and the types of its messages. */
+/** A streaming method and its message types. */
 interface Method<Sent, Received> {
   readonly name: Parameters<BeginCall>[0]
   readonly sent: { encode(frame: Sent, writer: BinaryWriter): unknown }
@@ -42,7 +42,10 @@ interface Method<Sent, Received> {
 const SESSION: Method<ClientFrame, ServerFrame> = { name: 'session', sent: ClientFrame, received: ServerFrame }
 const WATCH: Method<WatchRequest, WatchResponse> = { name: 'watch', sent: WatchRequest, received: WatchResponse }
 
-/** The channel to the server at `address`, on calls from `begin`. `credentials` are for reports of distances. */
+/**
+ * Creates a channel to the server at `address` that starts its calls with `begin`. `credentials` are used for latency
+ * reports.
+ */
 export function channelOf(address: string, credentials: ChannelCredentials, begin: BeginCall): Channel {
   const nearness = new Nearness(address, credentials)
 
@@ -95,7 +98,7 @@ export function channelOf(address: string, credentials: ChannelCredentials, begi
   }
 }
 
-/** What a server says about itself in the headers of its response. */
+/** Parses the server's greeting from the response headers. */
 export function greetingOf(headers: Metadata): Greeting {
   const [members] = headers.get(HEADERS.members)
   return {
@@ -107,8 +110,8 @@ export function greetingOf(headers: Metadata): Greeting {
 }
 
 /**
- * Translates the end of a stream. A stopping server ends its streams without a cause. `isTaken`: whether the server had
- * accepted the stream. `wasSent`: whether anything may have reached it.
+ * Converts a stream's final status to an `Ending`. A server that is shutting down closes its streams without a cause.
+ * `isTaken` is true if the server had accepted the stream, and `wasSent` if any data may have reached it.
  */
 export function explain(address: string, cause: Status | undefined, isTaken = true, wasSent = true): Ending {
   if (cause?.httpStatus !== undefined) return explainHttpStatus(address, cause, wasSent)
@@ -143,7 +146,7 @@ const PERMANENT: ReadonlyMap<number | undefined, ErrorCode> = new Map([
   [431, 'protocol_error'],
 ])
 
-/** A proxy forwards requests while it receives them, so no status proves that they have not reached a node. */
+/** A proxy forwards requests as it receives them, so no status proves that they did not reach a node. */
 function explainHttpStatus(address: string, cause: Status, wasSent: boolean): Ending {
   const code = PERMANENT.get(cause.httpStatus)
   const error = new DecreeError(code ?? 'unreachable', `${address}: ${plainTrouble(cause.details)}`, { cause })

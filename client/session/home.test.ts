@@ -18,8 +18,9 @@ async function callerOf(first: FakeServer, second: FakeServer): Promise<Database
 }
 
 /**
- * Makes calls for a time, and returns how many were slow. On a busy machine any call can be, and the client then asks the other
- * server, too. So these tests look for one period without that; a client that goes back when it should not does so in each.
+ * Makes calls for `ms` and returns how many were slow. On a busy machine any call can be slow, which makes the client
+ * try the other server too. These tests therefore look for a single undisturbed period. A client that wrongly switches
+ * back would do so in every period.
  */
 async function callFor(ms: number, db: Database): Promise<number> {
   let slow = 0
@@ -35,7 +36,7 @@ test('calls go back to the first server that was named, if it passes on what it 
   const first = await serve()
   first.passesOn = true
   const db = await callerOf(first, await serve())
-  // Single calls are sent there as a test. Ten in a row mean that the client has returned.
+  // Single calls are sent to the home server as probes. Ten in a row mean that the client has switched back.
   const isHome = async () => {
     const before = first.programs.length
     for (let n = 0; n < 10; n += 1) await db.run('put "a" 1;')

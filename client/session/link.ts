@@ -5,20 +5,23 @@ import { nextTick } from '../../proto/util/timers.ts'
 import { LIMITS } from '../limits.ts'
 import type { Line } from './channel.ts'
 
-/** The connection to one server, which is made when a call needs it, and again after it has ended. */
+/** The connection to one server, established on demand and re-established after it closes. */
 export class Link {
   readonly #address: string
   readonly #credentials: ChannelCredentials
-  /** All but the latest have calls that the server lets end. */
+  /** All but the latest connection are draining: the server is letting their calls finish. */
   readonly #connections = new Set<OutgoingConnection>()
   #latest: OutgoingConnection | undefined
-  /** Why the last attempt to connect has failed, until the next one may begin. Calls fail at once meanwhile. */
+  /**
+   * Why the last connection attempt failed. Set until the next attempt is allowed. While it is set, calls fail
+   * immediately.
+   */
   #failure: string | undefined
   #connectMs: number = LIMITS.connectMs
   #pauseMs: number = LIMITS.reconnectFirstMs
-  /** Ends an attempt to connect, or the pause before the next one. */
+  /** The timer for the connection timeout, or for the delay before the next attempt. */
   #timer: NodeJS.Timeout | undefined
-  /** The latest rejection by a proxy's rate limit, and until when calls fail with it immediately. */
+  /** The latest rate-limit rejection from a proxy. Calls fail with it immediately until `untilMs`. */
   #rateLimit: { readonly status: Status; readonly untilMs: number } | undefined
   #isKept = false
   #isClosed = false
@@ -90,7 +93,10 @@ export class Link {
     return connection
   }
 
-  /** `failure`: why there was no connection; undefined: there was one, so calls may make the next one at once. */
+  /**
+   * `failure` is the reason that connecting failed. If it is undefined, the connection had been established, so calls
+   * may reconnect immediately.
+   */
   #pause(failure: string | undefined): void {
     if (this.#isClosed) return
     this.#failure = failure

@@ -5,7 +5,10 @@ import { Liveness } from './liveness.ts'
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
-/** Returns when a line without data is probed and when it is given up, while its connection receives other data at this rate. */
+/**
+ * Returns the times at which a silent line is probed and abandoned, while its connection receives other data at the
+ * given rate.
+ */
 function silentLine(bytesPerMs: number) {
   const startMs = Date.now()
   const elapsedMs = () => Date.now() - startMs

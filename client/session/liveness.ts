@@ -5,7 +5,10 @@ import { Silence } from './silence.ts'
 /** The interval of the checks, in ms. */
 const CHECK_MS = 500
 
-/** A request of no kind. Nodes of every version reject it immediately, without involving the leader. No call has the number 0. */
+/**
+ * A request without a `kind`. Nodes of every version reject it immediately, without involving the leader. No call uses
+ * number 0.
+ */
 const PROBE = { number: 0, timeoutMs: 0, kind: undefined } as const
 
 /**

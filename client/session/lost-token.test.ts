@@ -14,7 +14,7 @@ const WRITES: readonly (readonly [name: string, write: (db: Database) => Promise
   ['run', (db) => db.run('put "n" get "n" + 1;')],
 ]
 
-/** The server commits the write of `write`, but answers that the access token is not valid any more. */
+/** The server commits the write made by `write`, but responds that the access token is no longer valid. */
 async function losing(write: (db: Database) => Promise<unknown>, isRenewed: boolean) {
   const store = new Store()
   let secret = 'first'
@@ -23,7 +23,7 @@ async function losing(write: (db: Database) => Promise<unknown>, isRenewed: bool
   let writes = 0
   const server = await serve((met) => {
     const { kind } = met.request
-    // Each token has a session of its own.
+    // Each token has a separate session.
     if (kind?.$case === 'open') return met.reply({ $case: 'opened', value: { session: ++sessions } })
     const answer = store.execute(met)
     const isWrite = kind?.$case === 'program' && /put|delete/.test(kind.value.text)

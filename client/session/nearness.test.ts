@@ -15,7 +15,7 @@ import { Nearness } from './nearness.ts'
 
 const EVERY_MS = 5
 
-/** What is told after a server at `address` has listed these nodes. */
+/** Returns a reporter to which the server at `address` has announced these nodes. */
 function listing(address: string, nodes: readonly string[]): Nearness {
   const nearness = new Nearness(address, PLAIN_CREDENTIALS, EVERY_MS)
   const headers = new Metadata()

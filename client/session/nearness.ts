@@ -15,17 +15,17 @@ const ANSWER_MS_MAX = 2_000
 export class Nearness {
   readonly #credentials: ChannelCredentials
   readonly #everyMs: number
-  /** Those that the server has listed; empty: it has not asked for reports. */
+  /** The nodes that the server has listed. Empty if it has not requested reports. */
   #nodes: readonly string[] = []
   readonly #clients = new Map<string, StoreClient>()
   readonly #reporters = new Map<string, NearClient>()
-  /** The node that last said that it leads; at first the server that listed the nodes. */
+  /** The node that last claimed to be the leader. Initially the server that listed the nodes. */
   #leader: string
   #timer: NodeJS.Timeout | undefined
   #calls = 0
   #isClosed = false
 
-  /** `address`: of the server whose frames are received. */
+  /** `address` identifies the server whose frames are received. */
   constructor(address: string, credentials: ChannelCredentials, everyMs: number = LIMITS.nearnessMs) {
     this.#credentials = credentials
     this.#everyMs = everyMs
@@ -56,7 +56,7 @@ export class Nearness {
     this.#follow([])
   }
 
-  /** The members are now these. */
+  /** Updates the member list. */
   #follow(nodes: readonly string[]): void {
     this.#nodes = nodes
     for (const clients of [this.#clients, this.#reporters]) {

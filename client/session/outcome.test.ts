@@ -115,7 +115,7 @@ describe('the outcome of a call without an answer', () => {
     const { requestId = '' } = await failure(first.run(WRITE, {}, { timeoutMs: 50 }))
     await first.close()
     const server = await serve((met) => {
-      // Opens a session other than that of the call.
+      // Opens a different session from the one that the call used.
       if (met.request.kind?.$case === 'open') met.reply({ $case: 'opened', value: { session: SESSION + 1 } })
       else met.reply(store.execute(met))
     })

@@ -9,26 +9,29 @@ import type { Session } from './session.ts'
 import type { RequestName } from './unknown-outcomes.ts'
 
 /**
- * Connects again if the access token has changed; undefined: it has not. `servers`: the addresses known so far. `signal` fires when
- * the connection closes.
+ * Reconnects if the access token has changed, and otherwise resolves with undefined. `servers` lists the addresses
+ * known so far. `signal` fires when the connection closes.
  */
 export type Renew = (servers: readonly string[], signal: AbortSignal) => Promise<Session | undefined>
 
-/** After so many new tokens in a row were refused, a right is missing, and another token would not help. */
+/** If this many new tokens in a row are rejected, a permission is missing and another token would not help. */
 export const RENEWALS_MAX = 3
 
 /**
- * A connection whose access token is replaced from time to time. The cluster gives the results of a session only to the
- * holder of the token that opened it. So each token has a session of its own: new calls go to the latest, while earlier
- * ones end where they began.
+ * A connection whose access token is rotated. The cluster returns a session's results only to the holder of the token
+ * that opened it, so each token has a separate session. New calls use the latest session, while calls in progress
+ * finish in the session where they started.
  */
 export class RenewableSession implements Connection {
   readonly #renew: Renew
   #session: Session
-  /** Earlier sessions with calls in progress; and the last one, which knows how some of its calls have ended. */
+  /**
+   * Earlier sessions with calls in progress, plus the most recently retired one, which knows the outcomes of some of
+   * its calls.
+   */
   #former: readonly Session[] = []
   #renewal: Promise<boolean> | undefined
-  /** When the token was last asked for, in terms of `performance.now()`. */
+  /** When the token was last requested, on the `performance.now()` clock. */
   #askedAtMs = performance.now()
   readonly #closing = new AbortController()
 
@@ -65,11 +68,11 @@ export class RenewableSession implements Connection {
     for (const session of [this.#session, ...this.#former]) session.close()
   }
 
-  /** `renewals`: how many new tokens were refused. */
+  /** `renewals` counts the new tokens that have been rejected. */
   async execute(program: Program, mayWrite: boolean, options: CallOptions = {}, renewals = 0): Promise<ProgramResult> {
     const beganMs = performance.now()
-    // Usually the next token is there before the present one ends, and then no call is ever refused.
-    // If it cannot be had, the call that is refused one day tells why.
+    // The next token is usually available before the current one expires, so no call is rejected. If fetching it fails,
+    // the call that is eventually rejected reports the reason.
     if (beganMs - this.#askedAtMs > LIMITS.tokenMs) this.#lookForToken().catch(() => {})
     const { routes } = this
     try {

@@ -13,7 +13,7 @@ afterEach(() => {
   vi.useRealTimers()
 })
 
-/** Routes to servers that the test plays: `lines` are the open streams, `closed` the channels that were given up. */
+/** Creates routes to fake servers. `lines` holds the open streams, and `closed` lists the closed channels. */
 function routesTo(...named: readonly string[]) {
   const lines = new Map<string, LineEvents>()
   const closed: string[] = []
@@ -60,7 +60,7 @@ describe('the known servers', () => {
     learn('b', 4, 'b c d')
     expect(known()).toBe('b c d')
     expect(closed).toEqual(['a'])
-    // A node that was away does not know better.
+    // A stale member list from a node that was offline is ignored.
     learn('c', 2, 'a b c d')
     expect(known()).toBe('b c d')
   })

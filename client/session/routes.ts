@@ -4,11 +4,11 @@ import type { Dial } from './channel.ts'
 import { Stream, type StreamOwner } from './stream.ts'
 
 /**
- * The known servers, in a ring, and the presumed leader among them.
+ * The known servers, arranged in a ring, and the presumed leader among them.
  *
- * Servers say who the members of the cluster are, when a stream begins and after each change. New members join the
- * ring, and former ones leave it. A server that the caller named stays if it has never been listed as a member: it may be
- * a member under another name, or a proxy.
+ * Servers announce the cluster's members when a stream opens and after each membership change. New members join the
+ * ring, and former members leave it. A server specified by the caller stays if it has never been listed as a member,
+ * because it may be a proxy or a member under another name.
  */
 export class Routes {
   /** All servers: first those that the caller named, then those learned from other servers. */
@@ -21,7 +21,7 @@ export class Routes {
   readonly #named: ReadonlySet<string>
   /** The latest list of members. */
   #members: Membership = { version: 0, addresses: [] }
-  /** Every address that was in such a list. */
+  /** Every address that has ever appeared in a member list. */
   readonly #listed = new Set<string>()
   #timer: NodeJS.Timeout | undefined
 
@@ -72,10 +72,10 @@ export class Routes {
     return this.#ringFrom(this.leader).find((stream) => isNew(stream) && !stream.isBroken) ?? this.all.find(isNew)
   }
 
-  /** `stream` says who the members are. */
+  /** Applies a member list announced by a server. */
   learn({ address, passesOn }: Stream, members: Membership): void {
     const { version, addresses } = members
-    // A server that forwards requests may be reached from where its members are not.
+    // A forwarding server may be reachable from networks where the members are not.
     const isOutside = passesOn && !addresses.includes(address) && !this.#listed.has(address)
     if (version <= this.#members.version || addresses.length === 0 || isOutside) return
     this.#members = members
@@ -105,14 +105,17 @@ export class Routes {
     return [...this.all.slice(index), ...this.all.slice(0, index)]
   }
 
-  /** Removes servers that are not members any more. One with an open stream may still answer, and is kept until then. */
+  /**
+   * Removes servers that are no longer members. A server with an open stream may still respond, so it is kept until the
+   * stream closes.
+   */
   #forgetFormer(): void {
     for (const stream of [...this.all]) {
       const { address } = stream
       const mayStay = this.#named.has(address) && !this.#listed.has(address)
       if (mayStay || stream.isOpen || this.#members.addresses.includes(address)) continue
       this.leave(stream)
-      // The last server stays, because calls need one to go to.
+      // Keep the last server, because calls need a destination.
       if (this.leader === stream) continue
       this.all.splice(this.all.indexOf(stream), 1)
       stream.close()
@@ -120,8 +123,8 @@ export class Routes {
   }
 
   /**
-   * Sees to it that a stream is open soon. Otherwise a client without calls would not learn of changes, and all servers
-   * that it knows could be replaced meanwhile.
+   * Ensures that a stream is opened soon. Otherwise an idle client would miss membership changes, and every server that
+   * it knows could be replaced in the meantime.
    */
   #stayInformed(): void {
     this.#timer ??= setTimeout(() => {

@@ -2,7 +2,7 @@ import { nextTick } from '../../proto/util/timers.ts'
 import { invalid } from '../arguments.ts'
 import type { DecreeError } from '../errors.ts'
 
-/** A server has responded, for the first time or again; or the connection to it has failed. */
+/** Reports that a server has become reachable, for the first time or again, or that the connection to it has failed. */
 export type ServerEvent =
   | { readonly status: 'found'; readonly address: string }
   | { readonly status: 'lost'; readonly address: string; readonly error: DecreeError }
@@ -10,8 +10,8 @@ export type ServerEvent =
 export type ServerNews = (event: ServerEvent) => void
 
 /**
- * Tells the application when a server is found or lost, once for each change. Undefined if it does not want to know. Throws
- * `invalid_argument`.
+ * Returns a callback that notifies the application once each time a server is found or lost, or undefined if `onServer`
+ * is not set. Throws `invalid_argument`.
  */
 export function newsFor({ onServer }: { readonly onServer?: ServerNews | undefined }): ServerNews | undefined {
   if (onServer === undefined) return undefined
@@ -20,7 +20,7 @@ export function newsFor({ onServer }: { readonly onServer?: ServerNews | undefin
   return (event) => {
     if (last.get(event.address) === event.status) return
     last.set(event.address, event.status)
-    // An error of the application's function must not interrupt the work on the calls.
+    // An exception in the application's callback must not interrupt call processing.
     nextTick(() => onServer(event))
   }
 }

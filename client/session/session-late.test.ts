@@ -12,7 +12,7 @@ type Answer = (kind: Kind) => void
 /** Handles a request, except for greetings and requests for a session. */
 let serve: (request: ClientFrame['requests'][number], answer: Answer) => void
 let frames: ClientFrame[]
-/** Why no server can be reached; undefined: one can. */
+/** If set, all servers are unreachable with this error. */
 let outage: DecreeError | undefined
 let session: Session
 
@@ -127,7 +127,7 @@ test('a call is sent when an outage ends, however late that is', async () => {
 test('nothing above a call of unknown outcome is settled, whatever is answered meanwhile', async () => {
   let programs = 0
   serve = (request, answer) => {
-    // The first call and the question about its outcome get no response, and neither does the last of many calls.
+    // The first call and its outcome query get no response, and neither does the last of many calls.
     if (request.kind?.$case === 'program' && ++programs > 1 && programs < 1_500) answer(committed({}))
   }
   const unanswered = run(500)

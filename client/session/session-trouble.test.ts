@@ -181,7 +181,10 @@ describe('broken streams', () => {
 })
 
 describe('deadlines', () => {
-  /** Runs a program on a server that does not answer it, and advances fake time to the deadline when it has arrived. */
+  /**
+   * Runs a program on a server that never responds to it. Once the request has arrived, advances the fake clock to the
+   * deadline.
+   */
   async function expire(text: string, behave: Behaviour = programs(() => {})) {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
     const server = await serve(behave)
@@ -222,7 +225,7 @@ describe('deadlines', () => {
     const db = await join(server)
     await db.run('')
     server.stop()
-    // The first call meets a broken connection, so its request may have arrived.
+    // The first call hits a broken connection, so its request may have arrived.
     await failure(db.run('put "a" 1;', {}, { timeoutMs: 1_000 }))
     const error = await failure(db.run('put "a" 2;', {}, { timeoutMs: 1_000 }))
     expect(error).toMatchObject({ code: 'timeout', outcome: 'none' })

@@ -33,19 +33,19 @@ import type { Stream, StreamOwner } from './stream.ts'
 import { isDoubtful, type RequestName, UnknownOutcomes } from './unknown-outcomes.ts'
 import { Window } from './window.ts'
 
-/** Redirects that are followed without a backoff. More in a row mean that no node leads yet. */
+/** How many consecutive redirects are followed without a backoff. More than this means that there is no leader yet. */
 const HOPS_AT_ONCE = 2
 
 /**
- * A client's connection to the cluster. It numbers the calls, finds the leader, and sends each call again, under the
- * same number, until it ends or its deadline passes. It opens a cluster session when a call needs one. Numbers continue
- * from one cluster session to the next.
+ * A client's connection to the cluster. It numbers the calls, finds the leader, and retries each call under the same
+ * number until the call completes or its deadline passes. It opens a cluster session when a call needs one. Numbering
+ * continues across cluster sessions.
  *
- * - `hear` is called when a server accepts a stream, and with an error when a server turns out to be incompatible.
- * - `note` receives messages for interested users, about redirects and broken streams.
- * - `dial` makes the channels to servers.
- * - `willWrite` opens a cluster session at once.
- * - `news` is told which servers respond.
+ * - `hear` is called when a server accepts a stream, or with an error when a server turns out to be incompatible.
+ * - `note` receives diagnostic messages about redirects and broken streams.
+ * - `dial` creates the channels to servers.
+ * - `willWrite` opens a cluster session immediately.
+ * - `news` is notified when servers are found or lost.
  */
 export class Session implements StreamOwner {
   readonly routes: Routes
@@ -100,15 +100,15 @@ export class Session implements StreamOwner {
   #execute(program: Program, mayWrite: boolean, options: CallOptions): Promise<ProgramResult> {
     return new Promise((resolve, reject) => {
       const kind = { $case: 'program', value: program } as const
-      // Only questions about earlier requests end with something else than a `ProgramResult`.
+      // Only outcome queries resolve with anything other than a `ProgramResult`.
       const end = resolve as CallStart['resolve']
       this.#begin({ kind, bytes: programBytes(program), mayWrite, resolve: end, reject }, options)
     })
   }
 
   /**
-   * Finds out how an earlier request ended, of any client. A request that has not been executed never will be. Rejects
-   * with a `DecreeError` if the outcome cannot be found out, or is no longer held.
+   * Queries the outcome of an earlier request from any client. A request that has not been executed by then never will
+   * be. Rejects with a `DecreeError` if the outcome cannot be determined or is no longer retained.
    */
   outcome(request: RequestName, options: CallOptions = {}): Promise<Conclusion> {
     const known = this.isClosed ? undefined : this.recall(request, options)
@@ -120,18 +120,21 @@ export class Session implements StreamOwner {
     })
   }
 
-  /** The outcome of a request whose caller gave up, if this session has found it out or is about to; also when closed. */
+  /**
+   * Returns the outcome of an abandoned request, if this session knows it or is already querying it. Works even after
+   * `close`.
+   */
   recall({ session, number }: RequestName, options: CallOptions = {}): Promise<Conclusion> | undefined {
     return this.#unknown.find(`${session}/${number}`, options)
   }
 
-  /** Closes the session when its last call has ended. There must be no further ones. */
+  /** Closes the session once its pending calls have finished. No new calls may be started. */
   retire(): void {
     this.#isRetired = true
     if (this.#calls.size === 0) this.close()
   }
 
-  /** Fails every pending call with `closed`, and ends every stream. Further calls do nothing. */
+  /** Fails every pending call with `closed` and closes every stream. Idempotent. */
   close(): void {
     if (this.isClosed) return
     this.isClosed = true
@@ -198,7 +201,7 @@ export class Session implements StreamOwner {
     for (const call of this.#calls) {
       if (!call.answered(stream)) continue
       if (!arrived) call.forgetCopy()
-      // Servers that are slow to refuse are asked in turn, so one of them always has a copy.
+      // Servers that are slow to reject are tried in turn, so one of them always has a copy.
       const isRefused = fatal && call.refused(stream, this.routes.all)
       // Another server still has a copy.
       if (call.isUnderWay && !isRefused) continue
@@ -224,7 +227,7 @@ export class Session implements StreamOwner {
     this.#enqueue(call)
   }
 
-  /** Makes a call of the client itself, without a deadline. */
+  /** Starts an internal call without a deadline. */
   #ask(start: CallStart): Call {
     const call = new Call(start, Number.POSITIVE_INFINITY)
     this.#monitor.begin(call.deadlineMs)
@@ -283,8 +286,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Sends the call again after the time that the server asked for. If that is too late, the call fails at once,
-   * provided that it certainly had no effect.
+   * Retries the call after the delay requested by the server. If that would be too late and the call definitely had no
+   * effect, fails it immediately.
    */
   #sendAfter(call: Call, code: ErrorCode, { message, retryAfterMs }: Failed): void {
     this.#window.overloaded(call)
@@ -323,8 +326,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Takes the number from a call that is not in flight and had no effect, so that the cluster need not keep results for
-   * it. A question about an earlier call keeps its number, which is that of the earlier call.
+   * Releases the number of a call that is not in flight and had no effect, so that the cluster need not retain results
+   * for it. An outcome query keeps its number, which it inherited from the original call.
    */
   #letWait(call: Call): void {
     if (call.isUnderWay || this.#unknown.open.has(call)) return
@@ -350,7 +353,7 @@ export class Session implements StreamOwner {
     else if (!call.isUnderWay) this.#sendLater(call)
   }
 
-  /** The server has sent a response that only a leader can give. `call` is given if it was still pending. */
+  /** Handles a response that only a leader can send. `call` is set if the call was still pending. */
   #leads(stream: Stream, call?: Call): void {
     this.#backoff.succeeded()
     // Only first attempts are measured, because a repeated call may get a recorded result, which comes sooner.
@@ -361,7 +364,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Makes this server the presumed leader. A new one gets all calls that are backing off or wait for a silent server.
+   * Makes this server the presumed leader. A new leader is sent all calls that are backing off or waiting for a silent
+   * server.
    */
   #follow(address: string, note?: string): Stream {
     const before = this.routes.isLeaderKnown ? this.routes.leader : undefined
@@ -389,7 +393,7 @@ export class Session implements StreamOwner {
     const { error, isRecord } = endOf(call, code, failed)
     if (!isRecord || call.kind.$case !== 'outcome') return this.#fail(call, error)
     this.#settle(call)
-    // The call has asked how another request ended. With `cancelled`, that one never will be executed.
+    // This call is an outcome query. `cancelled` means that the original request will never be executed.
     call.resolve(error.code === 'cancelled' ? { $case: 'not_executed' } : { $case: 'failed', error })
   }
 
@@ -417,8 +421,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * The caller has given up, but the call may have taken effect. A question about its outcome takes its place and its
-   * number. The cluster keeps the result until the question is settled: answered, timed out or dropped.
+   * Handles a call that was abandoned but may have taken effect, by replacing it with an outcome query under the same
+   * number. The cluster retains the result until the query is answered, times out or is dropped.
    */
   #doubt(call: Call): void {
     const question = this.#unknown.about(call)

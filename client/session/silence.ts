@@ -2,9 +2,9 @@ import { STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
 import { LIMITS } from '../limits.ts'
 
 /**
- * Measures one period in which a line receives nothing. Its data may be queued behind that of the other line on the same connection,
- * so the time that a slow network needs for the other data does not count. The queue holds at most one flow-control window. Further
- * data is no excuse, because behind a proxy it may come from another node.
+ * Measures one period in which a line receives nothing. The line's data may be queued behind data for the other line on
+ * the same connection, so the time that a slow network would need for that data is discounted. The queue holds at most
+ * one flow-control window. Data beyond that is not discounted, because behind a proxy it may come from another node.
  */
 export class Silence {
   #ms = 0

@@ -24,7 +24,7 @@ export interface StreamOwner {
   /** The server has accepted the stream, so it is a Decree node of a compatible version. */
   greeted(stream: Stream): void
   answered(stream: Stream, response: Response): void
-  /** The server says who the members of its cluster are. */
+  /** The server has announced the members of its cluster. */
   informed(stream: Stream, members: Membership): void
   /**
    * The stream has ended. Requests sent on it get no response. The next `send` opens a new stream. `oversized` is the number of a
@@ -42,18 +42,18 @@ export class Stream {
   readonly channel: Channel
   /** Whether the server forwards requests to the leader. It says so when it accepts a stream. */
   passesOn: boolean
-  /** Until when the server is asked to forward requests, in terms of `performance.now()`. */
+  /** Until when the server is asked to forward requests, on the `performance.now()` clock. */
   #passOnUntilMs = Number.NEGATIVE_INFINITY
   #canPassOn = false
-  /** When the latest stream was opened, in terms of `performance.now()`. */
+  /** When the latest stream was opened, on the `performance.now()` clock. */
   #openedAtMs = Number.POSITIVE_INFINITY
-  /** Whether the server refuses programs without a session even if they cannot write. Older servers do. */
+  /** Whether the server requires a session even for read-only programs, as older servers do. */
   readsNeedSession = false
-  /** When the server last sent anything, in terms of `performance.now()`; 0 if never. */
+  /** When the server last sent anything, on the `performance.now()` clock; 0 if never. */
   heardAtMs = 0
-  /** The shortest recent response time, in ms: an estimate of the network's share. */
+  /** The shortest recent response time in ms, used as an estimate of the network latency. */
   readonly waitMs = new Least()
-  /** When the last stream ended, in terms of `performance.now()`. */
+  /** When the last stream closed, on the `performance.now()` clock. */
   #brokeAtMs = 0
   /** Why the last stream ended; undefined while a stream works. */
   lastError: DecreeError | undefined
@@ -87,7 +87,7 @@ export class Stream {
     return this.#line !== undefined || this.#waiting.length > 0
   }
 
-  /** Whether nothing has ever come from this server, and connecting to it has failed or takes long. */
+  /** Whether this server has never sent anything, and connecting to it has failed or is taking too long. */
   get isOutOfReach(): boolean {
     if (this.heardAtMs > 0 || this.arrivedBytes > 0) return false
     return this.lastError !== undefined || performance.now() - this.#openedAtMs > LIMITS.reachMs
@@ -102,7 +102,7 @@ export class Stream {
     return this.#canPassOn
   }
 
-  /** Opens a stream without a request, so that the server tells about changes of the members. */
+  /** Opens a stream without a request, in order to receive membership changes. */
   open(): void {
     if (this.isOpen) return
     const hello = { protocolVersion: PROTOCOL_VERSION }
@@ -149,7 +149,7 @@ export class Stream {
       this.#waiting = waiting.splice(1)
       this.#soleRequest = waiting[0]?.request.number
     }
-    // A question about an outcome is small, but has the `bytes` of the call that it replaces.
+    // An outcome query is small, but inherits the `bytes` of the call that it replaces.
     for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
     const passOn = performance.now() < this.#passOnUntilMs
     frames(waiting).forEach((frame, index) => {
@@ -195,7 +195,7 @@ export class Stream {
   #received(line: Line, frame: ServerFrame): void {
     if (line !== this.#line) return
     this.heardAtMs = performance.now()
-    // Or `look` would take these bytes for later ones.
+    // Otherwise `look` would mistake these bytes for new data.
     this.#arrived = this.arrivedBytes
     this.lastError = undefined
     this.#liveness?.answered(frame.responses.length)
@@ -212,7 +212,7 @@ export class Stream {
   }
 
   #ended(line: Line, ending: Ending): void {
-    // A line may report its end after it was given up.
+    // A line may report that it has closed after it was abandoned.
     if (line !== this.#line) return
     this.#line = undefined
     this.#liveness?.close()

@@ -1,14 +1,17 @@
 import { Metadata, type ServiceError, status } from '@grpc/grpc-js'
 import { onAbort } from './cancellation.ts'
 
-/** Makes a call that has one response, with these metadata and options. */
+/** Starts a unary call with the given metadata and options. */
 export type UnaryCall<R> = (
   metadata: Metadata,
   options: { readonly deadline: number },
   done: (error: ServiceError | null, response: R) => void,
 ) => { cancel(): void }
 
-/** Resolves with the response. Rejects with a `ServiceError`; at once when the signal fires. `token`: empty: none. */
+/**
+ * Resolves with the response, or rejects with a `ServiceError`. Rejects immediately when the signal fires. An empty
+ * `token` means no token.
+ */
 export function unary<R>(
   call: UnaryCall<R>,
   { timeoutMs, signal, token = '' }: { timeoutMs: number; signal?: AbortSignal | undefined; token?: string },

@@ -30,15 +30,15 @@ export function parseRequestId(id: unknown): RequestName {
 }
 
 /**
- * The outcomes of calls whose callers gave up, known or still being found out. A question is a call of the client itself,
- * which asks the cluster how another call has ended.
+ * Tracks the outcomes of abandoned calls, whether known or still being queried. An outcome query (a "question") is an
+ * internal call that asks the cluster what happened to another call.
  */
 export class UnknownOutcomes {
   readonly #conclusions = new Map<string, Promise<Conclusion>>()
-  /** The questions that are not settled, the oldest first. */
+  /** The pending outcome queries, oldest first. */
   readonly open = new Set<Call>()
 
-  /** Makes a question about the outcome of a call. It takes the place of the call, with the same number. */
+  /** Creates an outcome query for a call. The query replaces the call and inherits its number. */
   about(call: Call): Call {
     const { number, bytes, session } = call
     const kind = { $case: 'outcome', value: { number } } as const
@@ -52,7 +52,7 @@ export class UnknownOutcomes {
     return question
   }
 
-  /** The outcome of a request; undefined if it is not being found out. Waits for as long as the options allow. */
+  /** Returns the outcome of a request, or undefined if it is not tracked. Waits as long as the options allow. */
   find(requestId: string, options: CallOptions): Promise<Conclusion> | undefined {
     const known = this.#conclusions.get(requestId)
     if (known === undefined) return undefined
@@ -65,7 +65,7 @@ export class UnknownOutcomes {
 
   #hold(requestId: string, conclusion: Promise<Conclusion>): void {
     this.#conclusions.set(requestId, conclusion)
-    // An outcome that could not be found out may be asked for again.
+    // Forget a failed query so that it can be retried.
     conclusion.catch(() => this.#conclusions.delete(requestId))
     for (const oldest of this.#conclusions.keys()) {
       if (this.#conclusions.size <= LIMITS.doubtsMax) break
@@ -77,7 +77,7 @@ export class UnknownOutcomes {
 /** After these errors the cluster may know the outcome of the call, or will know it later. */
 const DOUBTFUL: ReadonlySet<ErrorCode> = new Set(['timeout', 'cancelled', 'internal', 'protocol_error'])
 
-/** Whether the call ends with an unknown outcome that the cluster can be asked for. */
+/** Whether the call failed with an unknown outcome that can be queried from the cluster. */
 export function isDoubtful({ kind, session }: Call, { code, outcome }: DecreeError): boolean {
   const canAsk = DOUBTFUL.has(code) || isCompileError(code)
   return outcome === 'unknown' && canAsk && kind.$case === 'program' && session !== undefined

@@ -27,7 +27,7 @@ function refuseOften(window: Window): void {
   }
 }
 
-/** A window after many refusals, which allows only a few calls in flight, with this response time. */
+/** Returns a window with the given response time that repeated rejections have shrunk to a few calls. */
 function narrow(answerMs: number): Window {
   const window = new Window()
   refuseOften(window)

@@ -7,13 +7,13 @@ export class Window {
   readonly #isAnswering: () => boolean
   readonly #queue = new Set<Call>()
   readonly #flow = new Flow()
-  /** Calls that left the queue because their response could hardly arrive in time. */
+  /** Calls dropped from the queue because their response was unlikely to arrive in time. */
   #late: Call[] = []
   /** The number of calls in flight. */
   #count = 0
   #bytes = 0
 
-  /** `isAnswering`: whether the cluster responds. If it does not, waiting calls have nothing to do with an overload. */
+  /** `isAnswering` reports whether the cluster is responding. If it is not, queued calls are not a sign of overload. */
   constructor(isAnswering: () => boolean = () => true) {
     this.#isAnswering = isAnswering
   }
@@ -38,7 +38,7 @@ export class Window {
     this.#queue.add(call)
   }
 
-  /** Whether a new call may be sent at once: the queue is empty and there is room. It then counts as in flight. */
+  /** Admits a new call immediately if the queue is empty and the window has room. Returns whether it was admitted. */
   enter(call: Call): boolean {
     if (this.#queue.size > 0 || !this.#hasRoom(call)) return false
     this.#admit(call)
@@ -46,8 +46,8 @@ export class Window {
   }
 
   /**
-   * The next call for which there is room, which then counts as in flight; undefined if there is none. After an
-   * overload, calls whose response could hardly arrive in time are skipped; `takeLate` returns them.
+   * Admits and returns the next queued call, or undefined if none fits. After an overload, calls whose response is
+   * unlikely to arrive in time are skipped and left for `takeLate`.
    */
   next(): Call | undefined {
     if (this.#queue.size === 0) return undefined
@@ -58,7 +58,7 @@ export class Window {
         this.#late.push(call)
         continue
       }
-      // In an outage, a call ends at its deadline without effect. If it were sent now, its outcome would be unknown.
+      // During an outage, let the call time out with no effect. Sending it now would make its outcome unknown.
       if (!this.#isAnswering() && performance.now() >= call.deadlineMs) continue
       this.#admit(call)
       return call
@@ -67,9 +67,9 @@ export class Window {
   }
 
   /**
-   * Whether it is too late to send the call after an overload, because its response could hardly arrive in time. The
-   * estimate is twice the current response time, but at most half of the call's timeout, so that calls with short
-   * timeouts are sent too.
+   * Whether it is too late to send the call after an overload, because its response is unlikely to arrive in time. The
+   * estimate is twice the current response time, capped at half the call's timeout so that calls with short timeouts
+   * are still sent.
    */
   #isLate(call: Call): boolean {
     return (
@@ -90,7 +90,7 @@ export class Window {
     return Math.ceil(this.#flow.answerMs)
   }
 
-  /** The call is settled or backs off for long. Returns whether it was in flight. */
+  /** Removes a call that has settled or is entering a long backoff. Returns whether it was in flight. */
   remove(call: Call): boolean {
     if (this.#queue.size > 0) this.#queue.delete(call)
     return this.#leave(call)

@@ -4,7 +4,7 @@ import { float, type Input } from '../value.ts'
 /** The same values in every run. */
 export const SEEDED = { seed: 1, numRuns: 400 } as const
 
-/** Text of all lengths at which the codecs change their method, with characters that need care. */
+/** Strings with tricky characters, and with lengths around each threshold at which the codecs switch strategy. */
 const anyText = fc.oneof(
   fc.string(),
   fc.string({ unit: 'binary' }),

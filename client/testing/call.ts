@@ -5,7 +5,7 @@ export function idleCall(allowedMs: number, kind: RequestKind = { $case: 'open',
   return new Call({ kind, bytes: 1, mayWrite: true, session, resolve: () => {}, reject: () => {} }, allowedMs)
 }
 
-/** The method of a channel that tests of sessions do not use. */
+/** A stub for the channel method that session tests do not use. */
 export const NO_WATCHES = {
   watch: (): never => {
     throw new Error('this channel is not for watches')

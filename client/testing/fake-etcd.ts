@@ -20,17 +20,17 @@ import { Leadership } from '../frontends/etcd/leadership.ts'
 import { type Method, methodsOf } from '../frontends/etcd/methods.ts'
 import { chosen } from '../frontends/etcd/order.ts'
 
-/** An etcd in this process, with what is needed to read all of it. */
+/** An in-process fake etcd that implements just enough to read all of its data. */
 export class FakeEtcd {
   readonly address: string
   revision = 0n
-  /** By their keys, with a character for each byte. Older states are those without newer entries. */
+  /** Entries by key, with one character per key byte. An older revision is simulated by omitting newer entries. */
   readonly entries = new Map<string, KeyValue>()
   /** The seconds that each lease has left, by its id. */
   readonly leases = new Map<bigint, bigint>()
-  /** That of every user; undefined: there are no users. */
+  /** The password shared by all users, or undefined if there are no users. */
   password: string | undefined
-  /** The only valid one. */
+  /** The only valid token. */
   token = 'first'
   /** Called before a range is read. */
   onRange: (request: RangeRequest) => void = () => {}

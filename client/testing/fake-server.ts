@@ -42,15 +42,15 @@ export class FakeServer {
   /** The number of requests without a kind, by which clients test whether the server is alive. They are not in `frames`. */
   probes = 0
   behave: Behaviour = obey
-  /** The only access token that is valid; undefined: none is needed. */
+  /** The only valid access token, or undefined if none is required. */
   token: string | undefined
-  /** Undefined: the server behaves like an older one, which does not know watches. */
+  /** If undefined, the server behaves like an older version without watch support. */
   behaveWatched: WatchBehaviour | undefined
   /** Whether the server announces that it forwards requests. */
   passesOn = false
   /** Whether it announces that it forwards requests when asked to. */
   canPassOn = false
-  /** The addresses of the members that it announces; empty: it announces none. */
+  /** The member addresses that the server announces, if any. */
   members: readonly string[] = []
   /** Whether the server behaves like an older one, which needs a session for every program. */
   isOld = false
@@ -137,7 +137,8 @@ export class FakeServer {
       else this.frames.push(frame)
       for (const request of frame.requests) {
         const reply: Met['reply'] = (kind) => {
-          // A write after the end would destroy the stream before its status is sent, and the client would wait for ever.
+          // A write after the end would destroy the stream before its status is sent, and the client would wait
+          // forever.
           if (call.writableEnded) return
           greet()
           call.write({ responses: [{ number: request.number, kind }], members: undefined })
@@ -179,7 +180,7 @@ export function programs(behave: Behaviour): Behaviour {
   return (met) => (met.request.kind?.$case === 'open' || isGreeting(met.request) ? obey(met) : behave(met))
 }
 
-/** Whether the request is the one that clients send by themselves when they connect. */
+/** Whether this is the request that clients send automatically when they connect. */
 export function isGreeting({ kind }: Request): boolean {
   return kind?.$case === 'program' && kind.value.text === GREETING_TEXT
 }

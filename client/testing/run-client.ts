@@ -6,7 +6,7 @@ import { clientCommand } from '../cli/command.ts'
 export async function runClient(args: readonly string[], input: string | Uint8Array = '') {
   const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()]
   stdin.end(input)
-  // Read at once, because commands with much output wait for their reader.
+  // Start reading now, because a command with a lot of output blocks until it is read.
   const output = Promise.all([readAll(stdout), readAll(stderr)])
   const status = await clientCommand(args, { stdin, stdout, stderr })
   stdout.end()

@@ -45,7 +45,7 @@ export class Screen extends Writable {
     )
   }
 
-  /** The coloured pieces of a line in order, each as `style text`. */
+  /** The coloured spans of a line in order, each as `style text`. */
   styles(row: number): readonly string[] {
     const pieces: { style: string; text: string }[] = []
     for (const { character, style } of cellsOf(this.#cells[row] ?? [])) {
@@ -61,7 +61,7 @@ export class Screen extends Writable {
     return this.#marksPastes
   }
 
-  /** Whether the alternate screen is shown. The lines are those of both screens. */
+  /** Whether the alternate screen is active. Both screens share the same lines. */
   get isAlternate(): boolean {
     return this.#isAlternate
   }

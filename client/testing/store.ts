@@ -13,7 +13,7 @@ export class Store {
   /** Results by session and number, so that a request that may write is executed only once. */
   readonly #record = new Map<string, Answer>()
   #revision = SESSION
-  /** The time of the programs, ms since 1970. */
+  /** The clock that programs see, in ms since 1970. */
   clock: () => number = Date.now
   /** The number of executed requests that may write. Repeated requests count once. */
   executed = 0

@@ -3,7 +3,7 @@ import { startCluster } from '../local.ts'
 import { join, serve } from './connections.ts'
 import { Store } from './store.ts'
 
-/** Uses functions of the library, and checks what they return. `name`: part of the keys, another one for each call. */
+/** Calls library functions and checks their results. `name` is unique to each invocation and is used in the keys. */
 export type Trial = (db: Database, name: string) => Promise<unknown>
 
 /** Runs the trial on a server that executes programs, but loses the response to every second one. Needs `closeAll`. */
@@ -13,7 +13,7 @@ export async function withLostResponses(trial: Trial): Promise<void> {
   for (let round = 0; round < 3; round += 1) await trial(db, `lost ${round}`)
 }
 
-/** Runs the trials again and again, all at the same time, while the leader is killed and another one takes over. */
+/** Runs the trials concurrently in a loop while the leader is killed and another node takes over. */
 export async function withNewLeader(trials: readonly Trial[]): Promise<void> {
   await using cluster = await startCluster()
   await using db = await cluster.connect()

@@ -173,8 +173,8 @@ export class Attempt implements Transaction {
   }
 
   /**
-   * The entries in the store, page by page. Each page is first checked against the earlier reads. The caller stops when it has
-   * enough entries; that takes more than `range.limit` if some were deleted with their owners.
+   * Yields the stored entries page by page, validating each page against earlier reads first. The caller stops once it
+   * has enough entries, which takes more than `range.limit` if some were deleted with their owners.
    */
   async *#found(
     prefix: string,
@@ -233,7 +233,10 @@ export class Attempt implements Transaction {
   }
 }
 
-/** Whether a delete came while the key still had its stored owner. A delete of the key or a put with `ttlMs` detaches it. */
+/**
+ * Whether any delete occurred while the key still had its stored owner. Deleting the key or putting it with `ttlMs`
+ * detaches it.
+ */
 function mayHaveLostOwner(key: string, { own, deleteCount }: EarlierWrites): boolean {
   const write = own.get(key)
   return write?.ttlMs === undefined && (write?.deletesBefore ?? 0) < deleteCount
@@ -247,7 +250,10 @@ function isWithin(key: string, prefix: string, { from, to, after, reverse }: Sca
   return !after || (reverse ? compareKeys(key, after) < 0 : compareKeys(key, after) > 0)
 }
 
-/** A stored entry. `isDeleted`: the transaction has deleted it, along with its own put of the key, by deleting its owner. */
+/**
+ * A stored entry. `isDeleted` means that the transaction deleted the entry's owner, which removed both the entry and
+ * any buffered put of its key.
+ */
 interface Found {
   readonly entry: FoundEntry
   readonly isDeleted: boolean
@@ -289,15 +295,15 @@ export interface Transaction {
   get(key: string): Promise<Value>
   get<T extends Value>(key: string): Promise<T | null>
   /**
-   * Sets the value of a key when the transaction commits; null deletes the key. A number that replaces a float which
-   * this transaction has read stays a float. A key that expires still does so at the same time, unless `ttlMs` sets another
-   * one. Throws `invalid_argument` for an invalid value or option; keys are checked at the commit.
+   * Sets the value of a key when the transaction commits. Null deletes the key. A number that replaces a float read by
+   * this transaction stays a float. The key keeps its expiry time unless `ttlMs` is given. Throws `invalid_argument`
+   * for an invalid value or option. Keys are validated at commit.
    */
   put<T>(key: string, value: Storable<T>, options?: TtlOption): void
   put(key: string, value: Input, options?: TtlOption): void
   /**
-   * Deletes the key, and the keys that it owns, when the transaction commits. Later reads of this transaction find none of
-   * them. A key that does not exist is no error.
+   * Deletes the key, and the keys that it owns, when the transaction commits. Later reads in this transaction see none
+   * of them. Deleting a missing key is not an error.
    */
   delete(key: string): void
   /**

@@ -33,13 +33,16 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
   } catch (error) {
     const isOlder = latest !== KEEPING[0]
     if (!isOlder || !(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
-    // On an older server, keeping an expiry costs more than a write, so only the keys that have one are written in that way.
+    // On an older server, preserving an expiry costs more than a plain write, so do it only for keys that actually
+    // expire.
     const expiring = await expiringOf(request, writes)
     return send(KEEPING.at(-1) ?? '', (key) => expiring.has(key))
   }
 }
 
-/** `keeping`: writes the keys that keep their expiry; empty: none does. */
+/**
+ * `keeping` is the program text that writes keys while preserving their expiry. If it is empty, no expiry is preserved.
+ */
 function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKept = (_key: string) => keeping !== '') {
   const lasting: Row[] = []
   const kept: Row[] = []
@@ -48,7 +51,8 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
   const deleted = new Set<string>()
   for (const { key: name, value, ttlMs } of writes) {
     if (isNull(value)) deleted.add(name)
-    // A delete also removes owned keys, so it stays in order with the puts that keep an owner. So does a put after it.
+    // A delete also removes owned keys, so it must stay ordered relative to puts that preserve an owner. The same
+    // applies to a later put of the deleted key.
     const staysInOrder = keeps && deleted.has(name)
     const key = encodeValue(name, 'key')
     if (typeof ttlMs === 'number') timed.push([key, value, encodeValue(ttlMs, 'ttlMs')])
@@ -66,7 +70,7 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
   return programOf(parts.map(({ text }) => text).join(''), parameters)
 }
 
-/** Which of the keys that keep their expiry have one. */
+/** Among the keys whose expiry must be preserved, returns those that actually expire. */
 async function expiringOf(request: Request, writes: Writes): Promise<ReadonlySet<string>> {
   const names = writes.flatMap(({ key, ttlMs }) => (ttlMs === undefined ? [key] : []))
   const expiring = new Set<string>()

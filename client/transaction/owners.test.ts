@@ -109,7 +109,7 @@ test('a transaction reads after a delete on servers that have no owners', async 
 
 test.each([undefined, 600_000])('changes that share a write delete the keys of an owner (ttlMs %s)', async (ttlMs) => {
   await fill()
-  // The first call has a write to itself, and the other two share the next one.
+  // The first call is written alone, and the other two are batched into the next write.
   await Promise.all([db.change('o', () => 1), db.change('o', () => null), db.change('o', () => 2, { ttlMs })])
   expect(await db.getMany(['o', 'a', 'b'])).toEqual(new Map([['o', 2]]))
 })

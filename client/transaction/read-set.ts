@@ -16,7 +16,7 @@ interface RangeRead {
   /** The last key, if more entries may follow it; otherwise null. */
   readonly last: string | null
   readonly at: bigint
-  /** The revisions above `at` that the page contained, by key. Only a state that is not exact has any. */
+  /** The page's revisions above `at`, by key. Empty unless the state is inexact. */
   readonly later: Readonly<Record<string, bigint>>
 }
 
@@ -37,7 +37,7 @@ for range in $ranges {
 `
 const CHECK = checkBy('entries = scan (range.prefix) after (range.after) limit (range.limit);')
 
-/** Only for transactions that need it, because older servers do not know all these words. */
+/** Used only when necessary, because older servers do not support all of these keywords. */
 const CHECK_WITH_BOUNDS = checkBy(`
   if range.reverse {
     entries = scan (range.prefix) from (range.from) to (range.to) after (range.after) reverse limit (range.limit);
@@ -47,8 +47,8 @@ const CHECK_WITH_BOUNDS = checkBy(`
 `)
 
 /**
- * All reads of a transaction, which must show one state of the store. A read that may be of another state is accepted only
- * after a check has proved that all reads are valid in the current state.
+ * All reads of a transaction, which must reflect a single state of the store. A read that may come from a different
+ * state is accepted only after a check confirms that all reads are valid in the current state.
  */
 export class ReadSet {
   /** The key or prefix where a change was found; empty if there is none. */
@@ -74,8 +74,8 @@ export class ReadSet {
     const stored = await read()
     const { revision, at, isExact } = stored
     this.#keys.set(key, revision)
-    // If the read came after the common state, and the key was last written before that state, its value is the same there.
-    // For an absent key this is unknown, because it may have been deleted since.
+    // If the read came after the common state but the key was last written before it, the key had the same value in
+    // that state. This does not hold for an absent key, which may have been deleted in between.
     const isOlder = (state: State) =>
       (state === before || (state.isExact && at > state.at)) && revision > 0n && revision <= state.at
     return (await this.#accept({ at, isExact }, isOlder)) ? stored : null
@@ -88,7 +88,7 @@ export class ReadSet {
     return this.#accept({ at, isExact }, () => false)
   }
 
-  /** The program that checks all reads: the text, with which others can begin, and its parameters. */
+  /** The text and parameters of the program that validates all reads. More statements can be appended to the text. */
   get check() {
     const ranges = this.#ranges.map((range) => ({
       ...range,
@@ -101,7 +101,10 @@ export class ReadSet {
     }
   }
 
-  /** Decides on the read that was just added. `isValidIn` tells whether it is known to be valid in another state. */
+  /**
+   * Accepts or rejects the read that was just added. `isValidIn` returns whether the read is known to be valid in
+   * another state.
+   */
   #accept(seen: State, isValidIn: (state: State) => boolean): Promise<boolean> {
     this.#added += 1
     const number = this.#added

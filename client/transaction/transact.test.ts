@@ -344,7 +344,7 @@ describe('a conflict', () => {
   test('that comes again and again until the deadline is told as conflict', async () => {
     const { store, db } = await joinStore()
     let count = 0
-    // The backoffs: two without a wait, and one beyond the deadline.
+    // The first two backoffs are zero, and the third exceeds the deadline.
     vi.spyOn(Math, 'random').mockImplementation(() => (count < 3 ? 0 : 10_000))
     const work = async (tx: Transaction) => {
       count += 1
@@ -367,7 +367,7 @@ describe('a conflict', () => {
       store.put('x', 1n)
       return tx.put('y', 1)
     }
-    // The first attempt must meet its conflict in time, also on a busy machine.
+    // The first attempt must hit its conflict before the deadline, even on a busy machine.
     expect(await failure(db.transact(work, { timeoutMs: 3_000 }))).toMatchObject({ code: 'conflict', outcome: 'none' })
     expect(await failure(db.transact(work, { timeoutMs: 100 }))).toMatchObject({ code: 'timeout', outcome: 'none' })
   })
@@ -406,6 +406,6 @@ test('hundreds of transactions at one key do not keep each other from it', async
   }
   await Promise.all(Array.from({ length: 300 }, () => db.transact(increment, { timeoutMs: 30_000 })))
   expect(await db.get('n')).toBe(300)
-  // All transactions run once at the same time, and then one after the other.
+  // All transactions run concurrently once, and are then retried one at a time.
   expect(runs).toBeLessThan(1_000)
 })

@@ -9,8 +9,8 @@ import type { Value } from '../value.ts'
 import { Attempt, type Transaction } from './attempt.ts'
 
 /**
- * Runs `work` until an attempt succeeds without a conflict or the deadline passes. After a conflict at a key, the
- * attempts of this connection that met it there run one after the other: in parallel they would conflict again.
+ * Runs `work` until an attempt succeeds without a conflict or the deadline passes. Transactions on this connection that
+ * conflicted on the same key are retried one at a time, because they would conflict again if run in parallel.
  */
 export async function transact<T>(
   ask: Ask,
@@ -61,8 +61,8 @@ function beaten(conflicts: number, { timeoutMs }: Deadline, cause?: DecreeError)
 }
 
 /**
- * Reads the keys from one state of the store. Values that are together too large for one response are read by a
- * transaction, one by one.
+ * Reads the keys from one state of the store. If the values do not fit in one response, they are read individually in a
+ * transaction.
  */
 export async function getMany(
   entries: Entries,
@@ -91,8 +91,8 @@ export class ConflictQueues {
   readonly #over = new Map<string, Promise<void>>()
 
   /**
-   * Takes a place in a queue. `come` resolves when it is this place's turn. `end` starts the next turn; it may be called
-   * before this turn has begun, and repeatedly.
+   * Joins a queue. `come` resolves when the caller's turn begins. `end` starts the next turn. It is idempotent and may
+   * be called before the caller's turn has begun.
    */
   take(name: string) {
     const come = this.#over.get(name) ?? Promise.resolve()

@@ -25,7 +25,7 @@ class Link {
 /** The batches of a subscription. Adding one takes the same time for any number of readers. */
 export class BatchList {
   end = new Link()
-  /** Of all batches that were ever added. */
+  /** Running totals over all batches ever added. */
   count = 0
   bytes = 0
 
@@ -61,7 +61,10 @@ export class Backlog {
     return this.#list.bytes - this.#taken.bytes
   }
 
-  /** Takes the next batch. If the reader lags and `mayMerge`, that is a merge of the waiting batches. Undefined: there is none. */
+  /**
+   * Takes the next batch, or returns undefined if there is none. If `mayMerge` is set and the reader is lagging, the
+   * queued batches are merged into one.
+   */
   take(nowMs: number, mayMerge: boolean): WholeBatch | undefined {
     const link = follow(this.#link)
     const isLong = this.count >= LIMITS.watchBatchesMax || (this.count > 1 && this.bytes >= LIMITS.watchBytesMax)
@@ -73,7 +76,10 @@ export class Backlog {
     return span.batch
   }
 
-  /** After the waiting batches, continues with those that are added to `list`. All readers of the current list must do so. */
+  /**
+   * Switches to batches added to `list` once the queued batches are consumed. All readers of the current list must
+   * switch together.
+   */
   join(list: BatchList): void {
     this.#list.end.forward = list.end
     this.#taken = { count: list.count - this.count, bytes: list.bytes - this.bytes }

@@ -10,7 +10,10 @@ const DECODED = new WeakMap<WholeBatch, readonly WatchChange[]>()
 const DECODED_LARGE = new WeakMap<KeyChange, WatchChange>()
 const LARGE_BYTES = 512
 
-/** Returns a batch that shares no mutable object with any other. `isShared`: other watches get this batch, too. */
+/**
+ * Returns a batch that shares no mutable object with any other. `isShared` is true if other watches also receive this
+ * batch.
+ */
 export function decodeBatch(batch: WholeBatch, isShared: boolean): WatchBatch {
   const { revision, merged, reset } = batch
   const changes = isShared
@@ -50,12 +53,12 @@ function copyChange({ key, value, version, revision, previous }: WatchChange): W
   return withJson(previous === undefined ? copy : { ...copy, previous: copyValue(previous) })
 }
 
-/** Several times as fast as decoding the value again, and as `structuredClone`. */
+/** Several times faster than either decoding the value again or `structuredClone`. */
 function copyValue(value: Value): Value {
   if (typeof value !== 'object' || value === null) return value
   if (Array.isArray(value)) return value.map(copyValue)
   if (value instanceof Uint8Array) return value.slice()
-  // The spread also copies a key `__proto__` as an own property, which the assignment then finds.
+  // The spread copies a `__proto__` key as an own property, so the assignment below updates that property.
   const copy: Record<string, Value> = { ...(value as Record<string, Value>) }
   for (const key in copy) {
     const field = copy[key]

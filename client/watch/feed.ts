@@ -12,9 +12,9 @@ import { serversOf } from './servers.ts'
 /** A watch that a feed serves. */
 export interface Fed {
   readonly prefix: string
-  /** The changes after this revision are wanted. */
+  /** Deliver changes after this revision. */
   readonly after: number
-  /** The cluster that has given out this revision; undefined: not known. */
+  /** The cluster that issued this revision, if known. */
   cluster: string | undefined
   /** See `WatchBegin` in store.proto. */
   readonly exact?: boolean
@@ -28,11 +28,11 @@ export interface Fed {
   end(error: DecreeError): void
 }
 
-/** What interested users learn about a feed. */
+/** Status notifications from a feed. */
 export interface FeedEvents {
-  /** The server does not serve watches any more, or has not begun to. The feed tries others. */
+  /** The server has stopped serving watches, or never started. The feed tries other servers. */
   lost(error: DecreeError): void
-  /** The first response of a server that serves. */
+  /** A server has started serving the watches and sent its first response. */
   served(): void
 }
 
@@ -40,43 +40,43 @@ interface Begun {
   readonly fed: Fed
   /** The number of the response that completed the last batch. Infinity before the first and within a batch. */
   idleSince: number
-  /** How often it was refused since its last batch. */
+  /** How many times the watch has been rejected since its last batch. */
   refusals: number
 }
 
 export type Feed = ReturnType<typeof openFeed>
 
 /**
- * Serves watches by one call to one server. When the call ends, or nothing arrives any more, it goes to another server,
- * and each watch continues after the last revision that it has. There is no call while there are no watches.
+ * Multiplexes watches over one call to one server. If the call ends or goes silent, the feed fails over to another
+ * server, and each watch resumes after the last revision it received. No call is open while there are no watches.
  */
 export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, events?: FeedEvents) {
   const servers = serversOf(connection)
-  /** Those of the present or last call. The connection may have others by now. */
+  /** The routes used by the current or last call. The connection may have replaced them since. */
   let { routes } = connection
-  /** By id. */
+  /** The watches by id. */
   const all = new Map<number, Begun>()
   let lastId = 0
-  /** Ids of watches that the server must begin. */
+  /** Ids of watches to start on the server. */
   const begins = new Set<number>()
-  /** Ids of watches that the server must end. */
+  /** Ids of watches to cancel on the server. */
   let ends: number[] = []
   let isFlushDue = false
   let line: Line<WatchRequest> | undefined
   let isServed = false
-  /** How often all watches together were refused since they were last served. */
+  /** How many times the feed as a whole has been rejected since it was last served. */
   const together = { refusals: 0 }
   /** Counts the responses of all lines. */
   let responses = 0
-  /** The last revision that a response has named, and the number of that response. */
+  /** The latest revision reported in a response, and the number of that response. */
   let progress = { revision: 0, response: 0 }
-  /** Callbacks for the request for progress that is in flight, and for the next one. */
+  /** Callbacks for the in-flight progress request, and for the next one. */
   let asked: ((revision: number) => void)[] = []
   const toAsk: typeof asked = []
   let failures = 0
   /** The cluster of the latest line. */
   let latestCluster: string | undefined
-  /** Until the next server is tried, or until the next check of this one. */
+  /** The timer for trying the next server, or for the next check of the current one. */
   let timer: NodeJS.Timeout | undefined
 
   const flushSoon = (): void => {
@@ -124,10 +124,10 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     lookAfter(server, new Silence())
   }
 
-  /** Behind a proxy, the other data on the connection may come from another node than the one that serves the watches. */
+  /** Behind a proxy, other data on the connection may come from a node other than the one serving the watches. */
   const arrivedFrom = (server: Stream): number => line?.proxiedBytes?.() ?? server.arrivedBytes
 
-  /** Gives the server up when it has been silent for too long. If this process was blocked, that counts as one interval. */
+  /** Abandons the server once it has been silent for too long. A stall of this process counts as only one interval. */
   const lookAfter = (server: Stream, silence: Silence): void => {
     const before = { responses, ownBytes: arrivedFrom(server), allBytes: server.arrivedBytes }
     timer = setTimeout(() => {
@@ -151,7 +151,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       events?.served()
     }
     for (const part of batches) {
-      // A value may wait in a backlog for long, and must not keep the whole response in memory.
+      // A value may stay in a backlog for a long time, and must not keep the whole response in memory.
       for (const change of part.changes) {
         change.value &&= unshared(change.value)
         if (change.previous?.value !== undefined) change.previous.value = unshared(change.previous.value)
@@ -167,7 +167,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
 
   const deliver = (id: number, part: WatchBatch): void => {
     const begun = all.get(id)
-    // The watch may have ended while this was on its way.
+    // The watch may have been cancelled while this part was in flight.
     if (begun === undefined) return
     if (part.refused !== '') {
       return refused(new DecreeError('not_allowed', part.refused), begun, (error) => begun.fed.end(error))
@@ -180,7 +180,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     begun.fed.received(part)
   }
 
-  /** Tells the watch of the progress since its last batch. This is done when it matters, not with every response. */
+  /** Notifies the watch of progress since its last batch. This is done on demand rather than for every response. */
   const credit = ({ fed, idleSince }: Begun): void => {
     if (progress.response >= idleSince) fed.progressed(progress.revision)
   }
@@ -198,7 +198,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     timer = setTimeout(open, boundMs * (0.5 + Math.random() / 2))
   }
 
-  /** Ends the call. All watches continue with the next one. */
+  /** Closes the call. All watches resume on the next call. */
   const interrupt = (): void => {
     for (const [id, begun] of all) {
       credit(begun)
@@ -209,7 +209,10 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     hangUp()
   }
 
-  /** Calls `end`, unless the refusal was because of an access token that is replaced by now. Then the watches go on. */
+  /**
+   * Calls `end`, unless the rejection was caused by an access token that has since been replaced, in which case the
+   * watches resume.
+   */
   const refused = (refusal: DecreeError, about: { refusals: number }, end: (error: DecreeError) => void): void => {
     if (connection.renewed === undefined || refusal.code !== 'not_allowed') return end(refusal)
     about.refusals += 1
@@ -234,7 +237,10 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 
   return {
-    /** The latest revision that a server has reported for all watches that had their first batch; 0: none yet. */
+    /**
+     * The latest revision that a server has reported for all watches that have received their first batch, or 0 if none
+     * yet.
+     */
     get revision(): number {
       return progress.revision
     },
@@ -249,13 +255,13 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       flushSoon()
     },
 
-    /** Tells the watch of its progress now. */
+    /** Notifies the watch of its progress immediately. */
     credit(id: number): void {
       const begun = all.get(id)
       if (begun !== undefined) credit(begun)
     },
 
-    /** Serves the watch. Returns the id by which it is removed. */
+    /** Starts serving the watch. Returns an id for removing it. */
     add(fed: Fed): number {
       lastId += 1
       all.set(lastId, { fed, idleSince: Number.POSITIVE_INFINITY, refusals: 0 })
@@ -278,5 +284,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 }
 
-/** The watches that begin with one request, which then has less than 1 MiB: a prefix has up to 1 KiB. */
+/**
+ * The maximum number of watches started per request. A prefix can be up to 1 KiB, so this keeps the request under 1
+ * MiB.
+ */
 const BEGINS_MAX = 800

@@ -5,8 +5,8 @@ import type { Watches } from './watches.ts'
 import type { Watching } from './watching.ts'
 
 /**
- * Begins a watch. The first iteration takes it over, and each further one begins another watch at the same revision. An
- * invalid argument is thrown by the iteration.
+ * Starts a watch. The first iterator consumes it, and each additional iterator starts a new watch at the same revision.
+ * Errors for invalid arguments are thrown during iteration.
  */
 export function iterate(watches: Watches, prefix: string, options: WatchOptions): AsyncIterable<WatchBatch> {
   try {
@@ -31,7 +31,7 @@ export function iterate(watches: Watches, prefix: string, options: WatchOptions)
   }
 }
 
-/** Ends the watches of iterations that nobody can continue, because they were dropped without `return`. */
+/** Cancels the watches of iterators that were garbage-collected without a call to `return`. */
 const DROPPED = new FinalizationRegistry<Watching>((watching) => watching.end())
 
 function iterationOf(watching: Watching): AsyncIterableIterator<WatchBatch, void, undefined> {

@@ -8,7 +8,7 @@ afterEach(async () => {
   for (const resource of open.splice(0).reverse()) await resource.close()
 })
 
-/** Follows `n`, which counts up. `reach` resolves when the watch has told this number. */
+/** Watches the counter `n`. `reach` resolves once the watch has delivered the given number. */
 function follow(db: Database) {
   const told: unknown[] = []
   const steps = db.watch('n')[Symbol.asyncIterator]()

@@ -7,14 +7,15 @@ import type { Connection } from '../session/connection.ts'
 import { type Feed, openFeed } from './feed.ts'
 import { Parts, type WholeBatch } from './parts.ts'
 
-/** Estimated size of the entries that are read at once. They take about four times as much memory. */
+/** The limit on the estimated size of a snapshot's entries. They take about four times as much memory. */
 const BYTES_MAX = Math.min(256 * 2 ** 20, Math.floor(getHeapStatistics().heap_size_limit / 8))
-/** How long no entry may arrive, in ms. */
+/** The longest allowed wait for the next entry, in ms. */
 const SILENT_MS_MAX = 30_000
 
 /**
- * The entries with a prefix, in key order, as they are at one moment after the call: what a watch begins with. Throws a
- * DecreeError: `limit_exceeded` if they are too large, `version_mismatch` if no server supports watches.
+ * Returns a snapshot of the entries with a prefix, in key order, taken at some point after the call. This is the
+ * initial batch of a watch. Throws a DecreeError: `limit_exceeded` if the entries are too large, or `version_mismatch`
+ * if no server supports watches.
  */
 export async function entriesAtOnce(
   session: Pick<Connection, 'routes'>,
@@ -32,7 +33,7 @@ export async function entriesAtOnce(
   }
 }
 
-/** What a watch of all entries begins with. */
+/** Returns the initial batch of a watch that starts with all entries. */
 function firstBatch(feed: Feed, prefix: string): Promise<WholeBatch> {
   const parts = new Parts()
   return new Promise((resolve, reject) => {

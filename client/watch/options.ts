@@ -5,8 +5,8 @@ import { checkText, type Value } from '../value.ts'
 /** Options of a watch. */
 export interface WatchOptions {
   /**
-   * Start with the changes after this revision, such as the `revision` of the last batch that was handled. 0: start with
-   * all entries. Default: only changes from now on.
+   * Start with the changes after this revision, such as the `revision` of the last batch handled. Pass 0 to start with
+   * all existing entries. By default, only future changes are delivered.
    */
   readonly after?: bigint | number | undefined
   /** Whether changes include the values that they replace, as `previous`. Default false. */
@@ -33,13 +33,13 @@ export interface WatchChange<T = Value> {
 
 /** What one transaction has changed, or several if `merged` or `reset` is set. */
 export interface WatchBatch<T = Value> {
-  /** The changes lead to the state after this revision. Pass it as `after` to continue later. */
+  /** Applying the changes yields the state as of this revision. Pass it as `after` to resume later. */
   readonly revision: bigint
   /** At most one for each key. */
   readonly changes: readonly WatchChange<T>[]
-  /** The changes of several transactions: the latest state of each key that they changed, without those in between. */
+  /** True if the batch combines several transactions. It then contains only the latest state of each changed key. */
   readonly merged: boolean
-  /** The changes are all entries with the prefix. Keys that are not among them do not exist. */
+  /** True if the batch is a full snapshot of the prefix. Keys that are not listed do not exist. */
   readonly reset: boolean
 }
 

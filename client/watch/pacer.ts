@@ -1,15 +1,15 @@
 import { setImmediate } from '../../proto/util/timers.ts'
 
-/** Hands one batch to a reader, and returns its size in bytes. `nowMs` is the time by `performance.now`. */
+/** Delivers one batch to a reader and returns its size in bytes. `nowMs` comes from `performance.now()`. */
 export type Delivery = (nowMs: number) => number
 
 /**
- * Bounds on the deliveries in one turn of the event loop. The time alone would not do, because readers only run after the
- * deliveries that are due together.
+ * The delivery budget for one turn of the event loop. A time limit alone is not enough, because readers only run after
+ * all deliveries that are due have been made.
  */
 const TURN_MS_MAX = 5
 const TURN_BYTES_MAX = 256 * 1024
-/** The bounds are renewed within a turn whenever batches of this size have arrived. */
+/** The budget is reset within a turn each time this many bytes of batches have arrived. */
 const RENEWAL_BYTES = 64 * 1024
 
 interface Turn {
@@ -29,13 +29,16 @@ export class Pacer {
   #turn: Turn | null = null
   #isDelivering = false
 
-  /** Runs the delivery immediately if this turn has room for it, and otherwise in a later turn. */
+  /** Runs the delivery immediately if this turn's budget allows, and otherwise in a later turn. */
   add(delivery: Delivery): void {
     // Deliveries that were queued earlier are waiting for the next turn already.
     if (this.#queue.push(delivery) === 1 && !this.#isDelivering) this.#deliver()
   }
 
-  /** A batch has arrived. A turn can read megabytes from the sockets, which should not pile up for readers that are fast. */
+  /**
+   * Records the arrival of a batch. One turn can read megabytes from the sockets, which should not pile up for fast
+   * readers.
+   */
   arrived(bytes: number, nowMs: number): void {
     if (this.#turn === null) return
     this.#turn.arrivedBytes += bytes

@@ -3,7 +3,7 @@ import { valueBytes } from '../session/call.ts'
 
 /** A whole batch, with its values as encoded on the wire. */
 export interface WholeBatch {
-  /** The batch leads to the state after this revision. */
+  /** Applying the batch yields the state as of this revision. */
   readonly revision: number
   /** One per key, in the order in which they arrived. */
   readonly changes: readonly KeyChange[]
@@ -23,7 +23,7 @@ export class Parts {
   #reset = false
   #bytes = 0
 
-  /** Estimated size of the parts that wait for further ones. */
+  /** The estimated size of the buffered parts of an incomplete batch. */
   get bytes(): number {
     return this.#bytes
   }
@@ -51,7 +51,7 @@ export class Parts {
     const latest = this.#merged || this.#reset ? all.map(withoutPrevious) : all
     const whole = {
       revision,
-      // A key that was deleted while the server read the entries is one of the absent keys.
+      // A key deleted while the server was reading the entries is omitted like any other absent key.
       changes: this.#reset ? latest.filter(({ value }) => value !== undefined) : latest,
       merged: this.#merged,
       reset: this.#reset,
@@ -77,5 +77,5 @@ function changeBytes({ key, value, previous }: KeyChange): number {
   return CHANGE_BYTES + key.length + valueBytes(value) + (previous?.value?.length ?? 0)
 }
 
-/** What a change takes in addition to its key and value. */
+/** The memory overhead of a change beyond its key and value. */
 const CHANGE_BYTES = 100

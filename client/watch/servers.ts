@@ -3,16 +3,16 @@ import type { Ending } from '../session/channel.ts'
 import type { Connection } from '../session/connection.ts'
 import type { Stream } from '../session/stream.ts'
 
-/** Chooses the server of the watches. */
+/** Chooses which server to use for watches. */
 export function serversOf(connection: Pick<Connection, 'routes'>) {
-  /** Servers that have failed since one has served. */
+  /** Servers that have failed since the watches were last served. */
   const tried = new Set<Stream>()
-  /** Those among them that are incompatible, with their last error. */
+  /** The failed servers that are incompatible, with their last errors. */
   const refusals = new Map<Stream, DecreeError>()
   return {
     /**
-     * A server that has not failed, or any if all have. That is the home server, if there is one: it should be the nearest.
-     * Otherwise it is a follower, at random, because the leader has more to do than the others.
+     * Picks a server that has not failed, or any server if all have. Prefers the home server, which should be the
+     * nearest. Otherwise picks a random follower, because the leader is busier.
      */
     next(): Stream {
       const { all, home, leader, isLeaderKnown } = connection.routes

@@ -6,7 +6,7 @@ import type { Fed, Feed } from './feed.ts'
 import type { Pacer } from './pacer.ts'
 import { Parts, type WholeBatch } from './parts.ts'
 
-/** A watch of the application, which reads the batches of a subscription. */
+/** An application-level watch, which reads the batches of a subscription. */
 export interface Subscriber {
   subscription: Subscription
   readonly backlog: Backlog
@@ -23,19 +23,19 @@ export interface Interest {
   readonly previous: boolean
 }
 
-/** The backlogs are checked whenever this many bytes have arrived, because the check looks at all subscribers. */
+/** Backlogs are checked only once per this many bytes received, because the check visits every subscriber. */
 const CHECK_BYTES = LIMITS.watchBytesMax / 64
 
-/** For a batch that a server has sent to several watches: the subscription that the other ones join. */
+/** Maps a batch that the server sent to several watches to the subscription that the other recipients merge into. */
 const FIRST_RECEIVERS = new WeakMap<WatchBatch, Subscription>()
 
 /**
- * One watch on the server, and the watches of the application that read its batches. Each of these begins with a separate
- * subscription. Subscriptions of the same prefix become one when the server sends them the same batch, because they need the
- * same changes from then on.
+ * One server-side watch and the application-level watches that read its batches. Each application-level watch starts
+ * with a separate subscription. Subscriptions to the same prefix are merged when the server sends them the same batch,
+ * because they need the same changes from then on.
  *
- * A subscription pauses while all its readers have a full backlog: the server ends the watch, and begins it again when a
- * reader has taken everything.
+ * A subscription pauses while every reader's backlog is full. The server-side watch is cancelled, and restarted once a
+ * reader has drained its backlog.
  */
 export class Subscription implements Fed {
   readonly prefix: string
@@ -48,9 +48,9 @@ export class Subscription implements Fed {
   readonly #feed: Feed
   readonly #pacer: Pacer
   readonly #parts = new Parts()
-  /** Before the first batch: whether it is shown even if it has no changes. */
+  /** Whether to deliver the first batch even if it is empty. Undefined after the first batch. */
   #showsFirst: boolean | undefined
-  /** The id at the feed while the watch is served. */
+  /** The id assigned by the feed while the watch is being served. */
   #id = 0
   #state: 'starting' | 'served' | 'paused' = 'starting'
   /** Whether a subscriber has asked for a batch that has not arrived yet. */
@@ -109,7 +109,7 @@ export class Subscription implements Fed {
   }
 
   #complete(batch: WholeBatch): void {
-    // Those of another cluster may be lower.
+    // The batch may come from another cluster, whose revisions may be lower.
     if (batch.reset) this.after = batch.revision
     else this.progressed(batch.revision)
     const isShown = batch.changes.length > 0 || (this.#showsFirst ?? batch.reset)

@@ -22,12 +22,12 @@ afterEach(async () => {
   vi.useRealTimers()
 })
 
-/** Lets everything happen that waits for no timer. */
+/** Runs all pending work that does not depend on a timer. */
 async function settle(): Promise<void> {
   for (let turns = 0; turns < 5; turns += 1) await new Promise((resolve) => setImmediate(resolve))
 }
 
-/** Lets the time pass in which the library goes to another node. */
+/** Advances the clock until the library has failed over to another node. */
 async function reconnect(): Promise<void> {
   await vi.advanceTimersByTimeAsync(LIMITS.retryFirstMs)
   await settle()
@@ -55,7 +55,7 @@ function brief({ revision, changes, merged, reset }: WatchBatch): string {
   return [revision, ...changes.map(({ key, value }) => `${key}=${value}`), ...marks].join(' ')
 }
 
-/** A watch with one node, which has begun. */
+/** Starts a watch against a single node. */
 async function watching(prefix: string, options?: WatchOptions) {
   const nodes = await nodesAt('a:1')
   const collected = collect(nodes.db.watch(prefix, options))
@@ -298,7 +298,7 @@ describe('iterating', () => {
   })
 })
 
-/** Watches with the ids 1 to `count`, which have got revision 6 together and have read it. */
+/** Creates watches with ids 1 to `count` that have received revision 6 in a shared batch and consumed it. */
 async function joined(count: number) {
   const nodes = await nodesAt('a:1')
   const iterators = Array.from({ length: count }, () => nodes.db.watch('k', { after: 5 })[Symbol.asyncIterator]())
@@ -342,7 +342,7 @@ describe('a slow reader', () => {
     expect(brief((await next).value)).toBe('4000 k=v merged')
   })
 
-  /** One of two watches of `k`, which have the id 1 together from now on. */
+  /** Returns one of two watches on `k` that now share id 1. */
   async function sharing() {
     const { nodes, iterators } = await joined(2)
     return { nodes, iterator: iterators[0]! }
@@ -411,7 +411,7 @@ describe('a slow reader', () => {
     await settle()
     expect(nodes.call.ended).toEqual(['k'])
     expect((await iterator.next()).value.revision).toBe(6n)
-    // Somebody waits for this batch, so it can be larger than the buffer.
+    // A reader is waiting for this batch, so it may exceed the buffer size.
     const next = iterator.next()
     await settle()
     expect(nodes.call.begun.at(-1)).toBe('k>6')

@@ -8,9 +8,9 @@ import { Watching } from './watching.ts'
 
 /** Where a watch begins. */
 export interface WatchStart {
-  /** The changes after this revision are wanted. */
+  /** Deliver changes after this revision. */
   readonly after: Promise<number>
-  /** Whether the first batch is shown even if it has no changes. */
+  /** Whether to deliver the first batch even if it is empty. */
   readonly showsFirst: boolean
   /** Whether changes include the entries that they replace. Default false. */
   readonly previous?: boolean | undefined
@@ -32,8 +32,8 @@ export class Watches {
   }
 
   /**
-   * The present revision, at which an empty program reads. It is sent at once, before later calls, and waits for as long as
-   * no node leads.
+   * Returns the current revision by running an empty program. The request is sent immediately, ahead of later calls,
+   * and waits indefinitely for a leader.
    */
   async now(signal?: AbortSignal): Promise<number> {
     const options = { timeoutMs: Number.POSITIVE_INFINITY, signal }
@@ -42,7 +42,7 @@ export class Watches {
     throw new DecreeError('protocol_error', 'an empty program was answered as aborted')
   }
 
-  /** Begins a watch, which must be ended. */
+  /** Starts a watch. The caller must end it. */
   begin(prefix: string, { after, showsFirst, signal, previous = false }: WatchStart): Watching {
     const watching: Watching = new Watching(this.feed, this.#pacer, { prefix, previous }, showsFirst, () => {
       forget?.()
@@ -62,7 +62,10 @@ export class Watches {
     return watching
   }
 
-  /** For those who use `feed` directly: `end` must remove their watches. Returns a function that cancels this. */
+  /**
+   * Registers a close handler for code that uses `feed` directly. `end` must remove that code's watches. Returns a
+   * function that unregisters the handler.
+   */
   onClose(end: (error: DecreeError) => void): () => void {
     this.#onClose.add(end)
     return () => this.#onClose.delete(end)

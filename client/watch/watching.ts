@@ -11,12 +11,12 @@ interface Reader {
   readonly reject: (error: DecreeError) => void
 }
 
-/** One watch of the application. Watches of the same prefix may get the same batch objects, so these must not be modified. */
+/** One application-level watch. Watches on the same prefix may share batch objects, so batches must not be modified. */
 export class Watching implements Subscriber {
   subscription: Subscription
   backlog: Backlog
   readonly #pacer: Pacer
-  /** Called at the end. */
+  /** Called when the watch ends. */
   readonly #release: () => void
   readonly #readers: Reader[] = []
   /** The revision of the last batch that was taken, or at which the watch began. */
@@ -26,7 +26,7 @@ export class Watching implements Subscriber {
   /** The error that the next reader gets. */
   #error: DecreeError | undefined
 
-  /** `showsFirst`: whether the first batch is shown even if it has no changes. */
+  /** If `showsFirst` is set, the first batch is delivered even if it is empty. */
   constructor(feed: Feed, pacer: Pacer, interest: Interest, showsFirst: boolean, release: () => void) {
     this.subscription = new Subscription(feed, pacer, interest, showsFirst)
     this.subscription.subscribers.add(this)
@@ -88,7 +88,8 @@ export class Watching implements Subscriber {
 
   readonly #deliver: Delivery = (nowMs) => {
     this.#isDeliveryDue = false
-    // Readers of one subscription multiply the work for each batch. A single reader gets every transaction that the server has.
+    // Merge only for shared subscriptions, where the work per batch grows with the number of readers. A sole reader
+    // receives every transaction that the server has.
     const batch = this.backlog.take(nowMs, this.isShared)
     if (batch === undefined) return 0
     this.#taken = batch.revision

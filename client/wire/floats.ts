@@ -4,8 +4,8 @@ import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { ValueReader } from './reader.ts'
 
 /**
- * Where a value has floats. True: the value is a float. Undefined: it contains none. A map has the indexes of a list, or
- * the keys of a map, that lead to floats.
+ * The positions of the floats in a value: true if the value is itself a float, undefined if it contains none, and
+ * otherwise a map of the list indexes or map keys that lead to floats.
  */
 export type Floats = true | undefined | ReadonlyMap<number | string, Floats>
 

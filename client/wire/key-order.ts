@@ -2,7 +2,7 @@ import { compareKeys } from '../../lang/values.ts'
 import { ValuePairTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import type { Output } from './output.ts'
 
-// Maps travel in key order. Most maps are small, and for those an insertion sort is several times faster than
+// Maps are encoded in key order. Most maps are small, and for those an insertion sort is several times faster than
 // `Array.prototype.sort`.
 
 const INSERTION_SORT_MAX = 16
@@ -22,8 +22,8 @@ export function sortedKeys(map: object): readonly string[] {
 }
 
 /**
- * Sorts the pairs of maps after they have been written, for a writer that meets the keys in any order. Key order is the
- * order of UTF-8 bytes, so the keys are compared in place.
+ * Sorts a map's pairs after they have been written, for writers that encounter the keys in arbitrary order. Key order
+ * is UTF-8 byte order, so the keys are compared in place.
  */
 export class PairSorter {
   readonly #output: Output
@@ -43,8 +43,8 @@ export class PairSorter {
   }
 
   /**
-   * Sorts the pairs of the map that ends the output, and forgets them. `first` is what `count` was before its first pair.
-   * Returns false if a key occurs twice.
+   * Sorts the pairs of the map at the end of the output, then drops their offsets. `first` is the value of `count`
+   * before the map's first pair. Returns false if there is a duplicate key.
    */
   sortFrom(first: number): boolean {
     if (this.count - first > 1) {

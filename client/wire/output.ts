@@ -1,4 +1,4 @@
-/** A growing buffer that is reused for one result after the other. */
+/** A growable buffer that is reused across results. */
 export class Output {
   bytes = Buffer.allocUnsafeSlow(INITIAL_BYTES)
   #words = new DataView(this.bytes.buffer)

@@ -26,7 +26,7 @@ export class ValueReader {
     this.end = wire.length
   }
 
-  /** Narrows the selection from a value to its contents, and returns its kind. `depth`: the lists and maps around it. */
+  /** Narrows the selection from a value to its contents and returns its kind. `depth` is the value's nesting depth. */
   kind(depth = 0): Kind {
     if (depth > DEPTH_MAX) throw malformed()
     const { start, end } = this
@@ -54,8 +54,8 @@ export class ValueReader {
   }
 
   /**
-   * Selects the first item from `from` on, in a list or map that ends at `limit`. The items of a map are its pairs,
-   * which have the same tag. Returns the position after the item, or 0 if there is none.
+   * Selects the first item at or after `from` in a list or map that ends at `limit`. A map's items are its pairs, which
+   * use the same tag as list items. Returns the position after the item, or 0 if there is none.
    */
   item(from: number, limit: number): number {
     for (let at = from; at < limit; at = this.end) if (this.#field(at, limit) === ValueListTag.items) return this.end

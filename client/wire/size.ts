@@ -3,8 +3,8 @@ import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { ValueReader } from './reader.ts'
 
 /**
- * Estimates what a value counts toward the size limits of the server, rather too high than too low. The server counts a
- * fixed size for each element, so this can be several times the encoded length. Visits every element.
+ * Estimates how much a value counts toward the server's size limits, erring on the high side. The server charges a
+ * fixed size per element, so the result can be several times the encoded length. Visits every element.
  */
 export function countedBytes(wire: WireValue | undefined): number {
   return wire === undefined ? SCALAR_BYTES : count(new ValueReader(wire), 0)
@@ -24,7 +24,7 @@ function count(reader: ValueReader, depth: number): number {
   return bytes
 }
 
-/** Whether some part of the value has more than `levels` lists and maps around it. */
+/** Whether any part of the value is nested more than `levels` deep. */
 export function isDeeperThan(levels: number, wire: WireValue): boolean {
   return hasPartBelow(levels, new ValueReader(wire), 0)
 }

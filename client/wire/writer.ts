@@ -124,7 +124,7 @@ export class ValueWriter extends Output {
   }
 }
 
-/** Writes a safe integer that is not negative at `from`, and returns the position after it. */
+/** Writes a non-negative safe integer at `from` and returns the position after it. */
 function putVarint(bytes: Buffer, from: number, value: number): number {
   let at = from
   let rest = value

@@ -3,7 +3,7 @@ import type { Spend } from '../values.ts'
 
 /** What a built-in function needs from the execution that calls it. */
 export interface CallContext {
-  /** Receives the cost of work that grows with the data, before the work is done. Throws to stop it. */
+  /** Charges for data-dependent work before it is done. Throws to prevent the work. */
   readonly spend: Spend
   /** Milliseconds since 1970. Constant during an execution. */
   readonly nowMs: number
@@ -13,7 +13,7 @@ export interface CallContext {
   readonly notes?: { add(at: number, sentence: string): void }
   /** Returns a new id with each call. */
   uuid(): string
-  /** What is known of a key, as a map; null if it does not exist. */
+  /** Returns a map that describes the key's entry, or null if the key does not exist. */
   entry(key: string, at: number): Value
   /** The keys that a key owns. */
   keysOwnedBy(key: string, at: number, page?: OwnedPage): readonly string[]
@@ -22,20 +22,20 @@ export interface CallContext {
 /** A built-in function. */
 export interface Builtin {
   readonly name: string
-  /** The signature for people, such as `slice(x, from, to?)`. */
+  /** The human-readable signature, such as `slice(x, from, to?)`. */
   readonly signature: string
   /** A short description of the result. */
   readonly summary: string
   /** The minimum and maximum number of arguments. */
   readonly arity: readonly [least: number, most: number]
   /**
-   * `at` is the token to report in errors. The caller has checked the number of `args` and counted a step. The function
-   * counts all work that grows with the data. Throws a TokenError.
+   * `at` is the token to report in errors. The caller has checked the number of `args` and charged one step. The
+   * function must charge for all work that grows with the data. Throws a TokenError.
    */
   call(args: readonly Value[], context: CallContext, at: number): Value
   /**
-   * Like `call`, for a first argument that nothing else refers to: it may be changed and returned. Present only if
-   * `call` never returns an argument.
+   * Like `call`, but may mutate and return its first argument, which must be unshared. Present only if `call` never
+   * returns an argument.
    */
   readonly change?: (args: readonly Value[], context: CallContext, at: number) => Value
 }

@@ -18,12 +18,12 @@ export class Call {
     this.#at = at
   }
 
-  /** Reports the cost of work that takes as long as building so many bytes. */
+  /** Charges for work equivalent to building `weight` bytes. */
   weigh(weight: number): void {
     spendBytes(weight, this.context.spend)
   }
 
-  /** For many small pieces of work, whose weights are added up. */
+  /** Returns a meter that accumulates the weights of many small operations. */
   meter(): Meter {
     return new Meter(this.context.spend)
   }
@@ -60,7 +60,7 @@ export class Call {
     throw this.wrongType(parameter, 'a string', value, '""')
   }
 
-  /** A key that is looked up in a map, which takes a comparison. */
+  /** Checks a key for a map lookup, and charges for the comparison that the lookup requires. */
   mapKey(value: Value, parameter: string): string {
     const key = this.string(value, parameter)
     this.weigh(key.length)
@@ -140,7 +140,7 @@ export class Call {
     throw exceeded('elementsMax', `${this.#signature}: a list or map of ${count} elements`, count, this.#at)
   }
 
-  /** `depth`: how many lists and maps are around a value. */
+  /** `depth` is the number of lists and maps that enclose a value. */
   checkDepth(depth: number): void {
     if (depth <= limits.valueNestingMax) return
     const levels = limits.valueNestingMax + 1
@@ -154,9 +154,9 @@ export class Call {
 }
 
 /**
- * Defines a built-in function. `signature` has the form `name(parameters)`. Optional parameters end with `?`. Three dots
- * stand for any number of further ones, and then only the first parameter is required. `change` is `run` for a first argument
- * that it may change.
+ * Defines a built-in function. `signature` has the form `name(parameters)`. Optional parameters end with `?`. An
+ * ellipsis makes the function variadic, in which case only the first parameter is required. `change` is a variant of
+ * `run` that may mutate its first argument.
  */
 export function define(signature: string, summary: string, run: Run, change?: Run): Builtin {
   const [name = '', ...parameters] = signature.match(/[^(), ]+/g) ?? []

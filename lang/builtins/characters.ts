@@ -1,6 +1,6 @@
-/** The UTF-16 units of a text. In strings that were concatenated or cut, single units are slow to access. */
+/** Returns the UTF-16 code units of a string. Indexing directly into concatenated or sliced strings is slow. */
 export function unitsOf(text: string): Uint16Array {
-  // Small buffers share memory. To allocate it for each text would take longer than most uses of the units.
+  // Small buffers are pooled. A separate allocation per string would take longer than most uses of the code units.
   const { buffer, byteOffset } = Buffer.from(text, 'utf16le')
   return new Uint16Array(buffer, byteOffset, text.length)
 }
@@ -12,7 +12,7 @@ export function characterCount(text: string): number {
   return count
 }
 
-/** The offset of the character with this index, in UTF-16 units; the length of the text if it has fewer. */
+/** Returns the UTF-16 offset of the character at `index`, or the string's length if `index` is out of range. */
 export function unitFromStart(text: string, index: number): number {
   let unit = 0
   for (let left = index; left > 0 && unit < text.length; left--) unit += isSecondHalf(text, unit + 1) ? 2 : 1

@@ -28,7 +28,10 @@ const set = define(
   ([x = null, k = null, v = null], call) => withPart(x, k, v, call, true),
 )
 
-/** The map or list `x` with `v` under the key or at the index `k`. `mayChange`: nothing else refers to `x`. */
+/**
+ * Returns the map or list `x` with key or index `k` set to `v`. `mayChange` means that `x` is unshared and may be
+ * mutated.
+ */
 export function withPart(x: Value, k: Value, v: Value, call: Call, mayChange = false): Value {
   const holder = opened(x)
   if (isMap(holder)) return withEntry(holder, call.mapKey(k, 'k'), v, call, mayChange)
@@ -58,7 +61,7 @@ const values = define('values(map)', 'the list of its values, in the order of th
   return [...entries.values()]
 })
 
-/** The test of `contains`, so that `contains(remove(list, x), x)` is always false. */
+/** Uses the same equality test as `contains`, so that `contains(remove(list, x), x)` is always false. */
 const remove = define(
   'remove(list, x)',
   'the list without the elements equal to x',

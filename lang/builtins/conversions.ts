@@ -8,7 +8,7 @@ const str = define('str(x)', 'the text of a string, number, bool or UTF-8 bytes'
 
 const type = define('type(x)', 'the name of the type of x, such as "int"', ([x = null]) => typeName(x))
 
-/** The conversion of `str` and of templates. */
+/** The string conversion used by `str` and by templates. */
 export function toText(x: Value, call: Call): string {
   switch (typeof x) {
     case 'string':

@@ -19,7 +19,7 @@ const text = define('text(value)', 'a value as JSON text', ([value = null], call
 
 export const jsonText = [json, text]
 
-/** Makes values of the language. Errors have the offset in characters, from 0. */
+/** Builds Decree values. Errors report a zero-based character offset. */
 class LanguageReading implements Reading<bigint | number | ReadonlyMap<string, Value>> {
   readonly allowsHalfPairs = false
   readonly call: Call

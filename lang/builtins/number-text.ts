@@ -14,8 +14,8 @@ export function scanNumber(
 }
 
 /**
- * Parses a number of the language with an optional sign; undefined if the text is not a number. Unlike in programs, it
- * may begin with zeros, as numbers in keys do.
+ * Parses a number literal with an optional sign, or returns undefined if the text is not a number. Unlike in programs,
+ * leading zeros are allowed, because numbers in keys have them.
  */
 export function readNumber(text: string): bigint | number | 'overflow' | undefined {
   const digits = withoutZeros(text)
@@ -36,7 +36,7 @@ function withoutZeros(text: string): string {
 
 /** Parses digits that were recognized as an int. */
 export function intOf(digits: string): bigint | 'overflow' {
-  // Up to 15 digits are exact as floats, and `Number` is faster than `BigInt`. Very long texts would take long.
+  // Up to 15 digits are exact as floats, and `Number` is faster than `BigInt`. Very long inputs would be slow to parse.
   if (digits.length <= 15) return BigInt(Number(digits))
   if (digits.length > 20) return 'overflow'
   return toInt(BigInt(digits))

@@ -12,7 +12,7 @@ const int = define('int(x)', 'an int: a float or number text, truncated toward z
 })
 
 const float = define('float(x)', 'a float: the nearest to an int or number text', ([x = null], call) =>
-  // Ints beyond 2^53 are rounded. Texts may have more digits than an int can.
+  // Ints beyond 2^53 are rounded. Strings may have more digits than an int can hold.
   Number(typeof x === 'string' ? numberIn(x, readFloat, 'float', call) : numberOf(x, call)),
 )
 
@@ -55,7 +55,7 @@ const sum = define('sum(list)', 'the sum of a list of numbers; 0 for an empty on
   return typeof total === 'bigint' ? inRange(total, call) : total
 })
 
-/** Null is refused, because it could count as 0 or not at all. */
+/** Null is rejected as ambiguous: it could either count as 0 or be skipped. */
 const avg = define('avg(list)', 'the mean of a list of numbers, always a float', ([list = null], call) => {
   const numbers = call.list(list, 'list')
   if (numbers.length === 0) throw call.invalid('the list must not be empty')
@@ -66,8 +66,8 @@ const avg = define('avg(list)', 'the mean of a list of numbers, always a float',
 export const numbers = [int, float, floor, ceil, round, abs, min, max, sum, avg]
 
 /**
- * Ints are added without a limit, so a sum overflows only if the total does. From the first float on, the sum is a
- * float, added in the order of the list. Null counts as 0, as with `+`.
+ * Ints are added with arbitrary precision, so only the final total can overflow. Once a float is encountered, the sum
+ * becomes a float and is accumulated in list order. Null counts as 0, as with `+`.
  */
 function totalOf(numbers: readonly Value[], call: Call): bigint | number {
   call.weigh(numbers.length * weights.visit)
@@ -134,7 +134,7 @@ function inRange(integer: bigint, call: Call, written: bigint | number = integer
   return int
 }
 
-/** Returns the greatest value (`sign` 1) or the least one (-1); of several equal ones, the first. */
+/** Returns the maximum if `sign` is 1, or the minimum if it is -1. The first value wins a tie. */
 function extreme(args: readonly Value[], sign: 1 | -1, call: Call): Value {
   const only = opened(args[0] ?? null)
   const isOne = args.length === 1

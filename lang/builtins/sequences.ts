@@ -61,7 +61,7 @@ const range = define(
 
 export const sequences = [len, contains, slice, range]
 
-/** The test of `contains(x, y)` and of `y in x`. */
+/** Implements `contains(x, y)` and `y in x`. */
 export function isContained(given: Value, y: Value, call: Call): boolean {
   const x = opened(given)
   if (typeof x === 'string') return containsText(x, call.string(y, 'y'), call)

@@ -58,7 +58,7 @@ function sortedBy(list: readonly Value[], k: Value, call: Call): readonly Value[
 }
 
 function memberOf(element: Opened, k: string, index: number, call: Call): Value {
-  // A string is no index of a list, so `[key, value]` can only mean the value.
+  // A string cannot index a list, so for a `[key, value]` pair, `k` must refer to a field of the value.
   const map = isList(element) && element.length === 2 ? opened(element[1] ?? null) : element
   if (isMap(map)) return valueUnder(map, k, call.context.spend)
   throw call.typeError(`element ${index} must be a map, or an entry of a scan with a map as its value`)

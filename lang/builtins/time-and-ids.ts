@@ -7,7 +7,7 @@ const now = define('now()', 'milliseconds since 1970, the same throughout a tran
   BigInt(Math.trunc(context.nowMs)),
 )
 
-/** Always without a fraction, so that the texts have one length and the order of the times. */
+/** Omits fractional seconds, so that all results have the same length and sort chronologically. */
 const date = define('date(ms)', 'the UTC date and time of a time in milliseconds', ([given = null], call) => {
   const ms = call.int(given, 'ms')
   call.weigh(weights.date)
@@ -27,7 +27,7 @@ const time = define(
     }
     const exact = `${day}T${clock}.${fraction.slice(0, 3).padEnd(3, '0')}Z`
     const ms = Date.parse(exact)
-    // JavaScript takes February 30 for March 2.
+    // JavaScript would roll February 30 over to March 2.
     const isPossible = !Number.isNaN(ms) && new Date(ms).toISOString() === exact
     if (!isPossible || Number(hours) > 23 || Number(minutes) > 59) {
       throw call.invalid(`there is no time ${JSON.stringify(text)}`)
@@ -41,7 +41,7 @@ const uuid = define('uuid()', 'a new random identifier, as text', (_, { context 
 
 export const timeAndIds = [now, date, time, uuid]
 
-/** The date and time of RFC 3339, or its date alone. */
+/** An RFC 3339 timestamp, or just its date. */
 const TIME = /^(\d{4}-\d\d-\d\d)(?:T(\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(?:Z|([+-])(\d\d):(\d\d)))?$/
 
 const FIRST_MS = BigInt(Date.parse('0000-01-01T00:00:00Z'))

@@ -2,8 +2,8 @@ import { costs } from '../limits.ts'
 import type { Spend } from '../values.ts'
 
 /**
- * The weights of work that does not grow with bytes, expressed in bytes: 64 of them cost 1 unit, which should take at
- * most 0.2 µs on a small machine. Each weight is measured with the largest allowed arguments.
+ * The weights of fixed-cost operations, in byte equivalents. 64 bytes cost 1 unit, which should take at most 0.2 µs on
+ * a small machine. Each weight is measured with the largest allowed arguments.
  */
 export const weights = {
   /** An element copied from one list to another. */
@@ -14,21 +14,21 @@ export const weights = {
   scatteredEntry: 70,
   /** A key or value read from a map. */
   taken: 4,
-  /** A comparison of two elements, without their common beginning, which counts by bytes. */
+  /** A comparison of two elements, excluding their common prefix, which is charged per byte. */
   comparison: 15,
   /** A comparison while sorting an array of numbers natively. */
   sortedInt: 3,
   /** An element whose type or value is inspected. */
   visit: 16,
-  /** A substring, or an int that is made. */
+  /** Creating a substring or an int. */
   piece: 24,
   /** A call of a native function, such as a comparison of bytes. */
   call: 64,
-  /** A date that is read or written. */
+  /** Parsing or formatting a date. */
   date: 512,
   /** Exact arithmetic on the decimal digits of a float. */
   decimal: 1_536,
-  /** A SHA-256 hash, without the length of its input. */
+  /** The fixed cost of a SHA-256 hash, excluding the per-byte cost of its input. */
   hash: 768,
   /** A value read from JSON. */
   jsonRead: 40,
@@ -36,7 +36,7 @@ export const weights = {
   /** A map read from JSON, and each of its keys. */
   jsonMap: 128,
   jsonKey: 64,
-  /** A float, string or bytes written as JSON, without its length. */
+  /** The fixed cost of writing a float, string or bytes as JSON, excluding the per-byte cost. */
   jsonPart: 64,
   /** A UTF-16 unit of a string with escapes, read or written. */
   escaped: 4,
@@ -44,7 +44,7 @@ export const weights = {
   searched: 2,
 } as const
 
-/** The weight of building a map with so many entries. */
+/** The weight of building a map with `count` entries. */
 export function entriesWeight(count: number): number {
   return count * (count <= SMALL_ENTRIES ? weights.entry : weights.scatteredEntry)
 }
@@ -67,7 +67,7 @@ const HASHED_UNITS_MAX = 16_383
 const COMPARED_UNITS_PER_WEIGHT = 128
 const SMALL_ENTRIES = 2_000
 
-/** Adds up the weights of small pieces of work, and reports whole units of cost before the work is done. */
+/** Accumulates the weights of small operations, and charges whole cost units before the work is done. */
 export class Meter {
   readonly #spend: Spend
   #weight = 0

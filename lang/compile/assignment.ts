@@ -13,7 +13,7 @@ import { compileExpression, slotOf } from './expressions.ts'
 import { isCallOfChange } from './in-place.ts'
 import { checkSum, OPERATIONS } from './operators.ts'
 
-/** Compiles an assignment, without its step. */
+/** Compiles an assignment. The resulting closure does not charge the statement's step cost. */
 export function compileAssignment(assignment: Assignment, scope: Scope): (frame: Frame) => void {
   const { name, steps, operator, value, at } = assignment
   const slot = slotOf(name, scope)
@@ -80,7 +80,7 @@ interface Part {
   readonly at: number
 }
 
-/** What is absent becomes a map, so that a program need not make one for each level. */
+/** A missing container defaults to a map, so that programs need not create each level explicitly. */
 function absentHolder({ key, at }: Part): Value {
   if (typeof key !== 'bigint') return NOTHING
   throw new TokenError('type_error', `null has no index ${key}; assign a list first, such as x = []`, at)

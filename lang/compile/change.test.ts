@@ -19,7 +19,7 @@ const change = fc.oneof(
     .map(([name, k, x]) => [name, `set(${name}, "${k}", ${x})`] as const),
   fc.tuple(fc.constantFrom('a', 'b'), value).map(([name, x]) => [name, `set(${name}, 0, ${x})`] as const),
 )
-/** A statement, in a form in which values may be changed in place, and in one in which they are copied. */
+/** Two forms of the same statement: one that may mutate values in place, and one that copies them. */
 const statement: fc.Arbitrary<readonly [string, string]> = fc.letrec<{ one: readonly [string, string] }>((tie) => ({
   one: fc.oneof(
     { maxDepth: 2, depthIdentifier: 'loops' },

@@ -14,7 +14,7 @@ export function compileChange({ value: { name, args, at } }: CallOfChange, slot:
   return (frame) => {
     const values: Value[] = [null]
     for (const other of others) values.push(other(frame))
-    // After the other arguments, which may have shared the value.
+    // Read the variable after evaluating the other arguments, which may have shared its value.
     values[0] = frame.variables[slot] ?? null
     const mayChange = isOwned(frame, slot)
     frame.step(at, mayChange ? costs.step : costs.call)
@@ -22,13 +22,13 @@ export function compileChange({ value: { name, args, at } }: CallOfChange, slot:
   }
 }
 
-/** Whether nothing but the variable refers to its value. */
+/** Whether the variable holds the only reference to its value. */
 export function isOwned(frame: Frame, slot: number): boolean {
   const owned = frame.owned[slot]
   return owned !== undefined && owned === frame.variables[slot]
 }
 
-/** Assigns the variable a list or map that was made for it. */
+/** Assigns a newly built list or map to the variable, and marks it as owned. */
 export function own(frame: Frame, slot: number, value: Value): Value {
   frame.variables[slot] = value
   frame.owned[slot] = value

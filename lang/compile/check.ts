@@ -43,7 +43,10 @@ export interface Facts {
   readonly variables: ReadonlyMap<string, number>
   /** The number of names that comprehensions declare. Their slots follow those of the variables. */
   readonly localCount: number
-  /** The index of such a name, by the token of each use. The token of a comprehension has the index of its first name. */
+  /**
+   * Maps the token of each use of a comprehension variable to the variable's index. The comprehension's own token maps
+   * to the index of its first variable.
+   */
   readonly locals: ReadonlyMap<number, number>
   /** Whether the program belongs to a module, so that the strict rules apply. */
   readonly isStrict: boolean
@@ -65,9 +68,9 @@ export interface Facts {
   /** The literals that are used as a key, and those used as the prefix of a scan. */
   readonly keyLiterals: readonly LiteralPlace[]
   readonly prefixLiterals: readonly LiteralPlace[]
-  /** The same literals and parameters, with what the text does to their keys, even in a branch that never runs. */
+  /** The same literals and parameters, each with the kind of access to its key. Includes branches that never run. */
   readonly keyUses: readonly KeyUse[]
-  /** What the text does to keys that are computed, likewise. */
+  /** The kinds of access to computed keys. Includes branches that never run. */
   readonly computedKeys: ReadonlySet<KeyUse['right']>
   /** The keys of each map literal that may have duplicates: at least two known keys, one of them a string literal. */
   readonly mapKeys: readonly (readonly MapKey[])[]
@@ -77,11 +80,14 @@ export interface Facts {
   readonly deletesRanges: boolean
   /** Whether there is a `ttl` or an `expires`, even in a branch that never runs. */
   readonly usesExpiry: boolean
-  /** The checks that find the notes about a text of this shape. */
+  /** The lint checks to run on each text of this shape. */
   readonly lints: readonly Check[]
 }
 
-/** Checks all that does not depend on literals: names, numbers of arguments, constants as keys. Throws a TokenError. */
+/**
+ * Runs all checks that do not depend on literals: names, argument counts, and constants used as keys. Throws a
+ * TokenError.
+ */
 export function check(program: { readonly body: Block }, module?: ModuleScope): Facts {
   return new Checker(module).facts(program.body)
 }
@@ -268,7 +274,7 @@ class Checker {
 
   #ttl(ttl: Expression): void {
     this.#facts.usesExpiry = true
-    // Without an assignment, it is the word.
+    // `keep` is a keyword here unless the program assigns a variable of that name.
     if (!isKeep(ttl)) this.#expression(ttl)
   }
 

@@ -10,7 +10,7 @@ import { isChange } from './in-place.ts'
 import { compileLoopNames, itemsOf } from './loops.ts'
 import { compileRange } from './scan.ts'
 
-/** Executes statements in a frame, and returns how execution goes on. Throws a TokenError. */
+/** Executes statements in a frame and returns where execution continues. Throws a TokenError. */
 export type Perform = (frame: Frame) => Flow
 
 /** Where execution continues: at the next statement, after the innermost loop, at its next iteration, or in the program's caller. */
@@ -97,7 +97,10 @@ function compileEnd({ type, value, at }: End, scope: Scope): Perform {
   }
 }
 
-/** Compiles an assignment, which passes on to its variable whether null was added (see `NullJoins`). */
+/**
+ * Compiles an assignment that also records, for its variable, whether null was concatenated into the value (see
+ * `NullJoins`).
+ */
 function compileTracked(assignment: Assignment, scope: Scope): (frame: Frame) => void {
   const assign = compileAssignment(assignment, scope)
   if (!scope.deletesRanges) return assign
@@ -127,7 +130,7 @@ function compilePut(put: Put, scope: Scope): Perform {
   }
 }
 
-/** `ttl`: what follows the word; null without it. */
+/** `ttl` is the operand of the `ttl` clause, or null if there is none. */
 function compileLifetime(ttl: Expression | null, scope: Scope): (frame: Frame) => Lifetime {
   if (ttl === null) return () => null
   if (isKeep(ttl) && !scope.variables.has('keep')) return () => 'keep'

@@ -95,7 +95,7 @@ export function compileBool(expression: Expression, scope: Scope, role: string):
   }
 }
 
-/** What a condition that is no bool probably asks: whether there is a value. */
+/** Returns advice for a non-bool condition, which was probably meant to test whether a value exists. */
 function adviceOnBool(value: Value, role: string): string {
   if (role.endsWith('||')) {
     const other = typeof value === 'string' ? '+ to join texts' : 'compare it, as in x != null'
@@ -147,14 +147,14 @@ function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   return compare(comparison, compileLook(left, scope), compileLook(right, scope), comparesInput)
 }
 
-/** Compiles an expression of whose value nothing keeps the whole list or map. */
+/** Compiles an expression whose value is only inspected, so no reference to the whole list or map escapes. */
 function compileLook(expression: Expression, scope: Scope): Evaluate {
   return expression.type === 'variable'
     ? compileVariable(expression, scope, false)
     : compileExpression(expression, scope)
 }
 
-/** `isShared`: something may keep the list or map of a variable that is changed in place. */
+/** `isShared` means that the variable is mutated in place and this read may retain a reference to its list or map. */
 function compileVariable({ name, at }: Variable, scope: Scope, isShared: boolean): Evaluate {
   const slot = scope.locals.has(at) ? localSlot(at, scope) : slotOf(name, scope)
   const read: Evaluate = isShared ? share(slot) : (frame) => frame.variables[slot] ?? null
@@ -195,5 +195,7 @@ function compileCall({ name, args, at }: Call, scope: Scope): Evaluate {
   }
 }
 
-/** Functions that loops often call with a list or map that they change. Their results contain no argument. */
+/**
+ * Functions that loops often call on a list or map that the loop mutates. Their results never reference an argument.
+ */
 const LOOKING: ReadonlySet<string> = new Set(['len', 'contains'])

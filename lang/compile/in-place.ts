@@ -2,9 +2,9 @@ import type { Assignment, Call } from '../ast.ts'
 import { builtins } from '../builtins/index.ts'
 
 /**
- * `x = append(x, y)`, `x += [y]` and `x[k] = y` would copy a list or map for each element that a loop adds. The first one
- * does, and from then on the variable owns the copy, so that later ones change it. As soon as the variable is read in
- * another way, something else may refer to its value, and the next change copies it again.
+ * Implemented naively, `x = append(x, y)`, `x += [y]` and `x[k] = y` would copy the list or map on every loop
+ * iteration. Instead, only the first update copies. The variable then owns the copy, and later updates mutate it in
+ * place. Any other read of the variable may create an alias, so the next update copies again.
  */
 export function isChange(statement: Assignment): boolean {
   return statement.steps.length > 0 || statement.operator === '+=' || isCallOfChange(statement)

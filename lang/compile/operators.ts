@@ -21,7 +21,7 @@ export const OPERATIONS = {
 /** `first + term - term …`, evaluated from left to right. */
 export function compileChain({ first, terms }: Sum | Product, compile: Compile): Evaluate {
   const start = compile(first)
-  // The closures below keep what they name in memory, so they do not name `first`.
+  // The closures below must not capture `first`, or they would keep it in memory.
   const { type } = first
   const compiled = terms.map(({ operator, operand, at }, index) => {
     const joins = index === 0 && operator === '+' && READS.has(type)
@@ -52,10 +52,13 @@ export function checkSum(left: Value, right: Value, sum: Value, frame: Frame, at
   frame.notes.added(left, right, sum)
 }
 
-/** What reads something else than a value, so that a string behind `+` most likely belongs to the key. */
+/**
+ * Reads that return something other than the key's value, so a string after `+` was most likely meant as part of the
+ * key.
+ */
 const READS: ReadonlySet<Expression['type']> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
 
-/** `+` behind a read of this type, such as `exists "user/" + id`. */
+/** Implements `+` after a read of this type, as in `exists "user/" + id`. */
 function addToRead(type: string): Operation {
   return (left, right, at, spend) => {
     if (left === null || typeof right !== 'string') return add(left, right, at, spend)
@@ -117,7 +120,10 @@ export function choose(
   }
 }
 
-/** `comparesInput`: an operand may come from a parameter, so a note warns if null equals the empty string. */
+/**
+ * `comparesInput` means that an operand may come from a parameter. In that case, a note warns when null compares equal
+ * to the empty string.
+ */
 export function compare(
   { operator, at }: Comparison,
   left: Evaluate,

@@ -21,7 +21,10 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
   }
 }
 
-/** Compiles the range of a scan. `most`: how many entries it may select. `limit`: the limit as written. Null means no limit. */
+/**
+ * Compiles the range of a scan. `most` is the maximum number of entries that it may select, and `limit` is the limit as
+ * written. Null means no limit.
+ */
 export function compileRange(
   scan: Scan,
   compile: Compile,
@@ -38,7 +41,7 @@ export function compileRange(
     const count = most === null ? null : countOf(most(frame), limit?.at ?? at)
     if (prefix.type !== 'literal' && prefix.type !== 'parameter') frame.notes.usedAsKey(common, prefix.at)
     if (last && !last.startsWith(common)) frame.notes.add(scan.after?.at ?? at, AFTER_OUTSIDE_PREFIX)
-    // No text is before the empty one.
+    // No string sorts before the empty string, so an empty `to` selects nothing.
     return [rangeOf(common, first ?? '', end ?? '', last ?? '', isReverse), end === '' ? 0 : count, count]
   }
 }

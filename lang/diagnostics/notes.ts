@@ -43,5 +43,5 @@ const FLOOR_DIVISION = /[\w)\]] ?\/\/ ?\d+;?[ \t]*$/m
 
 const NO_NOTES: readonly Note[] = []
 
-/** More notes than this would hide each other. */
+/** With more notes than this, individual ones would be overlooked. */
 const NOTES_MAX = 10

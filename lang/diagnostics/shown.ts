@@ -1,7 +1,8 @@
 /** Shortens a name or text for an error message, to `most` code points. */
 export function shown(text: string, most: number = SHOWN_MAX): string {
   if (text.length <= most) return text
-  // A code point has at most two units, so this slice has all that is shown, and more if the text is longer.
+  // A code point takes at most two code units, so this slice covers everything shown, plus enough to detect a longer
+  // text.
   const characters = Array.from(text.slice(0, 2 * most + 2))
   return characters.length > most ? `${characters.slice(0, most).join('')}…` : text
 }

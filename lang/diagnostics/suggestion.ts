@@ -22,8 +22,8 @@ export function nearestName(name: string, known: Iterable<string>, editsMax = DI
 }
 
 /**
- * The number of letters to insert, delete, replace or swap with a neighbour to turn `a` into `b`. If it exceeds `most`,
- * any larger number.
+ * Returns the number of insertions, deletions, substitutions and adjacent swaps needed to turn `a` into `b`. If the
+ * distance exceeds `most`, returns some number greater than `most`.
  */
 function editDistance(a: string, b: string, most: number): number {
   if (Math.abs(a.length - b.length) > most) return most + 1

@@ -26,7 +26,7 @@ export function syntaxFault(text: string, match: MatchResult, tokens: Tokens): T
     const sentence = `expected ${describeExpected(expected)}, found ${what}`
     return new TokenError('syntax_error', advice === undefined ? sentence : `${sentence}; ${advice}`, at)
   }
-  // The parser takes any unknown word for the start of an assignment, but a missing "=" is rarely the mistake.
+  // The parser treats any unknown word as the start of an assignment, but a missing "=" is rarely the real mistake.
   const isAfterFirstWord = expected.has('"("')
   if (isAfterFirstWord && (hint === undefined || /^[\w$"]/.test(found))) {
     const word = shown(written(at - 1))

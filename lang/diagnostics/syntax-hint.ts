@@ -1,7 +1,7 @@
 import { reservedWords, scanWords, statementWords } from '../parse/words.ts'
 import { nearestName } from './suggestion.ts'
 
-/** Where to look if no correction is certain. */
+/** The fallback hint when no specific correction applies. */
 export const TOUR = 'see docs/tour.md for the syntax'
 
 /**
@@ -30,7 +30,7 @@ export function statementHint(word: string, isInModule: boolean): string {
   if (word === 'export' || word === 'program')
     return isInModule ? 'a closing brace is missing before it' : 'a text with programs begins with "module name;"'
   if (reservedWords.has(lower)) return `keywords are lower case; ${TOUR}`
-  // Short words are too similar to tell: `set` is not a misspelling of `get`.
+  // Short keywords are excluded because they resemble too many words: `set` is not a misspelling of `get`.
   const nearest = nearestName(word, ['return', 'delete', 'abort', 'break', 'continue'])
   return nearest !== undefined && nearest[0] === lower[0] ? `did you mean ${nearest}?` : TOUR
 }

@@ -1,27 +1,25 @@
 import { countLines } from '../text.ts'
 
-/**
- * What a JSON text consists of: the elements of one array, the members of one object, or values one after the other.
- */
+/** The top-level structure of a JSON text: one array, one object, or a sequence of values. */
 export type Shape = 'array' | 'object' | 'sequence'
 
 /** An element, member or value, and the line on which it begins. */
 export interface JsonPiece {
   readonly line: number
   readonly text: string
-  /** Set if it is no such part: a sentence about what is wrong. */
+  /** An error message, set if the text is not a well-formed element, member or value. */
   readonly fault?: string
 }
 
 /**
- * Cuts JSON text that arrives in parts into pieces, without parsing these: parsers for streams lose digits of numbers,
- * duplicate keys, and the text of what is wrong.
+ * Splits streamed JSON into its top-level pieces without parsing them. Streaming parsers would lose numeric precision,
+ * duplicate keys, and the text of invalid input.
  */
 export class JsonPieces {
-  /** The depth at which pieces stand. */
+  /** The nesting depth of the pieces. */
   readonly #level: 0 | 1
   #text = ''
-  /** Where the piece begins, where to continue, and the line of the beginning. */
+  /** The current piece's start offset, the scan position, and the line on which the piece starts. */
   #start = 0
   #at = 0
   #line = 1
@@ -33,7 +31,7 @@ export class JsonPieces {
     this.#level = shape === 'sequence' ? 0 : 1
   }
 
-  /** Returns the pieces that this part of the text completes. */
+  /** Consumes a chunk of text and returns the pieces that it completes. */
   push(text: string): readonly JsonPiece[] {
     this.#text = this.#text.slice(this.#start) + text
     this.#at -= this.#start
@@ -43,7 +41,7 @@ export class JsonPieces {
     return pieces
   }
 
-  /** The length of the piece that has begun and not ended, and the line on which it begins. */
+  /** The length and starting line of the current incomplete piece. */
   get open(): { readonly length: number; readonly line: number } {
     return { length: this.#text.length - this.#start, line: this.#line + countLines(this.#blank()) }
   }
@@ -76,7 +74,7 @@ export class JsonPieces {
         return
       case OPEN_LIST:
       case OPEN_MAP:
-        // What stands before the outermost bracket is white space.
+        // Only white space precedes the outermost bracket.
         if (this.#depth === 0 && this.#level === 1) this.#skip(this.#at + 1)
         this.#depth += 1
         return
@@ -85,7 +83,7 @@ export class JsonPieces {
         this.#depth -= 1
         if (this.#level === 0 && this.#depth <= 0) {
           this.#cut(this.#at + 1, pieces)
-          // A bracket too many must not affect the values after it.
+          // An unmatched closing bracket must not affect the values after it.
           this.#depth = 0
         }
         if (this.#level === 1 && this.#depth === 0) {
@@ -104,7 +102,7 @@ export class JsonPieces {
     }
   }
 
-  /** Ends a piece before `end`. White space is none. */
+  /** Emits the piece that ends before `end`, unless it is only white space. */
   #cut(end: number, pieces: JsonPiece[], fault?: string): void {
     const blank = this.#blank()
     const text = this.#text.slice(this.#start + blank.length, end).trimEnd()
@@ -113,7 +111,7 @@ export class JsonPieces {
     this.#skip(end)
   }
 
-  /** Lets the next piece begin at `start`. */
+  /** Starts the next piece at `start`. */
   #skip(start: number): void {
     this.#line += countLines(this.#text.slice(this.#start, start))
     this.#start = start
@@ -131,7 +129,7 @@ export function partsOf(json: string): readonly string[] {
   return new JsonPieces('array').push(json).map(({ text }) => text)
 }
 
-/** The key and the value of a member of an object, as JSON text; undefined: it is no member. */
+/** Splits an object member into its key and value, both as JSON text. Returns undefined if the text is not a member. */
 export function splitMember(text: string): { readonly key: string; readonly value: string } | undefined {
   const [, key, value] = /^("(?:[^"\\]|\\.)*")\s*:\s*(.*)$/s.exec(text) ?? []
   return key === undefined || value === undefined ? undefined : { key, value }

@@ -18,23 +18,25 @@ import {
   TRUE_START,
 } from './scanner.ts'
 
-/** The value of a JSON text. `Made` is what the caller makes of numbers and objects. */
+/** A parsed JSON value. `Made` is the caller's representation of numbers and objects. */
 export type Read<Made> = null | boolean | string | Uint8Array | Made | readonly Read<Made>[]
 
-/** How a JSON text is read. The functions may throw. */
+/** Callbacks and options for parsing JSON. The callbacks may throw. */
 export interface Reading<Made> extends Faults {
-  /** Makes a number. `at` is its place in UTF-16 units, and `field` the key of the closest value around it that has one. */
+  /**
+   * Builds a number. `at` is its offset in UTF-16 units, and `field` is the key of the nearest enclosing object member.
+   */
   number(digits: string, isFloat: boolean, at: number, field: string): Made
-  /** Makes an object. `isOrdered`: whether the keys are in the order of code points. */
+  /** Builds an object. `isOrdered` is true if the keys are in code point order. */
   map(entries: ReadonlyMap<string, Read<Made>>, isOrdered: boolean): Made
   /**
-   * May consume the list or object at the scanner's position, which has `depth` others around it, and make its value. If
-   * it returns undefined, the list or object is read as usual.
+   * Optionally consumes the list or object at the scanner's position, at nesting depth `depth`, and returns its value.
+   * If this returns undefined, the list or object is parsed as usual.
    */
   container?(scanner: JsonScanner, depth: number): Made | undefined
-  /** Whether a string may have half of a surrogate pair, which is no character. */
+  /** Whether strings may contain lone surrogates. */
   readonly allowsHalfPairs: boolean
-  /** Limit the work, if they are given. */
+  /** If set, `call` and `meter` limit the amount of work. */
   readonly call?: Call
   readonly meter?: Meter
 }

@@ -1,7 +1,7 @@
 import { unitsOf } from '../builtins/characters.ts'
 import { scanNumber } from '../builtins/number-text.ts'
 
-/** Creates the error for what is wrong at a position, in UTF-16 units. */
+/** Creates an error for a position given in UTF-16 units. */
 export interface Faults {
   fault(sentence: string, at: number): Error
 }
@@ -134,7 +134,7 @@ export function decodeBase64(base64: string): Uint8Array | undefined {
 /** Stands for the end of the text. */
 export const END = -1
 
-// The units with which values begin and end.
+// The code units that begin and end values.
 export const QUOTE = 0x22
 export const LIST_START = 0x5b
 export const LIST_END = 0x5d

@@ -15,7 +15,10 @@ export function writeJson(value: Value, call?: Call): string {
   return writer.text()
 }
 
-/** Stops as soon as the text is too long. If elements share memory, the text can be longer than any memory. */
+/**
+ * Stops as soon as the output is too long. A value whose elements share memory can expand to more text than fits in
+ * memory.
+ */
 class JsonWriter {
   readonly #call: Call | undefined
   readonly #meter: Meter | undefined

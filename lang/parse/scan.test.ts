@@ -19,7 +19,7 @@ function isScanned(text: string): boolean {
   }
 }
 
-/** Formats a shape for people: tokens separated by spaces, and the type in place of each literal. */
+/** Formats a shape readably, with spaces between tokens and each literal replaced by its type. */
 function shapeOf(text: string): string {
   const { shape } = scan(text)
   const kinds = Object.entries(MARKS)

@@ -360,7 +360,7 @@ const DIGIT = 3
 const QUOTE = 4
 const SIGN = 5
 
-/** The class of each ASCII character, as the first one of a token. */
+/** The token class that each ASCII character starts. */
 const CLASSES: Readonly<Uint8Array> = Uint8Array.from({ length: 128 }, (_, unit) => {
   const character = String.fromCharCode(unit)
   if (' \t\n\r'.includes(character)) return WHITE
@@ -373,7 +373,7 @@ const CLASSES: Readonly<Uint8Array> = Uint8Array.from({ length: 128 }, (_, unit)
 /** Prefix operators before these words do not apply to what follows. */
 const BEGINNING_WORDS: ReadonlySet<string> = new Set(['put', 'delete', 'if', 'else', 'for', 'in', 'return', 'abort'])
 
-/** The units of times. */
+/** Duration units, in milliseconds. */
 const UNITS_MS: ReadonlyMap<string, bigint> = new Map([
   ['ms', 1n],
   ['s', 1_000n],

@@ -1,12 +1,13 @@
 import { scan } from './scan.ts'
 
 /**
- * Returns a program on one line, with `?` in place of each string and number, and without comments, so that no data of
- * users is left in it. Beyond `lengthMax` it is cut, and ends with `…`. Throws a TextFault for a text that is not made of tokens.
+ * Returns the program on one line, without comments and with `?` in place of each string and number, so that it
+ * contains no user data. Output longer than `lengthMax` is truncated and ends with `…`. Throws a TextFault if the text
+ * cannot be tokenized.
  */
 export function withoutLiterals(text: string, lengthMax = Number.POSITIVE_INFINITY): string {
   let written = ''
-  // Each look at the end of `written` would copy all of it.
+  // Tracked separately, because each read of the end of `written` would copy the whole string.
   let last = ''
   let at = 0
   scan(text, {

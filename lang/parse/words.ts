@@ -3,7 +3,7 @@ export const statementWords: ReadonlySet<string> = new Set(['get', 'put', 'delet
 
 export const constantWords: ReadonlySet<string> = new Set(['true', 'false', 'null'])
 
-/** The reserved words that begin an expression and no statement. */
+/** The reserved words that can begin an expression but not a statement. */
 const expressionWords: ReadonlySet<string> = new Set([...constantWords, 'exists', 'version', 'revision', 'scan'])
 
 /**
@@ -12,10 +12,10 @@ const expressionWords: ReadonlySet<string> = new Set([...constantWords, 'exists'
  */
 export const reservedWords: ReadonlySet<string> = new Set([...statementWords, ...expressionWords, 'else', 'in'])
 
-/** The reserved words that a key follows. */
+/** The reserved words that are followed by a key. */
 export const keyWords: ReadonlySet<string> = new Set(['get', 'put', 'delete', 'exists', 'version', 'revision', 'scan'])
 
-/** The words behind the prefix of a scan, in their order. */
+/** The clause keywords that can follow a scan's prefix, in order. */
 export const scanWords: ReadonlySet<string> = new Set(['from', 'to', 'after', 'reverse', 'limit'])
 
 /**
@@ -34,7 +34,7 @@ export const languageWords: ReadonlySet<string> = new Set([
   'ttl',
 ])
 
-/** Entries of a map in which all these words have the same value. */
+/** Returns map entries that associate each word with `value`. */
 export function all<T extends string>(value: T, words: readonly string[]): readonly (readonly [string, T])[] {
   return words.map((word) => [word, value])
 }

@@ -116,7 +116,7 @@ function joinBytes(left: Uint8Array, right: Uint8Array, at: number, spend: Spend
   return joined
 }
 
-/** `left + right`, for lists. `mayChange`: nothing else refers to `left`, so that it can be changed and returned. */
+/** `left + right`, for lists. `mayChange` means that `left` is unshared, so it can be mutated and returned. */
 export function joinLists(
   left: readonly Value[],
   right: readonly Value[],
@@ -157,7 +157,7 @@ function adviceToAdd(left: Value, right: Value): string {
   return ''
 }
 
-/** Applies if the text itself is a number. */
+/** Suggests a conversion if the string operand contains a number. */
 function adviceToConvert(left: Value, right: Value): string {
   const text = typeof left === 'string' ? left : right
   if (typeof text !== 'string' || text.length > NUMBER_UNITS_MAX) return ''

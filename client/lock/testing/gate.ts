@@ -5,10 +5,10 @@ import { Deadline } from '../../session/deadline.ts'
 import type { WatchBatch, WatchOptions } from '../../watch/options.ts'
 import type { LockStore } from '../place.ts'
 
-/** A connection that can be cut. Then calls fail at their deadline, and watches hear nothing. */
+/** A connection that can be cut. While it is cut, calls fail at their deadline and watches receive nothing. */
 export class Gate implements LockStore {
   isCut = false
-  /** The texts of all programs that were to be run. */
+  /** The text of every submitted program. */
   readonly texts: string[] = []
   readonly #store: LockStore
 

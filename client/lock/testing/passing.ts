@@ -1,14 +1,16 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { vi } from 'vitest'
 
-/** Fakes the clocks and timers, on which a cluster inside the process runs too. Its messages are not delayed by them. */
+/**
+ * Fakes the clocks and timers, including those of an in-process cluster. This does not delay the cluster's messages.
+ */
 export function fakeTime(): void {
   vi.useFakeTimers({
     toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance', 'Date'],
   })
 }
 
-/** Lets time pass until the promise is settled, and returns its result. */
+/** Advances the clock until the promise settles, and returns its result. */
 export async function passing<T>(promise: Promise<T>): Promise<T> {
   let isSettled = false
   const settle = (): void => {
@@ -19,13 +21,13 @@ export async function passing<T>(promise: Promise<T>): Promise<T> {
   return promise
 }
 
-/** Lets some time pass, in steps that are short enough for messages to arrive. */
+/** Advances the clock in steps short enough for messages to arrive. */
 export async function pass(ms: number): Promise<void> {
   const endMs = performance.now() + ms
   await until(() => performance.now() >= endMs)
 }
 
-/** Lets time pass until the condition holds. */
+/** Advances the clock until the condition holds. */
 export async function until(holds: () => boolean): Promise<void> {
   while (!holds()) {
     await turn()

@@ -125,7 +125,7 @@ export class FakeNodes {
   }
 }
 
-/** A change to a text, or a deletion. */
+/** Builds a change that writes a string or deletes the key. */
 export function changed(key: string, value: string | null, revision: number, version = 0): KeyChange {
   return {
     key,

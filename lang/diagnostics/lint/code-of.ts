@@ -3,7 +3,7 @@ import { formatFloat } from '../../builtins/number-text.ts'
 import type { Value } from '../../value.ts'
 import { shown } from '../shown.ts'
 
-/** Writes a short expression as in the program, for a message; `...` in place of a longer one. */
+/** Formats an expression as source code for a message. Returns `...` if it is too long. */
 export function codeOf(expression: Expression, literals: readonly Value[]): string {
   const code = written(expression, literals)
   return code.length > CODE_MAX ? '...' : code

@@ -4,7 +4,7 @@ import type { Value } from '../../value.ts'
 import { type TypeName, typeName } from '../../values.ts'
 import type { ModuleScope } from './rule.ts'
 
-/** A type whose values equal no value of another one. Ints and floats can be equal, so they are one. */
+/** Values of different kinds are never equal. Ints and floats can be equal, so they share a kind. */
 export type Kind = Exclude<TypeName, 'int' | 'float'> | 'number'
 
 /**
@@ -48,7 +48,7 @@ export function kindOf(
   }
 }
 
-/** A sum has the type of each of its operands that is not null. */
+/** A sum has the same type as its non-null operands. */
 function kindOfSum(
   operands: readonly Expression[],
   literals: readonly Value[],
