@@ -24,23 +24,23 @@ export interface WatchDetail {
 }
 
 /**
- * One client's interest in the keys with a prefix, and how far the client knows their changes. Its owner calls `read`
- * whenever the client has room for more.
+ * One client's subscription to a key prefix, and its position in the stream of changes. The owner calls `read` whenever
+ * the client can accept more data.
  */
 export class Watch {
   readonly prefix: string
   readonly #source: WatchSource
-  /** Call it when `read` is worth another call. */
+  /** Called when `read` may be able to make progress. */
   readonly wake: () => void
-  /** The client knows the changes of slots up to this one; null: the slot is not known yet. */
+  /** The client has seen all changes up to this slot. Null if the slot is not known yet. */
   #slot: number | null = null
-  /** The client knows the changes up to this revision; null: it wants those from now on. */
+  /** The client has seen all changes up to this revision. Null if it wants only future changes. */
   #revision: number | null
   readonly #unreadRevision: number
   /** Whether the client wants all entries first. */
   readonly #wantsAll: boolean
   readonly #detail: WatchDetail
-  /** The number of changes that the watch has passed within the transaction after `#revision`, in the history window. */
+  /** When reading the history window, the number of changes already scanned in the transaction after `#revision`. */
   #skipped = 0
   #isIdle = false
   /** Whether the client has not received its first batch yet. */
@@ -52,12 +52,12 @@ export class Watch {
   /** Whether the client has received some parts of a batch, but not the last one. */
   #isOpen = false
   readonly #openedTick: number
-  /** The work of the latest `read`. */
+  /** The work done by the last `read`. */
   readonly #work = { rows: 0 }
 
   /**
-   * `after`: the client knows the changes up to this revision; 0: it wants all entries first; null: it wants changes from
-   * now on. `unreadRevision`: the current revision if the hub has not read its decree yet, and otherwise 0.
+   * `after`: the last revision the client has seen, 0 to receive all entries first, or null for future changes only.
+   * `unreadRevision`: the current revision if the hub has not read its decree yet, otherwise 0.
    */
   constructor(
     prefix: string,
@@ -77,17 +77,17 @@ export class Watch {
     this.#openedTick = source.ticks
   }
 
-  /** Whether the client has received its first batch, and lacks some changes. */
+  /** Whether the client has received its first batch but is not up to date. */
   get isBehind(): boolean {
     return !this.#isNew && !this.#isIdle
   }
 
-  /** The work of the latest `read`, as a multiple of `rowsAtOnce` rows. */
+  /** The work done by the last `read`, in units of `rowsAtOnce` rows. */
   get effort(): number {
     return this.#work.rows / this.#source.options.rowsAtOnce
   }
 
-  /** An idle client knows the changes up to `slot`, whose last revision is `revision`, and there are more. */
+  /** Resumes an idle watch because there are changes after `slot`, whose last revision is `revision`. */
   continue(slot: number, revision: number): void {
     if (!this.#isIdle) return
     this.#isIdle = false
@@ -96,7 +96,7 @@ export class Watch {
     this.wake()
   }
 
-  /** The next batches, or a part of a large one, of about `bytesMax` bytes. */
+  /** Returns about `bytesMax` bytes: the next batches, or part of a large batch. */
   read(bytesMax: number): Progress {
     this.#work.rows = 0
     if (this.#isIdle) return 'idle'
@@ -174,7 +174,7 @@ export class Watch {
   }
 
   #readHistory({ window }: History, cursor: Cursor, bytesMax: number): Progress {
-    // The slot is found again if the watch falls out of the window.
+    // The slot is looked up again if the watch falls out of the window.
     this.#slot = null
     if (cursor.revision >= window.revision) return this.#becomeIdle(cursor.revision)
     const { prefix } = this
@@ -206,12 +206,13 @@ export class Watch {
   /** Whether the client gets a shared merged batch in place of the transactions from the next block on. */
   #shouldMerge(decree: DecreeChanges, known: number): boolean {
     const { recent, options, ticks } = this.#source
-    // A client that resumes at an old revision gets the same time to catch up as one that has stayed.
+    // A client that resumes at an old revision gets as long to catch up as one that stayed connected.
     const behindTicks = ticks - Math.max(decree.tick, this.#openedTick)
     const isLagging = behindTicks >= options.lagTicks && recent.revision - known >= options.lagRevisions
-    // Watches of one prefix multiply the work for each transaction. A single one gets all transactions that are in memory.
+    // Several watches on one prefix multiply the work per transaction. A lone watch receives every transaction that is
+    // still in memory.
     if (this.#isOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
-    // A shared batch begins with a whole block, so the client must not know any of its changes.
+    // A shared batch starts at a block boundary, so the client must not have seen any change in that block.
     return known <= decree.before || (decree.isWhole && known < (decree.blocks[this.#block]?.revisions[0] ?? 0))
   }
 
@@ -226,7 +227,7 @@ export class Watch {
     return progress
   }
 
-  /** `slot`: the client knows the changes up to this one; -1: unknown; null: it needs all entries. */
+  /** `slot`: the last slot the client has seen, -1 if unknown, or null if the client needs all entries. */
   #beginCatchUp(slot: number | null, bytesMax: number): Progress {
     const known = slot === null ? null : { slot, revision: this.#revision ?? 0 }
     this.#catchUp = new CatchUp(this.prefix, this.#source, known, this.#isOpen)

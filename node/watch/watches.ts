@@ -7,7 +7,7 @@ import type { WatchedRows } from './rows.ts'
 import { type WatchCall, WatchStream } from './stream.ts'
 import type { WatchDetail } from './watch.ts'
 
-/** Ticks between two signs of life. A timer may be late, and clients expect one every second. */
+/** Ticks between heartbeats. Clients expect one every second, and the timer may fire late. */
 const BEAT_TICKS = 90
 
 /** What watches need from their node. */
@@ -19,31 +19,31 @@ export interface WatchesHost {
   merged(): Merged
   /** Runs a function in a later turn of the event loop. */
   soon(run: () => void): void
-  /** Measures how long work takes. Default: the clock of the process. */
+  /** Measures how long work takes. Defaults to the process clock. */
   readonly workClock?: WorkClock | undefined
 }
 
 /** The watches of one call. */
 export type ServedCall = Pick<WatchStream, 'size' | 'has' | 'remove' | 'deny' | 'refuse' | 'requestProgress'>
 
-/** What serves the clients that watch for changes, as `Watches` does. */
+/** Serves clients that watch for changes. `Watches` is one implementation. */
 export interface WatchService {
-  /** The id of the cluster whose revisions are served. Absent: not known. */
+  /** The id of the cluster whose revisions are served, if known. */
   readonly cluster?: string | undefined
-  /** Begins a call. Returns a sentence instead if the client should turn to another server. */
+  /** Accepts a call, or returns an error message if the client should try another server. */
   accept(call: WatchCall): ServedCall | string
-  /** Begins a watch of a call. `after`: see `Watch`. */
+  /** Starts a watch on a call. See `Watch` for `after`. */
   begin(call: ServedCall, id: number, prefix: string, after: number | null, detail?: WatchDetail): void
   /** The client has ended the call. */
   end(call: ServedCall): void
 }
 
-/** All watches on a node. It has no clock, disk or network of its own. */
+/** All watches on a node. Does not access the clock, disk or network directly. */
 export class Watches implements WatchService {
   readonly #host: WatchesHost
   readonly #hub: WatchHub
   readonly #work: SlicedWork
-  /** The streams, by the tick in which they send their signs of life. */
+  /** The streams, grouped by the tick in which they send heartbeats. */
   readonly #streams: readonly Set<WatchStream>[] = Array.from({ length: BEAT_TICKS }, () => new Set())
   #ticks = 0
   /** Why this node cannot serve watches. */
@@ -84,13 +84,13 @@ export class Watches implements WatchService {
     stream.close()
   }
 
-  /** The node has merged these decrees, and perhaps pieces of a snapshot. Only needed while `isActive`. */
+  /** Called after the node has merged these decrees, and possibly snapshot chunks. Only needed while `isActive`. */
   merged(decrees: Iterable<{ readonly slot: number; readonly body: Uint8Array }>): void {
     for (const { slot, body } of decrees) this.#hub.add(slot, body)
     this.#hub.proceed(this.#host.merged())
   }
 
-  /** A tick has passed. `trouble`: why clients should turn to another node, as a sentence; null: they need not. */
+  /** Advances one tick. `trouble` is a sentence explaining why clients should switch to another node, or null. */
   tick(trouble: string | null): void {
     this.#ticks += 1
     this.#hub.tick()

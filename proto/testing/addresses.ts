@@ -5,11 +5,12 @@ import { promisify } from 'node:util'
 import { type Server, ServerCredentials } from '@grpc/grpc-js'
 import { hostOf } from '../transport/address.ts'
 
-// The system gives a port that was just released to the next server on the same host, now and then. So an address that a test releases, to
-// use it later or to find nobody there, is on a host of its own. Only Linux has such hosts without any set-up.
+// The OS sometimes assigns a just-released port to the next server on the same host. An address that a test releases,
+// to use later or as an unreachable address, therefore gets a dedicated loopback host. Only Linux provides such hosts
+// without setup.
 
 function ownHosts(count: number): string[] {
-  // All are equally long, so that tables of nodes look the same in each run.
+  // All addresses have the same length, so that node tables have the same layout in every run.
   const network = `127.${randomInt(100, 255)}.${randomInt(100, 255)}`
   return Array.from({ length: count }, (_, n) => (process.platform === 'linux' ? `${network}.${n + 1}` : '127.0.0.1'))
 }
@@ -36,7 +37,7 @@ export async function freePort(host: string): Promise<number> {
   return address.port
 }
 
-/** Makes the server listen without TLS, and returns its address. Port 0 stands for a free one. */
+/** Binds the server without TLS and returns its address. Port 0 selects a free port. */
 export async function listen(server: Server, address = `${ownHosts(1)[0]}:0`): Promise<string> {
   const port = await promisify(server.bindAsync.bind(server))(address, ServerCredentials.createInsecure())
   return `${hostOf(address)}:${port}`

@@ -21,7 +21,7 @@ promises.resolveTxt = async (name) => {
 exports.restore = () => Object.assign(promises, { lookup, resolveTxt })
 `
 
-/** Host names that only the processes of a test know. Their addresses can be changed at any time. */
+/** Host names that resolve only in a test's processes. Their addresses can be changed at any time. */
 export class Names {
   readonly #directory = mkdtempSync(join(tmpdir(), 'decree-names-'))
   readonly #hook = join(this.#directory, 'hook.cjs')
@@ -32,7 +32,7 @@ export class Names {
     this.#tell()
   }
 
-  /** The prefix for the command of a process that should know the names. */
+  /** The command prefix that lets a child process resolve the names. */
   get prefix(): readonly string[] {
     return ['env', `NODE_OPTIONS=--require ${this.#hook}`]
   }
@@ -48,7 +48,7 @@ export class Names {
     this.#tell()
   }
 
-  /** Makes the names known to this process, until the returned function is called. */
+  /** Lets this process resolve the names until the returned function is called. */
   hear(): () => void {
     return (createRequire(import.meta.url)(this.#hook) as { restore(): void }).restore
   }

@@ -17,7 +17,7 @@ export function isAddress(text: string): boolean {
   return text.length <= 260 && ADDRESS.exec(text)?.[2] !== undefined
 }
 
-/** The host of `host:port`, as functions of the network take it: an IPv6 address without its brackets. The port may be missing. */
+/** Returns the host of `host[:port]`. Strips the brackets from an IPv6 address, as networking APIs require. */
 export function hostOf(address: string): string {
   return address.replace(/:\d+$/, '').replace(/^\[|\]$/g, '')
 }

@@ -6,11 +6,11 @@ export const CONNECTION_OPTIONS = {
   'grpc.keepalive_time_ms': 1_000,
   'grpc.keepalive_timeout_ms': 600_000,
   'grpc.keepalive_permit_without_calls': 1,
-  // A host name can get another address at any time, as when a container restarts, so it is resolved again soon.
+  // A host's address can change at any time, for example when a container restarts, so allow frequent DNS lookups.
   'grpc.dns_min_time_between_resolutions_ms': 500,
   // Skips a DNS query for a service configuration, which does not exist.
   'grpc.service_config_disable_resolution': 1,
-  // Collects data for a debugging service that is not used.
+  // Channelz collects data for a debugging service that we do not use.
   'grpc.enable_channelz': 0,
   // Ignores the HTTP proxy that environment variables may set.
   'grpc.enable_http_proxy': 0,

@@ -7,18 +7,18 @@ import { breakWhenSilent } from './silence.ts'
 /** Nodes send something every second. */
 export const SILENT_MS_MAX = 3_000
 
-/** How long connections without TLS are tried after a failed handshake, if they are allowed, in ms. */
+/** How long to fall back to plaintext connections, if allowed, after a failed TLS handshake, in ms. */
 const WITHOUT_TLS_MS = 2_000
 
-/** How connections are protected, and what they prove. */
+/** How connections are encrypted and authenticated. */
 export interface Access {
-  /** Gives the certificates for a new connection; null: without TLS. May throw an Error. */
+  /** Returns the certificates for a new connection, and may throw an Error. Null disables TLS. */
   readonly tls: (() => SecureContext) | null
-  /** Sent with every call; null: none. */
+  /** The access token sent with every call, if any. */
   readonly token: string | null
   /**
-   * Whether nodes may be reached without TLS as well. After a failed handshake, this is tried for a short time. Later
-   * connections begin with TLS again, because the node may have been restarted with it.
+   * Whether to fall back to plaintext for a short time after a failed handshake. Later connections try TLS again,
+   * because the node may have been restarted with TLS enabled.
    */
   readonly isTlsOptional?: boolean
   /** A connection that has received nothing for this time is closed, in ms. Default: `SILENT_MS_MAX`. */
@@ -27,7 +27,7 @@ export interface Access {
   readonly onInsecure?: (address: string, error: unknown) => void
 }
 
-/** Connections are renewed one after the other, at this interval in ms, so that most of them are always open. */
+/** The interval between connection renewals, in ms. They are staggered so that most connections stay open. */
 const RENEWAL_MS = 300
 
 /**
@@ -37,9 +37,9 @@ const RENEWAL_MS = 300
 class NodeConnections extends ChannelCredentials {
   readonly #access: Access
   readonly #callCredentials: CallCredentials
-  /** For addresses where a handshake has failed, when that was. */
+  /** The time of the last failed handshake, by address. */
   readonly #failedMs = new Map<string, number>()
-  /** The open connections with TLS, and the certificates with which they were made. */
+  /** The open TLS connections, and the certificates that each one used. */
   readonly #secured = new Map<Socket, SecureContext>()
 
   constructor(access: Access) {
@@ -48,7 +48,7 @@ class NodeConnections extends ChannelCredentials {
     this.#callCredentials = this.authorization === null ? CallCredentials.createEmpty() : bearing(this.authorization)
   }
 
-  /** The value of this header in every call; null: there is none. */
+  /** The `authorization` header sent with every call, if any. */
   get authorization(): string | null {
     return this.#access.token === null ? null : `Bearer ${this.#access.token}`
   }
@@ -87,8 +87,8 @@ class NodeConnections extends ChannelCredentials {
   }
 
   /**
-   * Begins TLS on a new connection to `address`, if that is wanted. Returns the socket to speak on. A handshake that this end has
-   * abandoned says nothing about the other one.
+   * Starts TLS, if enabled, on a new connection to `address`, and returns the socket to use. A handshake that was
+   * abandoned locally does not count as a failure of the peer.
    */
   async secure(address: string, socket: Socket, isAbandoned = () => false): Promise<Socket> {
     const { tls, isTlsOptional = false, onInsecure } = this.#access
@@ -108,13 +108,13 @@ class NodeConnections extends ChannelCredentials {
   }
 }
 
-/** Begins TLS on a new connection. Rejects if the other end is not `host`. */
+/** Starts TLS on a new connection. Rejects if the peer is not `host`. */
 function secured(socket: Socket, host: string, secureContext: SecureContext): Promise<Socket> {
   return new Promise((resolve, reject) => {
-    // Servers are told the name that is wanted, unless it is an IP address, which TLS does not allow there.
+    // Send the host name for SNI, which does not allow IP addresses.
     const servername = isIP(host) === 0 ? host : ''
     const secure = connect({ socket, host, servername, secureContext, ALPNProtocols: ['h2'] }, () => resolve(secure))
-    // Also heard later, when a promise that is settled ignores it.
+    // The listener also catches errors after the handshake, which the settled promise ignores.
     secure.on('error', reject)
     secure.once('close', () => reject(new Error('the connection was closed during the TLS handshake')))
   })
@@ -126,7 +126,7 @@ function bearing(authorization: string): CallCredentials {
   return CallCredentials.createFromMetadataGenerator((_, send) => send(null, metadata))
 }
 
-/** What a connection without grpc-js needs of credentials that `credentialsFor` has made. */
+/** Exposes credentials from `credentialsFor` to connections that do not use grpc-js. */
 export function accessBy(
   credentials: ChannelCredentials,
 ): Pick<NodeConnections, 'authorization' | 'usesTls' | 'secure'> {
@@ -140,8 +140,8 @@ export function credentialsFor(access: Access): ChannelCredentials {
 }
 
 /**
- * Closes the connections that were made with other certificates than those that `Access.tls` gives now. So both ends prove
- * again who they are.
+ * Closes the connections whose certificates differ from those that `Access.tls` now returns, which forces both ends to
+ * authenticate again.
  */
 export function renewConnections(credentials: ChannelCredentials): void {
   if (credentials instanceof NodeConnections) credentials.renew()

@@ -1,4 +1,5 @@
-// Loads gRPC so that it also works in an ES module that esbuild has made. Import it before everything else that uses gRPC.
+// Loads gRPC in a way that also works in an ES module bundled by esbuild. Import this before anything else that uses
+// gRPC.
 import { isOwn, scope } from './require-for-bundles.ts'
 import '@grpc/grpc-js'
 

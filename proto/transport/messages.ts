@@ -3,7 +3,7 @@ import { Unread } from './http2/unread.ts'
 
 // The framing of gRPC messages within the data of an HTTP/2 stream.
 
-/** Each message is preceded by a compression flag of one byte, and by its length in four bytes. */
+/** Each message is preceded by a one-byte compression flag and a four-byte length. */
 export const PREFIX_BYTES = 5
 
 /** Returns a copy of the message with its prefix. The first `reservedBytes` of the result are left for the caller to fill. */
@@ -44,7 +44,10 @@ export class MessageReader {
     this.#unread.add(source, start, end)
   }
 
-  /** Removes and returns the next message, or returns null if it is incomplete. An invalid message is recognized by its prefix, and stays. */
+  /**
+   * Removes and returns the next message, or returns null if it is incomplete. An invalid message is detected from its
+   * prefix and is not removed.
+   */
   next(): Buffer | InvalidMessage | null {
     const { bytes, start, length } = this.#unread
     if (length < PREFIX_BYTES) return null

@@ -1,8 +1,9 @@
 import { createRequire } from 'node:module'
 
 /**
- * esbuild leaves the `require` of CommonJS packages as it is in an ES module, where there is none. Its code finds a global one.
- * See `load-grpc.ts`, which removes it again. Only modules of Node.js are left to it, so it may begin anywhere.
+ * When esbuild bundles CommonJS packages into an ES module, it keeps `require` calls although ES modules have no
+ * `require`. We supply a global one, which `load-grpc.ts` removes again. It only loads Node.js built-ins, so its base
+ * path does not matter.
  */
 export const scope: { require?: NodeJS.Require | undefined } = globalThis
 

@@ -1,4 +1,4 @@
-/** Says, as a part of a sentence, why nothing can listen on `address` (`host:port`). */
+/** Explains why listening on `address` (`host:port`) failed, as a sentence fragment. */
 export function whyDeaf(address: string, error: unknown): string {
   const cannot = `cannot listen on ${address}`
   switch ((error as NodeJS.ErrnoException).code) {

@@ -2,7 +2,7 @@
 export interface DecodedText {
   /** Without the byte-order mark. */
   readonly text: string
-  /** Encodes a text like the file; null if the encoding can only be read. */
+  /** Encodes text in the file's encoding. Null if only decoding is supported. */
   readonly encode: ((text: string) => Uint8Array) | null
 }
 
@@ -18,22 +18,22 @@ const NO_MARK = new Uint8Array()
 
 /** How the bytes of a text are encoded. */
 export interface Encoding {
-  /** A name of `TextDecoder`. */
+  /** An encoding name that `TextDecoder` accepts. */
   readonly name: string
-  /** The byte-order mark, which is no part of the text. Empty if there is none. */
+  /** The byte-order mark, which is not part of the text. Empty if there is none. */
   readonly mark: Uint8Array
 }
 
 /**
- * Decodes a text. The byte-order mark determines the encoding; without one, `encoding` does, a name that `TextDecoder`
- * knows. Throws an Error whose message continues a sentence that begins with the name of the file.
+ * Decodes text according to its byte-order mark or, without one, as `encoding` (a `TextDecoder` name). Throws an Error
+ * whose message is meant to follow the file name in a sentence.
  */
 export function decodeText(bytes: Uint8Array, encoding?: string): DecodedText {
   const { name, mark } = encodingOf(bytes, encoding)
   return { text: decodePart(bytes.subarray(mark.length), name), encode: encoderOf(name, mark) }
 }
 
-/** The encoding of a text that begins with these bytes, at least four if it has as many. Throws as `decodeText`. */
+/** Detects the encoding from the start of a text. Pass at least four bytes if available. Throws like `decodeText`. */
 export function encodingOf(bytes: Uint8Array, encoding = 'utf-8'): Encoding {
   const [mark, marked] = MARKS.find(([each]) => each.every((byte, index) => byte === bytes[index])) ?? [NO_MARK]
   if (marked === 'utf-32') throw new Error('is UTF-32')
@@ -45,8 +45,8 @@ export function encodingOf(bytes: Uint8Array, encoding = 'utf-8'): Encoding {
 }
 
 /**
- * Decodes whole characters from the middle of a text. `linesBefore` is the number of lines before them, for the
- * message. Throws as `decodeText`.
+ * Decodes whole characters from the middle of a text. `linesBefore` is the number of preceding lines, for error
+ * messages. Throws like `decodeText`.
  */
 export function decodePart(bytes: Uint8Array, encoding: string, linesBefore = 0): string {
   try {

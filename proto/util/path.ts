@@ -1,4 +1,4 @@
-/** Patterns that are mistakes in a path, with advice. */
+/** Patterns that indicate a mistake in a path, with advice for each. */
 const FAULTS: readonly (readonly [pattern: RegExp, what: string])[] = [
   [/\r$/, 'ends with a carriage return; save the file that it comes from with Unix line ends'],
   [/\p{Cc}/u, 'contains a control character; remove it'],
@@ -12,8 +12,8 @@ const FAULTS: readonly (readonly [pattern: RegExp, what: string])[] = [
 ]
 
 /**
- * Returns the path unchanged. Throws an Error with one sentence for a path that a shell or the parser of a file should
- * have changed first. Missing directories are created, so such a path would silently lead to the wrong place.
+ * Returns the path unchanged, or throws a one-sentence Error if it contains syntax that a shell or file parser should
+ * have processed. Missing directories are created, so such a path would silently point to the wrong place.
  */
 export function parsePath(text: string): string {
   const fault = FAULTS.find(([pattern]) => pattern.test(text))

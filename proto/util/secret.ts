@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto'
 
-/** Makes secrets easy to recognize, for people and for tools that search for them. */
+/** Makes secrets easy to recognize for people and secret scanners. */
 const PREFIX = 'decree_'
 
 /** A new secret for an access token, with 256 random bits. */
@@ -13,5 +13,5 @@ export function hashOfSecret(secret: string): Buffer {
   return createHash('sha256').update(secret).digest()
 }
 
-/** In the data directory of a node: the token that is valid while the node runs. */
+/** The file in a node's data directory that holds a token valid for as long as the node runs. */
 export const ADMIN_TOKEN_FILE = 'admin-token'

@@ -2,18 +2,18 @@ import { TimeBudget, type WorkClock } from './time-budget.ts'
 import { setImmediate } from './timers.ts'
 
 /**
- * Does a slice of some work that costs about `units`, but at least one step, and returns what it cost. To continue, the
- * function must be added again. One unit is the cost of reading or writing a byte of a large message.
+ * Performs about `units` of work, but at least one step, and returns the actual cost. The function must be added again
+ * to continue. One unit is the cost of reading or writing one byte of a large message.
  */
 export type Slice = (units: number) => number
 
-/** A turn of the event loop ends after this many units, or after this time in ms. */
+/** Yield to the event loop after this many units, or after this many ms. */
 const UNITS_PER_TURN = 512 * 1024
 const TURN_MS_MAX = 5
 
 /**
- * Work for many clients, in slices: one client after the other, and in each turn of the event loop only a bounded amount.
- * So neither many clients nor large messages delay anything else.
+ * Runs work for many clients in round-robin slices. The work per turn of the event loop is bounded, so that neither
+ * many clients nor large messages delay other tasks.
  */
 export class SlicedWork {
   readonly #unitsAtOnce: number
@@ -63,7 +63,7 @@ export class SlicedWork {
   #turn(): void {
     let left = this.#unitsPerTurn
     this.#budget.renew()
-    // Those that are added again come last.
+    // Slices that are added again go to the back of the queue.
     for (const slice of this.#waiting) {
       this.#waiting.delete(slice)
       left -= slice(Math.min(left, this.#unitsAtOnce))

@@ -1,7 +1,7 @@
 /** A monotonic clock that measures how long work takes, in ms. The simulator supplies a deterministic one. */
 export type WorkClock = () => number
 
-/** The clock of this process, even if a test fakes `performance`. */
+/** The real process clock, even if a test fakes `performance`. */
 export const WORK_CLOCK: WorkClock = performance.now.bind(performance)
 
 /**

@@ -1,12 +1,12 @@
 /**
- * Timers for what must go on while a test fakes those of its process: the nodes that run inside it. Their messages take no
- * time, so they come by the real `setImmediate`. What takes time ends by the real clock or by the faked one, whichever is
- * first, so that a test can also let time pass.
+ * Timers that keep in-process nodes running while a test uses fake timers. Messages have no delay, so they are
+ * delivered by the real `setImmediate`. Timeouts fire on the real or the fake clock, whichever is first, so that a test
+ * can still advance time.
  */
 
 const real = { setTimeout, clearTimeout, now: performance.now.bind(performance) }
 
-/** That of the process, even if a test fakes it. */
+/** The real `setImmediate`, even if a test fakes it. */
 const immediate = setImmediate
 
 export { immediate as setImmediate }
@@ -20,7 +20,7 @@ export function nextTurn(): Promise<void> {
 
 export const nextTick = process.nextTick.bind(process)
 
-/** Calls `run` once after `ms` milliseconds. Returns a function that prevents it. */
+/** Calls `run` once after `ms` milliseconds. Returns a function that cancels the timer. */
 export function later(run: () => void, ms: number): () => void {
   const first = () => {
     cancel()
@@ -35,7 +35,7 @@ export function later(run: () => void, ms: number): () => void {
   return cancel
 }
 
-/** A timer that is set again and again, with a clock. It follows faked time only if that was faked when it was created. */
+/** A reusable timer with a clock. It follows fake time only if fake timers were active when it was created. */
 export class Alarm {
   readonly #run: () => void
   readonly #faked = setTimeout === real.setTimeout ? null : { setTimeout, clearTimeout }
@@ -47,14 +47,14 @@ export class Alarm {
 
   constructor(run: () => void) {
     this.#run = () => {
-      // To clear a timer that has fired takes time, too.
+      // Avoid the cost of clearing a timer that has already fired.
       if (this.#faked === null) this.#timer = undefined
       this.clear()
       run()
     }
   }
 
-  /** Milliseconds since it was created. */
+  /** Milliseconds since the alarm was created. */
   nowMs(): number {
     const realMs = real.now()
     const fakedMs = this.#faked === null ? this.#fakedMs : performance.now()
@@ -64,7 +64,7 @@ export class Alarm {
     return this.#nowMs
   }
 
-  /** Calls `run` once after `ms` milliseconds, instead of at the time that was set before. */
+  /** Schedules `run` once after `ms` milliseconds, replacing any pending timer. */
   set(ms: number): void {
     this.clear()
     this.#timer = real.setTimeout(this.#run, ms)

@@ -22,14 +22,14 @@ export function encodedBy(write: Write): Uint8Array {
 }
 
 /**
- * Like `encodedBy`, but quicker, for a message that is soon sent, written or copied. It is a view of memory that it shares with
- * others. So do not keep it for long, and do not transfer it to another thread.
+ * A faster `encodedBy` for a message that will soon be sent, written or copied. The result is a view of a buffer shared
+ * with other messages, so do not retain it or transfer it to another thread.
  */
 export function encodedBriefly(write: Write): Uint8Array {
   return written(SHARED, write).finishShared()
 }
 
-/** The bytes in memory of their own: a copy if they share theirs with others. */
+/** Returns the bytes in a dedicated buffer, copying them if they are a view of a larger one. */
 export function unshared(bytes: Uint8Array): Uint8Array {
   return bytes.length < bytes.buffer.byteLength ? new Uint8Array(bytes) : bytes
 }

@@ -1,17 +1,17 @@
-/** What some entries have that not all software knows. 0 and an empty string mean that an entry lacks it. */
+/** Optional entry attributes that not all versions support. 0 or an empty string means the attribute is absent. */
 interface Traits {
   readonly expiresMs?: number
   readonly created?: number
   readonly owner?: string
 }
 
-/** An entry expires. Older software must not take it for one that stays. */
+/** An entry has an expiry time. Older versions must not treat it as permanent. */
 const EXPIRING_FORMAT = 2
-/** There are access tokens. Older software must not serve clients without them. */
+/** Access tokens exist. Older versions must not serve clients without checking them. */
 const SECURED_FORMAT = 3
-/** An entry has `created` or `owner`. Older software would lose that. */
+/** An entry has `created` or `owner`, which older versions would drop. */
 const TRACKED_FORMAT = 4
-/** There are stored modules, or tokens that may call them. Older software would drop the grants. */
+/** There are stored modules, or tokens that may call them. Older versions would drop the grants. */
 const MODULES_FORMAT = 5
 export const LATEST_FORMAT = MODULES_FORMAT
 
@@ -22,7 +22,7 @@ export function isModuleKey(key: string): boolean {
   return key.charCodeAt(0) === 0 && key.startsWith(MODULE_KEYS)
 }
 
-/** The number of the format of a patch, or of a chunk of a snapshot, with these entries. Software refuses what it does not know. */
+/** Returns the format number for a patch or snapshot chunk with these entries. Readers reject unknown formats. */
 export function formatFor(entries: Iterable<readonly [key: string, traits: Traits]>): number {
   let format = 1
   for (const [key, { expiresMs = 0, created = 0, owner = '' }] of entries) {
@@ -34,7 +34,7 @@ export function formatFor(entries: Iterable<readonly [key: string, traits: Trait
   return format
 }
 
-/** Whether this software reads the format. */
+/** Whether this build can read the format. */
 export function isKnownFormat(format: number): boolean {
   return format >= 1 && format <= LATEST_FORMAT
 }

@@ -2,28 +2,28 @@
 export const HEADERS = {
   /** The addresses of all nodes. If present, the node asks for the client's distance from each of them. */
   nodes: 'decree-nodes',
-  /** The present members, as `encodeMembers` writes them. */
+  /** The current members, as encoded by `encodeMembers`. */
   members: 'decree-members',
   /** If present, the node forwards requests to the leader instead of redirecting the client. */
   passesOn: 'decree-passes-on',
-  /** If present, the node forwards those requests for which the client asks for it. */
+  /** If present, the node forwards a request when the client asks it to. */
   canPassOn: 'decree-can-pass-on',
   /** If present, programs that cannot write need no session. */
   freeReads: 'decree-reads-need-no-session',
 } as const
 
 interface Members {
-  /** Rises with each change of the members. */
+  /** Increases with each membership change. */
   readonly version: number
   readonly addresses: readonly string[]
 }
 
-/** The version, a space, and the addresses with commas between them: `3 10.0.0.1:50051,10.0.0.2:50051`. */
+/** Encodes the version, a space, and the comma-separated addresses: `3 10.0.0.1:50051,10.0.0.2:50051`. */
 export function encodeMembers({ version, addresses }: Members): string {
   return `${version} ${addresses.join()}`
 }
 
-/** Returns undefined if the text has another form. */
+/** Returns undefined if the text is malformed. */
 export function decodeMembers(text: string): { version: number; addresses: string[] } | undefined {
   const [, version, addresses] = /^(\d{1,15}) (\S+)$/.exec(text) ?? []
   return version === undefined || addresses === undefined

@@ -3,7 +3,10 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { WireReader } from './reader.ts'
 
-/** What `read` makes of the bytes, and how many it takes. They lie within others, and lack the last `cut`. */
+/**
+ * Returns the result of `read` and the number of bytes consumed. The input is embedded in a larger buffer and truncated
+ * by `cut` bytes.
+ */
 function outcome<R extends BinaryReader>(
   Reader: new (bytes: Uint8Array) => R,
   bytes: Uint8Array,

@@ -8,9 +8,9 @@ import { BinaryReader } from '@bufbuild/protobuf/wire'
  * `message` is simpler, for messages that are read rarely.
  */
 export class WireReader extends BinaryReader {
-  /** The bytes that are read. */
+  /** The input bytes. */
   readonly source: Uint8Array
-  /** The same memory, once it is needed. */
+  /** A Buffer view of `source`, created lazily. */
   #text: Buffer | undefined
   #passed = 0
 
@@ -69,7 +69,7 @@ export class WireReader extends BinaryReader {
     this.ends(end)
   }
 
-  /** Checks that a message ends where its length says. */
+  /** Checks that a message ends at its declared length. */
   ends(end: number): void {
     if (this.pos !== end) throw new Error('a message is longer than it says')
   }
@@ -77,7 +77,7 @@ export class WireReader extends BinaryReader {
   /** Reads a uint64 that must be a safe integer. */
   count(): number {
     const { source } = this
-    // `uint64` makes a bigint, which takes longer than all of this.
+    // `uint64` allocates a bigint, which is slower than this whole loop.
     for (let at = this.pos, sum = 0, weight = 1; weight <= WEIGHT_MAX; weight *= 0x80) {
       const byte = source[at++]
       if (byte === undefined) break
@@ -109,6 +109,6 @@ const PART = 2
 const FIXED_32 = 5
 
 const PASSED_MAX = 10_000
-/** That of the seventh byte of a varint. Seven bytes always hold a safe integer. */
+/** The weight of a varint's seventh byte. Seven bytes always hold a safe integer. */
 const WEIGHT_MAX = 2 ** 42
 const SHORT_BYTES_MAX = 12

@@ -2,12 +2,12 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { MessagePort } from 'node:worker_threads'
 
 /**
- * A call from another thread to the node in the same process. It replaces a gRPC call of the method, with the same frames. The
- * client sends frames, and returns each null that it receives. The call ends when its port is closed.
+ * A call to the node from another thread in the same process. It carries the same frames as the equivalent gRPC call.
+ * The client sends frames and echoes each null that it receives. The call ends when its port is closed.
  */
 export interface ThreadCall {
   readonly method: 'session' | 'watch'
-  /** The access token; empty: none. */
+  /** The access token, or an empty string. */
   readonly token: string
   /** Whether the call comes from the etcd port, whose programs have higher limits and may use leases. Default: false. */
   readonly isEtcd?: boolean
@@ -15,8 +15,8 @@ export interface ThreadCall {
 }
 
 /**
- * What the node sends: the response headers, then frames, and the status of a call that it ends (`ending` null: OK). With null it asks
- * whether the client has received the frames before.
+ * The node sends the response headers, then frames, and finally a status if it ends the call (a null `ending` means
+ * OK). A null message asks the client to acknowledge the preceding frames.
  */
 export type NodeMessage =
   | Uint8Array

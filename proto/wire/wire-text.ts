@@ -1,4 +1,4 @@
-// Decodes the strings of encoded values. A call of Node's decoder takes as long as a loop over some dozen bytes, and
+// Decodes the strings in encoded values. One call to Node's decoder costs as much as a loop over a few dozen bytes, and
 // most strings in documents are shorter than that.
 
 /** Decodes UTF-8. Invalid bytes become U+FFFD. */

@@ -2,30 +2,30 @@ import { BinaryWriter } from '@bufbuild/protobuf/wire'
 
 /** Minimum size of a writer's buffer. */
 const BUFFER_BYTES = 16 * 1024
-/** Larger messages get memory of their own: that costs little beside their bytes. */
+/** Larger messages get a dedicated buffer, which is cheap relative to their size. */
 const SHARED_BYTES_MAX = 2 * 1024
-/** Up to this length, a loop writes ASCII sooner than a call of native code does. The id of a cluster has 64 characters. */
+/** Up to this length, a loop writes ASCII faster than a native call. A cluster id has 64 characters. */
 const LOOP_LENGTH_MAX = 64
 const VARINT_BYTES_MAX = 10
 
 type Long = string | number | bigint
 
 /**
- * Writes the same bytes as its base class, and throws for the same values. That class allocates memory outside the heap for each
- * message, and makes a bigint of each 64-bit number, which takes longer than all else that a small message needs.
+ * Writes the same bytes as its base class, and throws for the same values. The base class allocates off-heap memory for
+ * each message and a bigint for each 64-bit number, which dominates the cost of encoding a small message.
  *
- * The base class hides its buffer, so every method that writes to it is replaced here.
+ * The base class's buffer is private, so every method that writes to it is overridden here.
  */
 export class WireWriter extends BinaryWriter {
   #buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES)
-  /** The same memory. Messages are plain arrays. */
+  /** The memory underlying `#buffer`. Messages are returned as plain Uint8Arrays. */
   #memory = this.#buffer.buffer
-  /** Where the message begins. What lies before belongs to shared messages. */
+  /** The start of the current message. Earlier bytes belong to shared messages. */
   #start = 0
   #at = 0
-  /** The places of the lengths of unfinished parts, from `#start`. */
+  /** The offsets, from `#start`, of the length prefixes of unfinished nested messages. */
   readonly #forks: number[] = []
-  /** Writes what is rare, and checks it. */
+  /** Validates and encodes the uncommon cases. */
   readonly #plain = new BinaryWriter()
 
   /** Returns a copy of the message, and begins the next one. */
@@ -35,7 +35,7 @@ export class WireWriter extends BinaryWriter {
     return message
   }
 
-  /** As `finish`, but a small message shares its memory with others, and keeps all of that from being freed. */
+  /** Like `finish`, but returns a small message as a view of the shared buffer, which keeps the whole buffer alive. */
   finishShared(): Uint8Array {
     if (this.#at - this.#start > SHARED_BYTES_MAX) return this.finish()
     const message = this.#message()
@@ -43,7 +43,7 @@ export class WireWriter extends BinaryWriter {
     return message
   }
 
-  /** Forgets what was written since the last message. */
+  /** Discards everything written since the last finished message. */
   discard(): void {
     this.#at = this.#start
     this.#forks.length = 0
@@ -181,7 +181,7 @@ export class WireWriter extends BinaryWriter {
     if (this.#at + bytes > this.#buffer.length) this.#move(bytes)
   }
 
-  /** Continues the message in a new buffer, with room for so many bytes more. */
+  /** Moves the current message to a new buffer with space for `bytes` more bytes. */
   #move(bytes: number): void {
     const message = this.#message()
     this.#buffer = Buffer.allocUnsafeSlow(Math.max(BUFFER_BYTES, 2 * (message.length + bytes)))

@@ -6,10 +6,7 @@ const RULES: axe.RunOnly = {
   values: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice'],
 }
 
-/**
- * Returns one line for each thing on the page that keeps somebody from using it, by the rules of WCAG 2.2 AA. Contrasts are
- * examined in light and dark.
- */
+/** Returns one line for each WCAG 2.2 AA violation on the page. Checks contrast in both light and dark mode. */
 export async function barriers(page: Page): Promise<readonly string[]> {
   if (!(await page.evaluate('"axe" in globalThis'))) await page.evaluate(axe.source)
   const found = await examine(page, RULES)

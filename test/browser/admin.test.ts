@@ -60,7 +60,7 @@ describe('the page Admin', () => {
     await dialog.getByRole('button', { name: 'Add' }).click()
     await page.getByRole('heading', { name: 'The secret of ops' }).waitFor()
     const secret = (await dialog.locator('.secret').textContent()) ?? ''
-    // Nothing but its button closes the only display.
+    // The secret is shown only once, so only the button may dismiss it.
     await page.keyboard.press('Escape')
     await page.keyboard.press('Escape')
     await page.goBack()
@@ -87,7 +87,7 @@ describe('the page Admin', () => {
     await other.keyboard.press('Enter')
     await other.getByRole('treeitem', { name: 'saved' }).waitFor()
 
-    // The tree of a token for one folder begins with this folder.
+    // For a token restricted to one folder, the tree starts at that folder.
     const request = {
       headers: { authorization: `Bearer ${secret}` },
       data: { name: 'shop', read: ['shop/eu/'], write: ['shop/eu/'] },

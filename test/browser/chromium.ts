@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
 
-/** Keep the browser from everything but the page that is tested. */
+/** Flags that disable browser activity unrelated to the page under test. */
 const QUIET = [
   '--disable-gpu',
   '--disable-quic',
@@ -12,7 +12,7 @@ const QUIET = [
   '--disable-sync',
 ]
 
-/** A browser without a window: the program that `DECREE_CHROMIUM` names, or else `chromium`. */
+/** A headless browser. The executable is `DECREE_CHROMIUM`, or `chromium` by default. */
 export class Chromium {
   readonly #browser: Browser
   readonly #errors: string[] = []
@@ -42,7 +42,7 @@ export class Chromium {
     return page
   }
 
-  /** Closes a page, and records what has happened there if `DECREE_TRACES` names a directory. */
+  /** Closes a page, and saves its trace if `DECREE_TRACES` names a directory. */
   async leave(page: Page): Promise<void> {
     const context = page.context()
     this.#visits += 1
@@ -50,7 +50,7 @@ export class Chromium {
     await context.close()
   }
 
-  /** What the browser has complained about: exceptions, and what the content security policy forbids. */
+  /** Errors reported by the browser: exceptions and content security policy violations. */
   get errors(): readonly string[] {
     return this.#errors
   }

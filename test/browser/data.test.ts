@@ -29,7 +29,7 @@ describe('the page Data', () => {
     const input = page.getByRole('textbox', { name: 'Value' })
     await input.getByText('"Ada"').click()
     await page.keyboard.press('End')
-    // Before the quote and the comma.
+    // Move the cursor before the quote and the comma.
     for (const key of ['ArrowLeft', 'ArrowLeft']) await page.keyboard.press(key)
     await page.keyboard.type(' Lovelace')
     await page.keyboard.press('Control+s')
@@ -116,7 +116,7 @@ describe('the page Data', () => {
     await (await question).dismiss()
 
     await page.getByRole('link', { name: 'Data', exact: true }).click()
-    // Somebody else has been there in the meantime.
+    // Another client writes the key in the meantime.
     await stage.db.put('draft/ann', 'theirs')
     await page.getByText('Not saved:').getByRole('link', { name: 'draft/ann' }).click()
     await input.getByText('long work').waitFor()
@@ -124,7 +124,7 @@ describe('the page Data', () => {
     await page.getByRole('button', { name: 'Replace their version' }).click()
     await page.getByText('Saved.').waitFor()
     expect(await stage.db.get('draft/ann')).toBe('long work')
-    // Nothing is left that would be missed.
+    // No unsaved changes remain.
     await Promise.all([page.waitForEvent('close'), page.close({ runBeforeUnload: true })])
     await stage.leave(page)
   })
@@ -179,7 +179,7 @@ describe('the page Data', () => {
     await page.getByText('Deleted.').waitFor()
     expect(await stage.db.get('gone')).toBeNull()
     expect(await barriers(page)).toEqual([])
-    // The focus is on the button that undoes it.
+    // The undo button has the focus.
     await page.keyboard.press('Enter')
     await page.getByText('Restored.').waitFor()
     expect(await shown('gone')).toBe('{"n":1.0}')
@@ -359,7 +359,7 @@ describe('the page Data', () => {
     const tree = page.getByRole('tree', { name: 'Keys' })
     await tree.getByRole('treeitem', { name: '0000' }).waitFor()
     await tree.focus()
-    // Each press goes to the end of what is loaded, where the next page comes.
+    // Each press jumps to the last loaded key, which loads the next page.
     await waitFor('the last key', async () => {
       await page.keyboard.press('End')
       return tree.getByRole('treeitem', { name: '1999' }).isVisible()

@@ -6,10 +6,10 @@ import type { Stage } from './stage.ts'
 const WIDTHS = [1_440, 900, 390]
 const HEIGHT = 900
 const SCHEMES = ['light', 'dark'] as const
-/** How long the cluster works before it is shown, in ms. */
+/** How long to run the workload before taking screenshots, in ms. */
 const WORK_MS = 10_000
 
-/** A place in the console, and a text that stands there when it is complete. */
+/** A console page, and text that appears once it has loaded. */
 type Place = readonly [name: string, url: string, text: string]
 
 const PLACES: readonly Place[] = [
@@ -28,7 +28,7 @@ const PLACES: readonly Place[] = [
 ]
 const PLACES_WITHOUT_MAJORITY: readonly Place[] = PLACES.map(([name, url]) => [`${name}-outage`, url, 'No majority'])
 
-/** Takes pictures of every page, in all widths, light and dark; then the same without a majority. */
+/** Takes screenshots of every page at every width, in light and dark mode, and then again without a majority. */
 export async function photograph(stage: Stage, folder: string): Promise<void> {
   await fill(stage.db)
   await work(stage.db, performance.now() + WORK_MS)
@@ -54,7 +54,7 @@ async function show(stage: Stage, folder: string, places: readonly Place[]): Pro
   }
 }
 
-/** A phone shows one part of the page Data, and has the others, too. */
+/** On a phone, only one pane of the Data page is visible, but the others are still in the DOM. */
 async function complete(page: Page, text: string): Promise<void> {
   await page.getByText(text).first().waitFor({ state: 'attached' })
 }

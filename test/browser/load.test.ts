@@ -4,9 +4,9 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { Stage } from './stage.ts'
 
 const FOLDER = 'dist/client/console/assets'
-/** Of all scripts together. */
+/** The limit on the total size of all scripts. */
 const BYTES_MAX = 800_000
-/** On a free machine it takes a fraction of a second. */
+/** On an idle machine, loading takes a fraction of a second. */
 const LOAD_MS_MAX = 15_000
 const VISITS = 5
 
@@ -31,7 +31,7 @@ it('can be used soon after a first visit', async () => {
   for (let visit = 0; visit < VISITS; visit += 1) {
     const page = await stage.visit('#/data/')
     await page.getByRole('treeitem', { name: 'user/' }).waitFor()
-    // The clock of a page begins with the navigation.
+    // A page's clock starts at navigation.
     times.push(await page.evaluate(() => performance.now()))
     await stage.leave(page)
   }

@@ -14,7 +14,7 @@ afterAll(async () => {
   await stage?.close()
 })
 
-/** Opens the page with a program, as a user types it. */
+/** Opens the page and types a program, as a user would. */
 async function write(program: string): Promise<Page> {
   const page = await stage.visit('#/programs/')
   await page.getByRole('textbox', { name: 'Program' }).click()
@@ -110,7 +110,7 @@ it('runs an example of the recipes with the keyboard alone, on a small screen, w
   const page = await stage.visit('#/programs/', { viewport: { width: 375, height: 700 }, colorScheme: 'dark' })
   await page.getByRole('button', { name: 'increment' }).press('Enter')
   await page.keyboard.press('Tab')
-  // Tab leaves the editor, to the first parameter.
+  // Tab moves the focus from the editor to the first parameter.
   await page.keyboard.press('Tab')
   expect(await page.evaluate('document.activeElement.value')).toBe('visits')
   await page.keyboard.press('Enter')

@@ -7,7 +7,7 @@ import { proxyTo } from './proxy.ts'
 
 let node: HttpNode
 let browser: Chromium
-/** Of the node itself. */
+/** The node's direct URL. */
 let url: string
 
 beforeAll(async () => {
@@ -21,7 +21,7 @@ afterAll(async () => {
   await node?.stop()
 })
 
-/** Calls `act` with the URL of the console below a path of a proxy. */
+/** Calls `act` with the URL of the console as served under a proxy's subpath. */
 async function behindProxy(options: Parameters<typeof proxyTo>[1], act: (url: string) => Promise<void>): Promise<void> {
   const proxy = proxyTo(url, options).listen(0, '127.0.0.1')
   await once(proxy, 'listening')
@@ -43,7 +43,7 @@ it('writes and deletes the key that it shows, through a proxy that changes paths
       await page.getByRole('dialog').getByRole('textbox', { name: 'Value' }).fill(`first ${key}`)
       await page.getByRole('button', { name: 'Create' }).click()
       await page.getByRole('heading', { name: key, exact: true }).waitFor()
-      // The URL leads there, too.
+      // Loading the URL directly shows the same key.
       await page.reload()
       await page.getByLabel('Value', { exact: true }).getByText(`first ${key}`).waitFor()
     }

@@ -2,8 +2,8 @@ import { createServer, request, type Server } from 'node:http'
 import { posix } from 'node:path'
 
 /**
- * Serves `target` below `/decree/`, as nginx does with `location /decree/ { proxy_pass http://node/; }`: decodes the path, removes `..`
- * and double slashes, and encodes it anew. With `keepsHost`, also with `proxy_set_header Host $http_host`.
+ * Serves `target` under `/decree/`, like nginx with `location /decree/ { proxy_pass http://node/; }`: decodes the path,
+ * removes `..` and double slashes, and re-encodes it. `keepsHost` emulates `proxy_set_header Host $http_host`.
  */
 export function proxyTo(target: string, { keepsHost = true } = {}): Server {
   return createServer((incoming, outgoing) => {

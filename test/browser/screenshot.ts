@@ -2,16 +2,16 @@ import { photograph } from './gallery.ts'
 import { fill, work } from './shop.ts'
 import { Stage } from './stage.ts'
 
-// `node scripts/launch.mjs test/browser/screenshot` takes the screenshots of the web console in docs. With a directory, it takes those of
-// every page there.
+// `node scripts/launch.mjs test/browser/screenshot` regenerates the web console screenshots in docs. Given a directory,
+// it saves screenshots of every page there instead.
 
 const VIEW = { viewport: { width: 1_440, height: 800 }, colorScheme: 'light' } as const
 const ADDRESSES = ['127.40.0.1:50051', '127.40.0.2:50051', '127.40.0.3:50051']
-/** How long the cluster works before it is shown, in ms. */
+/** How long to run the workload before taking screenshots, in ms. */
 const WORK_MS = 75_000
 const CALLERS = 8
 
-/** Takes the pictures in docs. */
+/** Takes the screenshots for docs. */
 async function illustrate(stage: Stage): Promise<void> {
   const page = await stage.visit('#/cluster/', VIEW)
   const startMs = performance.now()

@@ -1,6 +1,6 @@
 import { type Database, program } from '../../client/index.ts'
 
-/** The data and the work of a shop, for pictures of the console. */
+/** Sample data and workload of a shop, for console screenshots. */
 
 const PEOPLE = ['Ada Lovelace', 'Alan Turing', 'Barbara Liskov', 'Grace Hopper', 'Leslie Lamport', 'Radia Perlman']
 const REGIONS = ['ap', 'eu', 'us']
@@ -51,7 +51,7 @@ export async function fill(db: Database): Promise<void> {
   )
 }
 
-/** Sells, counts visits and reads until the time `untilMs` of `performance.now()`. */
+/** Runs sales, visit counters and reads until `performance.now()` reaches `untilMs`. */
 export async function work(db: Database, untilMs: number): Promise<void> {
   while (performance.now() < untilMs) {
     const item = `item/${Math.floor(Math.random() * 500)}`

@@ -7,7 +7,7 @@ import { Chromium } from './chromium.ts'
 
 let start: ChildProcess
 let browser: Chromium
-/** Of the console, as the user reads it. */
+/** The console URL, as shown to the user. */
 let url: string
 
 beforeAll(async () => {
@@ -26,7 +26,7 @@ afterAll(async () => {
   await once(start, 'close')
 })
 
-/** Process id of the node of `npm start` that has this address. */
+/** Returns the process id of the node that `npm start` launched at this address. */
 function nodeAt(address: string): number {
   const processes = execFileSync('ps', ['-A', '-ww', '-o', 'pid=,ppid=,args='], { encoding: 'utf8' })
   const [pid] = processes.split('\n').flatMap((line) => {

@@ -29,7 +29,7 @@ it('shows changes as they happen, as text', async () => {
   await page.getByText('9223372036854775807').waitFor()
   await stage.db.delete('live/a')
   await page.getByText('deleted').waitFor()
-  // One line for each change, with the value before.
+  // One row per change, including the previous value.
   const rows = page.getByRole('row', { name: /live\/a/ })
   expect(await rows.count()).toBe(3)
   expect(await rows.nth(1).textContent()).toContain('before: "<img src=x onerror=alert(1)>" 9223372036854775807')
@@ -92,7 +92,7 @@ it('continues where it was when its node returns, and says so', async () => {
 it('works in more windows than the browser has connections', async () => {
   const first = await watch('windows/')
   const others: Page[] = []
-  // Each has two streams, and a browser makes six connections.
+  // Each page has two streams, and a browser opens at most six connections.
   for (let opened = 0; opened < 3; opened += 1) {
     const page = await first.context().newPage()
     await page.goto(first.url())

@@ -11,15 +11,15 @@ export type Trial = 'nothing' | 'follower isolated' | 'follower returns' | 'lead
 /** For each event, the longest time without a commit, in ms. */
 export type Downtimes = ReadonlyMap<Trial, number>
 
-/** Duration of the observation after each event, in ms. */
+/** How long to observe the cluster after each event, in ms. */
 const LOOK_MS = 1_500
-/** While one node is away or after its return, commits must continue within this time, in ms. */
+/** Commits must resume within this time after a node is isolated or returns, in ms. */
 const RESUME_MS_MAX = 20_000
 
 /**
- * Measures how long no commit happens when one node is isolated from the others and from the clients, and when it
- * returns. The events are those of the Perseus benchmark. To be called under load, without other faults. `commitsMs`:
- * the times of all commits.
+ * Measures how long commits stall when one node is isolated from its peers and the clients, and when it returns. The
+ * events follow the Perseus benchmark. Call this under load, with no other faults. `commitsMs` holds the times of all
+ * commits.
  */
 export async function measure(nodes: Nodes, network: Network, commitsMs: readonly number[]): Promise<Downtimes> {
   const downtimes = new Map<Trial, number>()

@@ -4,7 +4,7 @@ import type { Random } from '../support/random.ts'
 import { WORKLOADS, type Workload } from '../workload/index.ts'
 import { FAULTS, type Fault } from './faults.ts'
 
-/** The parameters drawn for a round. Each round has some kinds of faults often, and others not at all. */
+/** A round's random parameters. Each round injects some kinds of faults often, and others not at all. */
 export interface Drawn {
   readonly stormMs: number
   readonly rotate: string
@@ -21,7 +21,7 @@ export interface Wishes {
   readonly rotate: string | undefined
 }
 
-/** Time that a storm needs per kind of fault, in ms, so that each kind that is drawn strikes at least once. */
+/** The storm time needed per kind of fault, in ms, so that each selected kind is injected at least once. */
 const STORM_MS_PER_KIND = 3_000
 const KINDS_MIN = 3
 const KINDS_MAX = 10

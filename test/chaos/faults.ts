@@ -15,7 +15,7 @@ export interface Fault {
   readonly needs?: ConditionName
   /** With fewer nodes, the fault would be the same as another one. */
   readonly nodesMin?: number
-  /** Causes the fault and repairs it. Returns false, without an effect, if the fault is impossible at present. */
+  /** Injects the fault and then repairs it. Does nothing and returns false if the fault is currently impossible. */
   strike(field: Field): Promise<boolean>
 }
 
@@ -119,7 +119,7 @@ function isNobodyHeld({ nodes }: Field): boolean {
   return nodes.free.length === nodes.addresses.length
 }
 
-/** The paths of a random node, in both directions or in one. */
+/** The network paths of a random node, in one or both directions. */
 function around(field: Field): readonly Path[] {
   const { random } = field
   const node = some(field, field.nodes.addresses, 1)

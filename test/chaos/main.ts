@@ -23,7 +23,7 @@ const PROBLEMS_SHOWN_MAX = 15
 const args = process.argv.slice(2)
 const options = await parseOptions(args).catch(exitWithUsage)
 const runMsMax = SLOWER_MAX * options.minutes * 60_000 + SLOWER_MS_MAX
-// After an early end, pending operations must not keep the process alive.
+// If the run stops early, pending operations must not keep the process alive.
 process.exit(
   await runInNetwork(options, options.nodes, [...args, '--seed', String(options.seed)], runMsMax, () =>
     storms(options),

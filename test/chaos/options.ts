@@ -12,7 +12,7 @@ export interface Options extends NetworkOptions {
   readonly history?: string
 }
 
-/** Throws `UsageError`, also for `--help`. */
+/** Throws `UsageError` for invalid arguments and for `--help`. */
 export async function parseOptions(args: readonly string[]): Promise<Options> {
   const command = new Command('chaos')
     .description('Storms against clusters of real server processes, each followed by a calm; the checkers judge.')

@@ -19,7 +19,7 @@ import { storm } from './storm.ts'
 export interface RoundResult {
   readonly drawn: Drawn
   readonly counts: Recorder['counts']
-  /** How often each of the drawn kinds of faults struck. */
+  /** How often each selected kind of fault was injected. */
   readonly faults: ReadonlyMap<string, number>
   /** Duration of the storm in ms. */
   readonly stormMs: number
@@ -32,7 +32,7 @@ export interface RoundResult {
   readonly logs: readonly string[]
 }
 
-/** If a storm has fewer commits, it proves too little. */
+/** A storm with a lower commit rate is inconclusive. */
 const COMMITS_PER_SECOND_MIN = 3
 /** After the storm, the cluster must recover within this time, in ms. */
 const CALM_MS_MAX = 90_000
@@ -112,7 +112,7 @@ async function areClose({ addresses, leader }: Nodes): Promise<boolean> {
   return leader !== undefined && Math.max(...completes) - Math.min(...completes) < NEAR_SLOTS
 }
 
-/** Kills all nodes, and records what is on their disks. Returns sentences about disks that lack something. */
+/** Kills all nodes and records their disk contents. Returns a message for each disk with missing data. */
 async function compareDisks(nodes: Nodes, clients: JudgedClients): Promise<readonly string[]> {
   const state = await waitFor('equal states of all nodes', () => commonState(nodes.addresses), CALM_MS_MAX)
   const problems: string[] = []

@@ -6,30 +6,30 @@ import type { Random } from '../support/random.ts'
 import { type Drawn, shuffled } from './draw.ts'
 import type { Fault } from './faults.ts'
 
-/** What a fault can use. */
+/** The environment in which a fault runs. */
 export interface Field {
   readonly nodes: Nodes
   readonly network: Network
   readonly clients: JudgedClients
   readonly random: Random
-  /** True when the storm is to end. Faults must then repair what they have broken. */
+  /** True once the storm is stopping. Faults must then repair what they have broken. */
   readonly isOver: boolean
-  /** Waits for this time, or until the storm is to end. */
+  /** Waits for `ms`, or until the storm is stopping. */
   pause(ms: number): Promise<void>
 }
 
 /** Number of concurrent sequences of faults. */
 const HANDS = 2
-/** A fault that is impossible at present is tried again after this time, in ms. */
+/** The delay before retrying a fault that is currently impossible, in ms. */
 const RETRY_MS = 50
-/** On a slow machine a storm continues until it proves enough, but at most this many times its normal duration. */
+/** On a slow machine, a storm is extended until it is conclusive, up to this multiple of its normal duration. */
 const LONGER_MAX = 3
-/** Interval in ms at which the end of the storm is checked. */
+/** How often to check whether the storm should stop, in ms. */
 const LOOK_MS = 100
 
 /**
- * Lets faults strike a cluster under load. When it resolves, all faults are repaired. Returns how often each kind
- * struck. `isEnough`: whether there were enough commits.
+ * Injects faults into a cluster under load. Resolves, once all faults are repaired, with the number of injections of
+ * each kind. `isEnough` returns whether there have been enough commits.
  */
 export async function storm(
   drawn: Drawn,
@@ -45,7 +45,7 @@ export async function storm(
     const isDone = isEnough() && [...counts.values()].every((count) => count > 0)
     if (ms > (isDone ? 1 : LONGER_MAX) * drawn.stormMs) over.abort()
   }, LOOK_MS)
-  // All kinds of faults in a random order, again and again.
+  // Cycle through all kinds of faults in random order.
   const order = random.stream('queue')
   const left: Fault[] = []
   const next = (): Fault => {

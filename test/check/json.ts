@@ -1,14 +1,11 @@
-/** JSON values, as histories contain them in keys' values, parameters and results. */
+/** A JSON value in a history: a stored value, a parameter or a result. */
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [name: string]: Json }
 
 export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-/**
- * A text that is the same for equal values and differs for different ones, regardless of the order of an object's
- * members.
- */
+/** Returns a canonical string for a value, independent of the order of object members. */
 export function nameOf(value: Json): string {
   return JSON.stringify(value, (_name, inner: unknown) =>
     isObject(inner) ? Object.fromEntries(Object.entries(inner).sort(([a], [b]) => (a < b ? -1 : 1))) : inner,

@@ -27,7 +27,7 @@ import { waitFor } from '../support/wait.ts'
 
 const program = (text: string) => ({ text, parameters: [] })
 
-/** Reads the secret entry, as far as each method can. Methods without a program or a key get an empty request. */
+/** Requests that try to read the secret entry. Methods that take no program or key get an empty request. */
 const PROBES: Readonly<Record<string, readonly Uint8Array[]>> = {
   '/client.KV/execute': [LattiStoreRequest.encode({ id: 1n, timeout: 0n, body: 'get "secret/key";' }).finish()],
   '/decree.v1.Admin/AddToken': [new Uint8Array()],
@@ -68,7 +68,7 @@ const METHODS = Object.keys(PROBES)
 
 let cluster: ProcessCluster
 let admin = ''
-/** Connections and watches from before the first token. */
+/** Connections and watches opened before the first token was added. */
 let early: Readonly<Record<'nobody' | 'app', Database>>
 let earlyWatches: Readonly<Record<'nobody' | 'secret' | 'own', AsyncIterator<WatchBatch>>>
 const app = newSecret()
@@ -109,10 +109,10 @@ async function execute(address: string, text: string, secret: string): Promise<R
   return Response.decode((await callAny(address, '/decree.v1.Store/Execute', [request], secret, 10_000)).received)
 }
 
-/** A watch that has told the entry with the prefix. */
+/** Starts a watch and waits until it has delivered the existing entry under the prefix. */
 async function watchFrom(db: Database, prefix: string): Promise<AsyncIterator<WatchBatch>> {
   const batches = db.watch(prefix, { after: 0 })[Symbol.asyncIterator]()
-  // The node may not have merged the entry yet. Then a batch without entries comes first.
+  // If the node has not merged the entry yet, an empty batch comes first.
   for (;;) {
     const { value } = await batches.next()
     expect(value).toBeDefined()
@@ -155,7 +155,7 @@ afterAll(async () => {
   await cluster?.stop()
 })
 
-/** Every node, because each lets calls in by itself. */
+/** Calls every node, because each node authorizes calls independently. */
 async function callAll(path: string, secret: string, openMs?: number): Promise<readonly Ended[]> {
   return Promise.all(cluster.addresses.map((address) => callAny(address, path, PROBES[path] ?? [], secret, openMs)))
 }
@@ -177,7 +177,8 @@ describe('a cluster with access tokens', () => {
     const [other, own] = [await watchFrom(db, 'secret/'), await watchFrom(db, 'app/wide')]
     await add('narrow', secret, ['app/'])
     await expect(other.next()).rejects.toMatchObject({ code: 'not_allowed' })
-    // The server ends the streams that began with more rights. A put on its way in that moment cannot know how it has ended.
+    // The server closes streams that were opened with broader rights. A put in flight at that moment has an unknown
+    // outcome.
     const refusal = await waitFor('a certain refusal', async () => {
       const error = await db.put('app/wide', 2).catch((thrown: unknown) => thrown as DecreeError)
       return 'code' in error && error.code !== 'session_expired' && error

@@ -86,7 +86,7 @@ class RecordedLoad {
     await Promise.all(this.#loops)
   }
 
-  /** The entries after the transaction of this revision, by a replay of all commits up to it. */
+  /** Computes the entries as of this revision by replaying all commits up to it. */
   replay(revision: number): readonly PatchEntry[] {
     const entries = new Map<string, { text: string; version: number; revision: number; created: number }>()
     const commits = this.#commits.filter((commit) => commit.revision <= revision)
@@ -101,14 +101,14 @@ class RecordedLoad {
     return [...entries]
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([key, { text, version, revision, created }]) => {
-        // That of the first put says it already.
+        // After the first put, `revision` is the creation revision, so `created` is left at 0.
         const known = version === 0 ? 0 : created
         return { key, value: encodeValue(text, key), version, revision, expiresMs: 0, created: known, owner: '' }
       })
   }
 }
 
-/** Writes a backup of so many entries, as if a cluster had made it. */
+/** Writes a synthetic backup with `count` entries. */
 async function makeBackup(file: string, count: number): Promise<void> {
   const state = {
     cluster: 'c0ffee',
@@ -141,7 +141,7 @@ async function makeBackup(file: string, count: number): Promise<void> {
   await writeWholeFile(file, (to) => writeBackup(pieces(), to, () => {}))
 }
 
-/** Sends the first pieces of a backup only. */
+/** Sends only the first chunks of a backup. */
 async function beginRestore(cluster: ProcessCluster, file: string): Promise<void> {
   const leader = new LeaderClient({ servers: cluster.addresses, credentials: PLAIN_CREDENTIALS })
   const sendToLeader = sendingTo(leader, 10_000)
@@ -163,7 +163,7 @@ describe('client backup', () => {
     'saves the state of one slot while programs write, and restores it elsewhere, with every version and revision',
     () =>
       withCluster([], async (cluster, db) => {
-        // From the time at which each node knows that the others record creations.
+        // Creation revisions are recorded only once each node knows that its peers record them too.
         await waitFor('creations', async () => {
           await db.put('created', 1)
           return (await db.run('return entry("created").created < entry("created").revision;')).value
@@ -329,7 +329,7 @@ describe('client restore', () => {
           expect({ status, stdout }).toEqual({ status: 1, stdout: '' })
           expect(stderr).toMatch(/^error: \S+ is (incomplete|damaged|no backup)[^\n]+\n$/)
         }
-        // A restore that had begun would refuse this.
+        // This write would be rejected if a restore had started.
         await db.put('k', 'mine')
         const refused = await client(cluster, 'restore', file)
         expect(refused).toMatchObject({ status: 1, stderr: expect.stringMatching(/^error: The cluster has entries\./) })
@@ -339,7 +339,7 @@ describe('client restore', () => {
     ))
 })
 
-/** Waits until so many entries are restored, or all. Returns the leader. */
+/** Waits until `count` entries are restored or the restore finishes. Returns the leader. */
 function reached(cluster: ProcessCluster, count: number, restoring: ChildProcess): Promise<string> {
   const look = async (): Promise<string | false | undefined> => {
     const [leader] = await leaders(cluster.addresses)

@@ -6,11 +6,11 @@ import { CLIENT, run } from '../support/commands.ts'
 import { commonState, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** A node compares one piece of its data a second, and waits for up to 20 s between two second looks. */
+/** A node compares one chunk of its data per second, and waits up to 20 s between rechecks. */
 const PATIENCE_MS = 90_000
 const TEST_MS_MAX = 240_000
 
-/** Writes entries, and damages that of `k7` on the last node while it is down. Returns the node's address. */
+/** Writes entries, and damages `k7` on the last node while it is down. Returns the node's address. */
 async function damageOne(cluster: ProcessCluster, db: Database, how: 'garble' | 'remove'): Promise<string> {
   await db.run('for key in $keys { put key "value"; }', { keys: Array.from({ length: 50 }, (_, n) => `k${n}`) })
   // Each node makes a checkpoint before it hashes its data.

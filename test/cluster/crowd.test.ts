@@ -7,7 +7,7 @@ import { waitFor } from '../support/wait.ts'
 
 const CLIENTS = 1_000
 
-/** What a client sends first: it asks for a session. */
+/** A client's first frame, which requests a session. */
 function greeting(): Buffer {
   const requests = [{ number: 1, timeoutMs: 60_000, kind: { $case: 'open' as const, value: {} } }]
   const frame = ClientFrame.encode({ hello: { protocolVersion: 1 }, session: 0, acked: 0, requests }).finish()
@@ -17,7 +17,7 @@ function greeting(): Buffer {
 }
 
 it('a thousand clients that connect at once are all served, and cost the leader nothing', async () => {
-  // This process, which is all of the clients, leaves little to the nodes.
+  // This process runs all the clients, which leaves little CPU time for the nodes.
   const cluster = await ProcessCluster.start(3, ['--rotate', 'off', '--suspect', '1s'])
   const sessions: ClientHttp2Session[] = []
   try {

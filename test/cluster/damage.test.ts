@@ -26,7 +26,7 @@ it(
   FLIPS_MS,
 )
 
-/** Flips a bit in the middle of the data file of a node that does not run. */
+/** Flips a bit in the middle of a stopped node's data file. */
 function damage(cluster: ProcessCluster, address: string): void {
   const file = join(cluster.dataDirectory(address), 'data.mdb')
   const bytes = readFileSync(file)

@@ -6,10 +6,10 @@ import { ProcessCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** So few that idle clients could take them all. */
+/** A file descriptor limit low enough for idle clients to exhaust. */
 const LIMITED = ['sh', '-c', 'ulimit -n 80; exec "$0" "$@"']
 const IDLE = 120
-/** More than one segment of the journal takes: the next one must be opened. */
+/** Enough to overflow one journal segment, so that the next must be opened. */
 const WRITES = 40
 const VALUE = 'x'.repeat(500_000)
 

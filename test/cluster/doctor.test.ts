@@ -11,7 +11,7 @@ import { CLIENT, run } from '../support/commands.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** Patient enough that a busy disk is no finding. */
+/** A timeout long enough that a busy disk does not produce a finding. */
 const PATIENT = ['--suspect', '2s', '--rotate', 'off']
 const VALUE = 'x'.repeat(500_000)
 /** The machine may be busy. */
@@ -94,7 +94,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       cluster.signal(victim, 'SIGSTOP')
       const hung = await found([leader], 'node-down')
       expect(hung.findings[0]?.observed).toContain(`${victim} is down: no answer within 2000 ms.`)
-      // More than the others keep of recent decrees, so it needs a snapshot.
+      // Write more decrees than the other nodes retain, so that the lagging node needs a snapshot.
       for (let done = 0; done < 80; done += 8) {
         const keys = Array.from({ length: 8 }, (_, n) => `k${done + n}`)
         await Promise.all(keys.map((key) => db.put(key, VALUE, { timeoutMs: 30_000 })))
@@ -173,7 +173,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
         await cluster.kill(third)
         cluster.loseDisk(third)
         cluster.start(third)
-        // Whoever knows only this node is led to the cluster.
+        // A client that knows only this node is redirected to the cluster.
         const { findings } = await found([third], 'node-without-data')
         const led = await connect({ servers: third, timeoutMs: 20_000 })
         await led.put('k', 'v')

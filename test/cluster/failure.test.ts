@@ -19,7 +19,7 @@ describe('three processes under load', () => {
           await load.progress(100)
           const delayMs = Math.floor(Math.random() * 300)
           await pause(delayMs)
-          // Every other time the leader, whoever it is.
+          // Kill the current leader in every other round.
           const [leader] = await leaders(cluster.addresses)
           const victim = (round % 2 === 0 ? leader : undefined) ?? cluster.addresses[round % 3] ?? ''
           console.log(`round ${round}: ${victim === leader ? 'the leader' : 'a node'} is killed after ${delayMs} ms`)
@@ -49,7 +49,7 @@ describe('three processes under load', () => {
     120_000,
   )
 
-  // Suspicion is slow here: the leader stays, so that it certainly proposes what it then cannot decide.
+  // A long suspicion timeout keeps the leader in place, so it is sure to propose a decree that cannot be chosen.
   it(
     'without a majority end a call at its deadline and tell its outcome; with one again they go on',
     () =>
@@ -67,7 +67,7 @@ describe('three processes under load', () => {
         expect(tookMs).toBeGreaterThan(1_400)
         expect(tookMs).toBeLessThan(5_000)
         cluster.start(first)
-        // What was unknown may have happened or not, and is settled from now on.
+        // The write with the unknown outcome may or may not have happened, but its outcome is now final.
         const value = await waitFor('a majority', () => db.get('k'))
         expect(['before', 'during']).toContain(value)
         await db.put('k', 'after')

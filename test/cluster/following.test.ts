@@ -33,7 +33,7 @@ it('a client that was told one server keeps working when all nodes are replaced,
     await using idle = await connect({ servers: first, timeoutMs: 30_000 })
     const load = new Load(db)
     await load.progress(50)
-    /** Waits until the members are settled, with or without the node at `address`. */
+    /** Waits until the membership change completes, with the node at `address` added or removed. */
     const settled = (address: string, isMember: boolean) =>
       waitFor(`the change at ${address}`, async () => {
         const [leader = ''] = await leaders(addresses)

@@ -11,7 +11,7 @@ import { waitFor } from '../support/wait.ts'
 const ORIGINAL = new URL('../support/lattistore.proto', import.meta.url).pathname
 const CALLERS = 8
 
-/** Callers that reach one node only: whatever leads them elsewhere leads nowhere. */
+/** The callers can reach only one node, so any redirect fails. */
 describe('a node with --forward', { timeout: 120_000 }, () => {
   let network: ProxyNetwork
   let nodes: Nodes
@@ -28,7 +28,7 @@ describe('a node with --forward', { timeout: 120_000 }, () => {
     db = await connect({ servers: tied, timeoutMs: 30_000 })
   }
 
-  /** Increments until `isDone`; gives how often. No call fails. */
+  /** Increments until `isDone`, and returns the number of increments. No call may fail. */
   const increment = async (isDone: () => boolean, began: () => void = () => {}) => {
     let times = 0
     const caller = async () => {

@@ -12,7 +12,7 @@ import { waitFor } from '../support/wait.ts'
 const VALUE = 'x'.repeat(500_000)
 const SMALL = ['--max-bytes', '20MiB']
 
-/** Writes keys until one is refused; gives how many were written, and the error. */
+/** Writes keys until a write is rejected. Returns the number written and the error. */
 async function fill(db: Database): Promise<{ readonly keys: number; readonly error: DecreeError }> {
   for (let keys = 0; keys < 2_000; keys += 1) {
     try {
@@ -52,7 +52,7 @@ describe('a node whose data takes as much as it may', () => {
       expect(error.message).toContain(address)
       expect(await db.get(`k${keys}`)).toBeNull()
 
-      // What does not grow goes on, and others than the library are told in their way.
+      // Operations that do not grow the data still succeed. Other kinds of clients get the error in their own format.
       expect(await db.get('k0')).toBe(VALUE)
       await db.put('k0', VALUE.replaceAll('x', 'y'))
       await db.put('k0', 'small')
@@ -74,7 +74,7 @@ describe('a node whose data takes as much as it may', () => {
       for (let key = 0; key < keys; key += 1) await db.delete(`k${key}`)
       await waitFor('ample room', async () => (await statusOf(address, false)).held?.warning === '')
       await waitFor('its line in the log', () => cluster.output(address).includes(' there is room again '))
-      // Each is said once, however long it lasts.
+      // Each condition is logged once, however long it lasts.
       expect(cluster.output(address).match(/ full: writes that grow are refused /g)).toHaveLength(1)
       expect(cluster.output(address).match(/ there is room again /g)).toHaveLength(1)
       expect(cluster.output(address)).toMatch(
@@ -101,7 +101,7 @@ describe('a node whose data takes as much as it may', () => {
       expect(cluster.strays).toEqual([])
       await cluster.kill(victim)
       await waitFor('writes without it', () => db.put('meanwhile', VALUE).then(() => true))
-      // It comes back, and is full still; deleting helps all.
+      // The node is still full after a restart. Deleting keys frees space on all nodes.
       cluster.start(victim)
       await waitFor('a refusal', () =>
         db.put('more', VALUE).then(

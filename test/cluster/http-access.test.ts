@@ -6,7 +6,7 @@ import { caller, eventsOf, type HttpCluster, startHttpCluster } from '../support
 import { statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** Every route, with a request that is right. */
+/** A valid request for every route. */
 const REQUESTS: readonly (readonly [string, string, object?])[] = [
   ['GET', '/v1/kv/shop%2Fa'],
   ['PUT', '/v1/kv/shop%2Fa', { a: 1 }],
@@ -134,7 +134,7 @@ describe('access over HTTP', () => {
     const wrong = Array.from({ length: 300 }, (_, n) => caller(address, `wrong-${n}`).ask('GET', '/v1/kv/shop%2Fa'))
     expect(await caller(address, admin).ask('GET', '/v1/kv/shop%2Fa')).toMatchObject({ status: 200 })
     expect(await clients()).toBeLessThan(before + 10)
-    // 503: the node was too busy to say.
+    // 503 means that the node was too busy to check the token.
     for (const { status } of await Promise.all(wrong)) expect([401, 503]).toContain(status)
   })
 })

@@ -52,7 +52,7 @@ describe('administration over HTTP', () => {
       committed: expect.any(Number),
       programs: expect.any(Array),
     })
-    // The measured rates and memory differ between two rounds. A client that comes later may lack the first one.
+    // The measured rates and memory differ between rounds. A client that connects later may miss the first round.
     for (const lines of others) expect(first?.filter((line) => lines.includes(line)).length).toBeGreaterThanOrEqual(3)
   })
 

@@ -134,7 +134,7 @@ function mistakesIn(file: string): readonly string[] {
   const program = ts.createProgram([file], {
     strict: true,
     noEmit: true,
-    // The declarations of packages take most of the time, and are not tested here.
+    // Checking the dependencies' declarations takes most of the time, and they are not under test.
     skipLibCheck: true,
     target: ts.ScriptTarget.ES2022,
     module: ts.ModuleKind.NodeNext,

@@ -20,7 +20,7 @@ describe('a server with --http', () => {
     const why = `error: --http: another process uses ${taken}; choose another port.\n`
     expect(refused).toMatchObject({ status: 2, stderr: why })
 
-    // An address for documentation, which no machine has.
+    // This address is reserved for documentation, so no machine has it.
     const foreign = await start('192.0.2.1:8080')
     const there = 'error: --http: cannot listen on 192.0.2.1:8080: this machine has no such address.\n'
     expect(foreign).toMatchObject({ status: 2, stderr: there })

@@ -15,11 +15,11 @@ import { waitFor } from '../support/wait.ts'
 interface Got {
   readonly status: number
   readonly text: string
-  /** Of the node's certificate; undefined without TLS. */
+  /** The serial number of the node's certificate, or undefined without TLS. */
   readonly serial: string | undefined
 }
 
-/** Reads a path on a connection of its own. */
+/** Fetches a URL on a new connection. */
 async function get(url: string, files?: Partial<CertificateFiles>): Promise<Got> {
   const read = (path: string | undefined) => (path === undefined ? undefined : readFileSync(path))
   const isSecure = url.startsWith('https:')
@@ -40,7 +40,7 @@ describe('HTTP with TLS', () => {
   let served: HttpCluster
   let url = ''
 
-  /** Makes the certificate of the node, or a new one in its place. All nodes of the test are on this machine. */
+  /** Issues or replaces the node's certificate. All nodes in the test run on this machine. */
   const certifyNode = (hosts: readonly string[]) => authority.certify('node', { type: 'node', hosts: [...hosts] })
 
   beforeAll(async () => {

@@ -10,7 +10,7 @@ import { waitFor } from '../support/wait.ts'
 const PAGE = 'https://ops.example.org'
 
 let cluster: ProcessCluster
-/** Where each node serves HTTP, by its address. */
+/** Each node's HTTP URL, by node address. */
 let urls: ReadonlyMap<string, string>
 
 beforeAll(async () => {
@@ -75,7 +75,7 @@ describe('three nodes with --http', () => {
         answers.add(answer.value)
         return true
       }
-      // Some clients give up early, and some ask again although they have the answer.
+      // Some clients time out early, and some retry even after receiving the response.
       for (let tries = 0; answers.size === 0 || (n % 5 === 0 && tries < 2); tries += 1) {
         const timeoutMs = n % 3 === 0 ? 20 * 2 ** Math.min(tries, 8) : 6_000
         if (!(await ask(all[(n + tries) % all.length] ?? '', timeoutMs))) repeats += 1
@@ -121,7 +121,7 @@ describe('three nodes with --http', () => {
     })
     expect(refused.retryAfter).toBe('1')
     expect(refused.tookMs).toBeLessThan(2_000)
-    // Whoever has more time still waits for the nodes.
+    // A request with a longer timeout waits for the nodes to return.
     const patient = read(60_000)
     for (const [address] of others) cluster.start(address)
     expect((await patient).status).toBe(200)
@@ -154,7 +154,7 @@ describe('three nodes with --http', () => {
     expect(await ask('kv/shop/a', shop, put)).toEqual([201, undefined, undefined])
     expect(await ask('kv/shop/b', shop, once)).toEqual([201, undefined, undefined])
     expect(await ask('kv/shop/b', shop, once)).toEqual([201, undefined, undefined])
-    // The key of another caller is another key.
+    // Idempotency keys are scoped to the caller.
     expect(await ask('kv/shop/b', admin, { ...once, body: '2' })).toEqual([200, undefined, undefined])
     expect(await ask('kv/else', shop, put)).toEqual([403, 'not_allowed', expect.stringContaining('"else"')])
     expect(await ask('kv/else', shop, once)).toEqual([422, 'key_reused', expect.any(String)])

@@ -5,7 +5,7 @@ import { ProcessCluster, STEADY } from '../support/cluster.ts'
 import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** LattiStore's contract as it stands in its own repository: no field of Decree's. */
+/** LattiStore's original .proto file, without Decree's additional fields. */
 const ORIGINAL = new URL('../support/lattistore.proto', import.meta.url).pathname
 
 interface Answer {

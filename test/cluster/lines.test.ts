@@ -4,7 +4,7 @@ import { between, CLIENTS } from '../harness/network/network.ts'
 import { Nodes } from '../harness/network/nodes.ts'
 import { ProxyNetwork } from '../harness/network/proxied.ts'
 
-/** Each call takes a second or two; the proxies need the processor, too. */
+/** Each call takes a second or two, and the proxies need CPU time too. */
 const TIMEOUT_MS = 20_000
 /** 4 Mbit/s */
 const SLOW = { type: 'slow', bytesPerSecond: 500_000 } as const
@@ -16,7 +16,7 @@ describe('a cluster with poor lines', { timeout: 120_000 }, () => {
 
   beforeEach(async () => {
     network = await ProxyNetwork.open(3)
-    // The proxies share this process: while they are busy, heartbeats wait.
+    // The proxies run in this process, so heartbeats are delayed while it is busy.
     nodes = new Nodes(network, ['--rotate', 'off', '--suspect', '1s'])
     for (const address of nodes.addresses) nodes.start(address)
     await nodes.settled()

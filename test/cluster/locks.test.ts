@@ -19,7 +19,7 @@ interface Written extends LockNews {
 class Holders {
   readonly #network: ProxyNetwork
   readonly #processes = new Map<string, ChildProcess>()
-  /** Everything that they wrote, in the order in which it arrived. */
+  /** The output of all holders, in arrival order. */
   readonly news: Written[] = []
 
   constructor(network: ProxyNetwork) {
@@ -51,7 +51,7 @@ class Holders {
     return waitFor(`${holder} to notice`, () => this.news.find(isIt))
   }
 
-  /** When somebody believed that they held the lock after a later holder had begun. */
+  /** Returns the events in which a process believed it held the lock after a later holder had acquired it. */
   overlaps(): readonly Written[] {
     let highest = 0
     return [...this.news]
@@ -106,13 +106,13 @@ describe('a lock of several processes', () => {
     const mend = network.impose(between([third.holder], network.addresses), { type: 'cut' })
     const fourth = await holders.next(third.holder)
     expect(fourth.atMs - cutAtMs).toBeLessThan(TTL_MS + 1_000)
-    // It notices by its own clock.
+    // The holder detects the loss from its own clock.
     await holders.lost(third)
     mend()
 
     const tokens = [first, second, third, fourth].map(({ token }) => token)
     expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))
-    // Who was cut off or stopped gets the lock again when its turn comes.
+    // A process that was partitioned or paused reacquires the lock when its turn comes.
     holders.signal(fourth.holder, 'SIGKILL')
     const fifth = await holders.next(fourth.holder)
     expect([second.holder, third.holder]).toContain(fifth.holder)

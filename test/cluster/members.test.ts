@@ -15,7 +15,7 @@ import { waitFor } from '../support/wait.ts'
 /** For tests with many steps, in ms. Most start a process, which takes seconds on a busy machine. */
 const SLOW_MS = 240_000
 
-/** Runs `client member …` against the founders of the cluster, in this process, because starting one takes longer. */
+/** Runs `client member …` against the cluster's founding members. Runs in-process, which is faster than spawning. */
 function member(cluster: ProcessCluster, ...args: readonly string[]): ReturnType<typeof runClient> {
   return runClient(['--server-ip', cluster.addresses.join(), 'member', ...args])
 }
@@ -40,13 +40,13 @@ async function beginToAdd(addresses: readonly string[], add: MemberStatus): Prom
         else reject(error)
       })
     }).finally(() => client.close())
-    // The leadership may have been handed over meanwhile.
+    // Leadership may have been handed off in the meantime.
     if (!temporary) expect(why).toBe('')
     return !temporary
   })
 }
 
-/** Runs the client in this process, as on a terminal on which `input` is typed. */
+/** Runs the client in this process, on a simulated terminal that receives `input`. */
 async function onTerminal(args: readonly string[], input: string) {
   const terminal = () => Object.assign(new PassThrough(), { isTTY: true })
   const [stdin, stdout, stderr] = [terminal(), terminal(), terminal()]
@@ -246,14 +246,14 @@ describe('client member', () => {
 
       await cluster.kill(third)
       const majority = `Without ${second}, the cluster would have no majority, because ${third} is down. Start or replace it first.`
-      // Until then, the nodes would take it for a member that is up, and the leader would carry out the removal.
+      // Without this wait, the nodes would still consider the killed member up, and the leader would allow the removal.
       await waitFor('the absence to be noticed by both', async () => {
         const told = await Promise.all([first, second].map((address) => statusOf(address)))
         const silences = told.map(({ peers }) => peers.find(({ address }) => address === third)?.silentMs)
         return silences.every((silentMs) => (silentMs ?? Number.POSITIVE_INFINITY) > 1_000)
       })
       await refused(majority, 'remove', second, '--yes')
-      // It is no spare, so nothing is asked.
+      // The dead node provides no redundancy, so removing it needs no confirmation.
       expect(await member(cluster, 'remove', third)).toMatchObject({
         status: 0,
         stdout: `${third} is not a member any more; the cluster of 2 tolerates no failure\n`,
@@ -315,7 +315,7 @@ describe('client member', () => {
         status: 0,
         stdout: `${third} is not a member any more; the cluster of 2 tolerates no failure\n`,
       })
-      // One line, which is erased in the end.
+      // The output is a single line, which is erased at the end.
       expect(yes.stderr).not.toContain('\n')
       expect(yes.stderr.startsWith(question) && yes.stderr.endsWith('\r\u001b[K')).toBe(true)
 

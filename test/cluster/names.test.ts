@@ -6,7 +6,10 @@ import { ProcessCluster } from '../support/cluster.ts'
 import { commonState, leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** From the start of the last node until the cluster serves: a start takes a second or so where others use the processors. */
+/**
+ * The time allowed from starting the last node until the cluster serves. Startup takes about a second on a busy
+ * machine.
+ */
 const SERVING_MS_MAX = 10_000
 
 describe('nodes whose names are known only once each has started', () => {
@@ -33,7 +36,7 @@ describe('nodes whose names are known only once each has started', () => {
     names.close()
   })
 
-  /** Each is looked for in vain by those before it. */
+  /** Starts the nodes in sequence, so that earlier nodes initially fail to resolve the later ones. */
   async function startOneByOne(): Promise<void> {
     for (const [n, address] of cluster.addresses.entries()) {
       names.set(`pod-${n}`, hosts[n] ?? '')

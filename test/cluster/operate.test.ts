@@ -106,7 +106,7 @@ describe('client status of a running cluster', () => {
       const one = ask()
       expect(one.status).toBe(1)
       expect(one.stdout).toContain('1 of 3 nodes is up: no majority')
-      // Commands that need the leader say the same, and do not wait for one.
+      // Commands that need the leader report the same error, without waiting for a leader.
       for (const words of [['token', 'list'], ['handoff'], ['member', 'remove', third]]) {
         const beganMs = performance.now()
         const { stderr } = spawnSync(process.execPath, [CLIENT, '--server-ip', first, ...words], { encoding: 'utf8' })
@@ -129,7 +129,7 @@ describe('client status of a running cluster', () => {
         return all.every((one) => one?.entries === keys.length && one.usedBytes > 1_000_000) && all
       })
       for (const one of full) expect(one?.memoryBytes).toBeGreaterThan(10_000_000)
-      // What was deleted is forgotten as soon as all have heard of it.
+      // A tombstone is dropped as soon as all nodes have received the deletion.
       await db.delete('k0')
       await waitFor('the tombstone to be dropped', async () =>
         (await held()).every((one) => one?.entries === keys.length - 1 && one.tombstones === 0),

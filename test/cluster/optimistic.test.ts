@@ -6,7 +6,7 @@ import { waitFor } from '../support/wait.ts'
 
 const CALLERS = 8
 const KILLS = 3
-/** No call may end for want of time: what is counted is what each has done. */
+/** No call may time out, because the tests count the effects of every call. */
 const PATIENT = { timeoutMs: 60_000 }
 
 describe('while the leader is killed again and again', () => {
@@ -64,7 +64,7 @@ describe('while the leader is killed again and again', () => {
         await db.run('for key in $accounts { put key 100; }', { accounts })
         let transfers = 0
         await underKills(cluster, async (caller) => {
-          // One of them looks only.
+          // One caller only reads.
           if (caller === 0) return expect(await db.transact(total, PATIENT)).toBe(500)
           const [from = '', to = ''] = [...accounts].sort(() => Math.random() - 0.5)
           await db.transact(async (tx) => {
@@ -95,7 +95,7 @@ describe('three processes', () => {
   })
 
   it('refuse write skew over what transactions have scanned', async () => {
-    // Two are on call. Whoever sees another one on call may go; at the end one is left.
+    // Two people are on call, and each may leave if the other is still there. Exactly one must remain.
     for (let round = 0; round < 20; round += 1) {
       await db.run('put "on/ann" 1; put "on/ben" 1;')
       const left = await Promise.all(['on/ann', 'on/ben'].map((key) => db.transact((tx) => leave(tx, key), PATIENT)))
@@ -141,7 +141,7 @@ async function total(tx: Transaction): Promise<number> {
   return sum
 }
 
-/** Callers that do `act` one time after the other, while the leader is killed with -9 and started again. */
+/** Runs `act` in a loop for each caller, while the leader is killed with -9 and restarted. */
 async function underKills(cluster: ProcessCluster, act: (caller: number) => Promise<unknown>): Promise<void> {
   let isStopping = false
   let done = 0
@@ -152,7 +152,7 @@ async function underKills(cluster: ProcessCluster, act: (caller: number) => Prom
     }
   })
   const all = Promise.all(loops)
-  // Heard below; a failure before that must not be called unhandled.
+  // Awaited below. Prevent an unhandled rejection until then.
   all.catch(() => undefined)
   const progress = (calls: number) => {
     const goal = done + calls

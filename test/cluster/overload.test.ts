@@ -7,7 +7,7 @@ import { commonState, leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const MIB = 1024 ** 2
-/** Takes some milliseconds of the leader's time. */
+/** A program that takes the leader a few milliseconds. */
 const LONG = 'for a in $many { for b in $many { x = a + b; } } put "n" get "n" + $one;'
 const LONG_PARAMETERS = { many: Array.from({ length: 60 }, (_, n) => n), one: 1 }
 
@@ -19,7 +19,7 @@ describe('three processes with more to do than they can', () => {
         await db.put('n', 0)
         const { leader, ballot } = await leading(cluster)
         const crowd = await Crowd.start(cluster, 600, 700)
-        // However fast the machine is, at some size a crowd is too large for it.
+        // Keep adding callers, so that even a fast machine is eventually overloaded.
         const growth = setInterval(() => crowd.refused <= 30 && crowd.grow(600), 1_000)
         let alone = 0
         const single = (async () => {
@@ -104,14 +104,14 @@ function resident(cluster: ProcessCluster, address: string): number {
   return Number(/^VmRSS:\s*(\d+) kB$/m.exec(status)?.[1]) * 1024
 }
 
-/** Callers on one connection, whose calls take long and give up soon; each calls again at once. */
+/** Callers that share one connection and make slow calls with short timeouts, back to back. */
 class Crowd {
   answered = 0
   refused = 0
-  /** Calls that may have had their effect. */
+  /** The number of calls with an unknown outcome. */
   doubtful = 0
   isOver = false
-  /** Rejects with whatever a caller met that it should not. */
+  /** Rejects if a caller gets an unexpected error. */
   readonly failure: Promise<never>
   readonly #db: Database
   readonly #timeoutMs: number
@@ -132,7 +132,7 @@ class Crowd {
     this.grow(count)
   }
 
-  /** So many more callers. */
+  /** Adds `count` callers. */
   grow(count: number): void {
     for (let n = 0; n < count; n += 1) {
       const caller = this.#caller()

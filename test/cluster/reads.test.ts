@@ -12,7 +12,7 @@ import { waitFor } from '../support/wait.ts'
 describe('in a running cluster', { timeout: 60_000 }, () => {
   let cluster: ProcessCluster
 
-  // Each node passes on what it does not lead for: everything can be asked of each.
+  // Followers forward requests to the leader, so any node can serve any request.
   beforeAll(async () => {
     cluster = await ProcessCluster.start(3, [...STEADY, '--forward'])
     await write()
@@ -20,20 +20,22 @@ describe('in a running cluster', { timeout: 60_000 }, () => {
 
   afterAll(() => cluster?.stop())
 
-  /** Slots, revision, and the hash of all entries and sessions: the same on all nodes. */
+  /** Returns the slot, the revision, and the hash of all entries and sessions, once all nodes agree. */
   const state = async () => {
     const { slot, hash } = await waitFor('one state', () => commonState(cluster.addresses))
     const { revision } = await statusOf(cluster.addresses[0] ?? '', false)
     return { slot, hash, revision }
   }
 
-  /** By a client of its own; gives the state once this is merged, which is a moment after the answer. */
+  /**
+   * Writes through a new client. Returns the state once the write is merged, which happens shortly after the response.
+   */
   const write = async () => {
     const db = await connect({ servers: cluster.addresses })
     const { revision } = await db.put('k', 'v').finally(() => db.close())
     return waitFor('the merge', async () => {
       const after = await state()
-      // On a busy machine, a session that was asked for twice may open later than the one that wrote.
+      // On a busy machine, a duplicate session request may open a second session after the one that wrote.
       return after.revision >= Number(revision) ? after : undefined
     })
   }

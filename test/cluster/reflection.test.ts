@@ -54,7 +54,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s of a running server', (version) 
     await cluster?.stop()
   })
 
-  /** Asks on one stream, and gives the answers in their order. */
+  /** Sends the requests on one stream, and returns the responses in order. */
   async function ask(...questions: readonly object[]): Promise<readonly Answer[]> {
     const stream = client.ServerReflectionInfo()
     for (const question of questions) stream.write(question)
@@ -64,11 +64,11 @@ describe.each(['v1', 'v1alpha'])('reflection %s of a running server', (version) 
     return answers
   }
 
-  /** What the files that describe a symbol define. They must be complete: what cannot be resolved throws. */
+  /** Builds a registry from the file descriptors for a symbol. Throws if a reference cannot be resolved. */
   async function describeSymbol(symbol: string): Promise<FileRegistry> {
     const [answer] = await ask({ fileContainingSymbol: symbol })
     const files = answer?.fileDescriptorResponse?.fileDescriptorProto ?? []
-    // The registry needs a file after those that it refers to.
+    // The registry requires each file to follow its dependencies.
     const file = files.map((bytes) => fromBinary(FileDescriptorProtoSchema, bytes)).reverse()
     return createFileRegistry(create(FileDescriptorSetSchema, { file }))
   }

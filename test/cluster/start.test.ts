@@ -12,7 +12,7 @@ import { waitFor } from '../support/wait.ts'
 
 const START = fileURLToPath(new URL('../../dist/client/start.js', import.meta.url))
 
-/** What LattiStore's own description shows: each program, and the result line that it gives. */
+/** The example programs from LattiStore's documentation, with their result lines. */
 const TRANSCRIPT: readonly (readonly [program: string, result: string])[] = [
   ['put "a" "AAA";\nput "b" "BBB";', '{}'],
   ['a = get "a";\nb = get "b";\nput "c" a + b;', '{"a": "AAA", "b": "BBB"}'],
@@ -30,7 +30,7 @@ describe('npm start', () => {
   let directory: string
   let port: number
   let running: ChildProcess | undefined
-  /** The npm script that starts it; `npx` where it is the package's command. */
+  /** The npm script to launch, or `npx` for the package's command. */
   let script: string
 
   beforeEach(() => {
@@ -59,7 +59,7 @@ describe('npm start', () => {
     return { child, said: () => said }
   }
 
-  /** Types programs at the prompt, each ended by an empty line, and gives everything said once the prompt has ended. */
+  /** Types programs at the prompt, each followed by an empty line. Returns all output once the process exits. */
   async function type(programs: readonly string[], ...options: string[]): Promise<string> {
     const { child, said } = launch(...options)
     const ended = once(child, 'close')

@@ -29,7 +29,7 @@ describe('a server that is asked to stop', () => {
         }
         const sum = () => counts.reduce((total, count) => total + count, 0)
         const load = Promise.all(counts.map((_, n) => caller(n)))
-        // Heard below; until then it must not be called unhandled.
+        // Awaited below. Prevent an unhandled rejection until then.
         load.catch(() => undefined)
         const progress = async (calls: number) => {
           const goal = sum() + calls
@@ -78,7 +78,7 @@ describe('a server that is asked to stop', () => {
     let said = ''
     server.stdout.on('data', (data: Buffer) => (said += String(data)))
     await waitFor('the server', () => said.includes('listening'))
-    // A call that does not end by itself is waited for a while: there is time to ask again.
+    // An open streaming call delays the shutdown, which leaves time to send a second signal.
     const watcher = new Client(address, credentials.createInsecure())
     const same = (bytes: Buffer) => bytes
     const watch = watcher.makeServerStreamRequest('/grpc.health.v1.Health/Watch', same, same, Buffer.alloc(0))

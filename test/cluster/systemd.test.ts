@@ -17,7 +17,7 @@ print "bound\n";
 while (defined recv($socket, my $message, 4096, 0)) { print "$message\n" }
 `
 
-/** Runs the command after it with the output that the journal reads. */
+/** Runs the command that follows as if its stdout were connected to the systemd journal. */
 const IN_JOURNAL = 'JOURNAL_STREAM=$(stat -Lc %d:%i /proc/$$/fd/1) exec "$@"'
 
 it('systemd hears that the node has started once it can serve, and how serious each line of its log is', async () => {

@@ -15,7 +15,7 @@ import { Load } from '../support/load.ts'
 import { hearEachOther } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** Opens a connection with the present certificate of a client. It stays open if the server lets it. */
+/** Opens a connection with the client's current certificate. It stays open unless the server closes it. */
 async function openWith({ ca, cert, key }: CertificateFiles, address: string): Promise<ClientHttp2Session> {
   const files = { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) }
   const session = connectHttp2(`https://${address}`, files)

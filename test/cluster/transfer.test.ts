@@ -11,9 +11,9 @@ import { CLIENT, run } from '../support/commands.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** So many that a kill meets an import at work, also on a fast machine. */
+/** Enough entries that the import is still running at the time of the kill, even on a fast machine. */
 const ENTRIES = 20_000
-/** For tests that import all of them, in ms. A busy machine needs a multiple of the usual seconds. */
+/** The timeout for tests that import all entries, in ms. A busy machine takes several times the usual few seconds. */
 const SLOW_MS = 240_000
 
 let directory: string

@@ -23,7 +23,7 @@ const CONNECTIONS = 10
 const PREFIXES = ['', 'a/', 'b/1']
 const KEYS = ['a/1', 'a/2', 'a/3', 'b/1', 'b/10', 'b/2', 'c']
 
-/** The entries with a prefix, as a watch tells them. */
+/** A copy of the entries under a prefix, maintained by a watch. */
 class Mirror {
   readonly prefix: string
   readonly entries = new Map<string, Value>()

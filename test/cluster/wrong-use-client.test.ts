@@ -5,7 +5,7 @@ import { ProcessCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
 import { type Listening, listen, type Stranger } from '../support/strangers.ts'
 
-/** Until a client gives up. What it finds there before that it must find on a busy machine, too. */
+/** The client timeout. It must leave enough time to identify what is listening, even on a busy machine. */
 const TIMEOUT = '1500ms'
 const NO_NODE = 'cannot be reached: what listens there is no Decree node'
 const HANGS_UP =
@@ -13,7 +13,7 @@ const HANGS_UP =
 const OTHER_GRPC =
   "does not speak this client's version of the protocol: The server does not implement the method /decree.v1.Store/Session"
 
-/** What each is called by a program that waits for it, and by `client status`. */
+/** How each foreign server is reported when running a program, and by `client status`. */
 const STRANGERS: readonly (readonly [Stranger, code: string, ofPrograms: string, ofStatus: string])[] = [
   ['http', 'unreachable', NO_NODE, 'what listens there is no Decree node'],
   ['silent', 'unreachable', 'did not answer', 'no answer within 1500 ms'],
@@ -53,7 +53,7 @@ describe('a client that is sent to what is no node', () => {
       'get "k";',
     ])
     expect({ status, stdout }).toEqual({ status: 1, stdout: '' })
-    // Lines before it tell what is being tried.
+    // The earlier lines are progress messages.
     expect(stderr.trimEnd().split('\n').at(-1)).toBe(
       `error: no server answered within 1500 ms: ${address} cannot be reached: nothing listens there`,
     )

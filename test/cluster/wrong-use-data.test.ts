@@ -26,11 +26,11 @@ describe('a data directory that cannot be used', () => {
 
   afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
-  /** What a server says that is started on it and must refuse it. */
+  /** Starts a server on a data directory that it must reject, and returns its error message. */
   const start = (path: string, self = address, others: readonly string[] = [], before: readonly string[] = []) =>
     lastWords(['--my-ip', self, '--node-ips', [self, ...others].join(), '--data-dir', path], before)
 
-  /** Data of `OURS`, which is alone in its cluster unless there are `others`. */
+  /** Creates the data of node `OURS`, whose cluster consists of itself and any `others`. */
   async function fill(...others: readonly string[]): Promise<void> {
     const store = await openLmdbStore(data)
     const id = '0123456789abcdef'
@@ -52,7 +52,7 @@ describe('a data directory that cannot be used', () => {
   /** Makes the node appear to have been killed: there is no digest of its data file. */
   const forgetStop = () => rmSync(join(data, 'compacted.tmp'), { recursive: true })
 
-  /** Changes the data file of a killed node, and shows that a server which refuses it leaves it so. */
+  /** Modifies a killed node's data file, and checks that the server rejects the file without changing it. */
   async function refusalOf(change: (bytes: Buffer) => Buffer): Promise<string> {
     await fill()
     forgetStop()
@@ -77,7 +77,7 @@ describe('a data directory that cannot be used', () => {
     )
   })
 
-  // Where nothing can be made, whoever asks. Not every system has /proc; a name without meaning is refused by all.
+  // A path that no user can create. Systems without /proc use an invalid path, which every system rejects.
   const forbidden = process.platform === 'linux' ? '/proc/decree/data' : `/dev/null/${'x'.repeat(10)}`
   it('because nothing can be written there', async () => {
     expect(await start(forbidden)).toMatch(new RegExp(`^The data directory ${forbidden} cannot be used: E[A-Z]+: `))

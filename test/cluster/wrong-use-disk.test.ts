@@ -7,12 +7,12 @@ import { waitFor } from '../support/wait.ts'
 
 const VALUE = 'x'.repeat(100_000)
 
-/** No file may grow beyond 2 to 4 MiB, by the shell's unit: a full disk that needs no privilege. */
+/** Simulates a full disk without privileges by limiting files to 2 to 4 MiB, depending on the shell's block size. */
 const LIMITED = ['sh', '-c', 'ulimit -f 4096; exec "$0" "$@"']
 
 const CALLERS = 16
 
-/** Writes keys until a write is not acknowledged; gives how many were, and how that one failed. */
+/** Writes keys until a write is not acknowledged. Returns the number acknowledged and the error. */
 async function fill(db: Database, prefix: string): Promise<{ readonly keys: number; readonly error: unknown }> {
   for (let keys = 0; ; keys += 1) {
     try {
@@ -130,7 +130,7 @@ describe('SIGTERM in the middle of transactions', () => {
       expect(performance.now() - began).toBeLessThan(5_000)
       expect(cluster.output(address)).toMatch(/stopping: SIGTERM\n(.*\n)*.*stopped\n$/)
       await callers
-      // Every caller had a call under way.
+      // Every caller had a call in flight.
       expect([...outcomes.values()].filter((outcome) => outcome !== 'committed')).toHaveLength(CALLERS)
       cluster.start(address)
       await waitFor('the node', async () => (await statusOf(address, false)).role === 'leader')

@@ -8,7 +8,7 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { KVClient, type Response } from '../../proto/gen/client.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 
-/** Each must be refused before it changes anything. They try to change this key first. */
+/** Each invalid program first tries to overwrite this key, and must be rejected without changing anything. */
 const KEY = 'kept'
 const SPOIL = `put "${KEY}" "spoilt"; `
 
@@ -81,7 +81,7 @@ describe('a program that cannot be run', () => {
     const ask = (...args: readonly string[]) => runClient(['--server-ip', address, '--file', file, ...args])
     const [plain, json, lattistore] = await Promise.all([ask(), ask('--json'), execute(address, text)])
     expect({ status: plain.status, stdout: plain.stdout }).toEqual({ status: 1, stdout: '' })
-    // The sentence; where its place is known, the line of the program and a caret.
+    // The message, followed by the source line and a caret if the position is known.
     expect(plain.stderr).toMatch(/^error: [^\n]+\n([^\n]{1,120}\n *\^\n)?$/)
     expect(plain.stderr).toContain(sentence)
     expect({ status: json.status, stderr: json.stderr }).toEqual({ status: 1, stderr: '' })
@@ -167,7 +167,7 @@ function nested(depth: number): readonly [] {
 
 let lastId = 0n
 
-/** Runs the program by LattiStore's contract. */
+/** Runs the program through LattiStore's API. */
 function execute(address: string, body: string): Promise<Response> {
   const client = new KVClient(address, credentials.createInsecure())
   lastId += 1n

@@ -65,7 +65,7 @@ describe('an address at which a node cannot listen', () => {
   })
 
   it('because it is another machine’s, is named with what to do', async () => {
-    // Of a block that is set aside for documentation.
+    // This address is in a block reserved for documentation.
     expect(await start('192.0.2.1')).toBe(
       'Cannot listen on 192.0.2.1:50051: this machine has no such address; --listen takes one of its own.',
     )

@@ -12,7 +12,7 @@ import { waitFor } from '../support/wait.ts'
 
 const GARBAGE = Buffer.alloc(40, 0xff)
 const random = new Random(1)
-/** Always the same, because some bytes look like the beginning of a frame. */
+/** The noise is deterministic, because some byte sequences look like the start of a frame. */
 const NOISE = Buffer.from(Array.from({ length: 5_000 }, () => random.below(256)))
 const TOO_LARGE = Buffer.alloc(LIMITS.messageBytesMax + 1)
 const A = '00000000000000aa'
@@ -52,7 +52,7 @@ describe('three nodes that are sent what nobody should send', () => {
     load.catch(() => undefined)
   })
 
-  /** Nobody else has noticed anything. */
+  /** Checks that other clients were unaffected. */
   afterEach(async () => {
     const goal = count + 20
     await Promise.race([load, waitFor('further calls', () => count >= goal)])
@@ -193,7 +193,7 @@ describe('three nodes that are sent what nobody should send', () => {
     }
   })
 
-  /** One without a name, and one that calls itself something. */
+  /** One anonymous sender, and one that supplies a name. */
   const SENDERS = 2
 
   it('end a peer’s stream with a frame above gRPC’s own bound', async () => {

@@ -1,31 +1,31 @@
 import type { LanguageErrorCode, Limit, Value } from '../../lang/index.ts'
 import { formatValue, shorten } from './notation.ts'
 
-/** One fact about the language: what is there before, what runs, and everything that happens. */
+/** A language conformance case: the initial state, a program, and all of its expected effects. */
 export interface Case {
-  /** A sentence. No two cases of all files have the same. */
+  /** A sentence that is unique across all case files. */
   readonly title: string
   /** `file:line` of the title. */
   readonly place: string
-  /** Its lines, title included. */
+  /** The source text, including the title. */
   readonly source: string
   readonly before: ReadonlyMap<string, Entry>
   readonly parameters: ReadonlyMap<string, Value>
   readonly program: string
   readonly outcome: Outcome
-  /** In the order of their keys. */
+  /** Sorted by key. */
   readonly reads: ReadonlyMap<string, Value>
-  /** What was written; null: deleted. */
+  /** The expected writes. A null value is a deletion. */
   readonly writes: ReadonlyMap<string, Write>
 }
 
 /** A key's state. */
 export interface Entry extends Write {
-  /** Of the transaction that wrote it, from 1. */
+  /** The revision of the transaction that wrote the entry, starting at 1. */
   readonly revision: number
 }
 
-/** What a transaction leaves under a key. */
+/** The state of a key after a transaction. */
 export interface Write {
   /** Null: the key is absent, and its version 0. */
   readonly value: Value
@@ -44,13 +44,13 @@ export interface Refusal {
   readonly position: { readonly line: number; readonly column: number } | null
 }
 
-/** What happened, whoever ran it. */
+/** The observed effects of a run, independent of how it was executed. */
 export interface Account {
   readonly outcome: Outcome
   readonly reads: ReadonlyMap<string, Value>
-  /** Of the result; of the store, if there was none. */
+  /** The result's revision, or the store's if there was no result. */
   readonly revision: number
-  /** What the run says that it writes; undefined where that is not told. */
+  /** The writes that the run reported, or undefined if it does not report them. */
   readonly writes?: ReadonlyMap<string, Write>
   /** The whole store afterwards, without absent keys. */
   readonly state: ReadonlyMap<string, Entry>
@@ -61,7 +61,7 @@ export function revisionOf(entries: ReadonlyMap<string, Entry>): number {
   return Math.max(0, ...[...entries.values()].map(({ revision }) => revision))
 }
 
-/** What a case says that happens. */
+/** Returns the effects that a case expects. */
 export function expectedAccount({ before, outcome, reads, writes }: Case): Account {
   const revision = revisionOf(before) + (writes.size > 0 ? 1 : 0)
   const state = new Map(before)
@@ -104,7 +104,7 @@ function tellOutcome(outcome: Outcome): string {
   }
 }
 
-/** By key; in which order does not matter here, as long as it is one. */
+/** Sorts by key. Any consistent order will do. */
 function sorted<T>(entries: ReadonlyMap<string, T>): readonly (readonly [string, T])[] {
   return [...entries].sort(([a], [b]) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
 }

@@ -11,8 +11,8 @@ import { type Account, type Case, type Entry, expectedAccount, type Refusal, rev
 import { parseCases } from './parse-cases.ts'
 
 /**
- * Runs a case by a client's session, and expects what the case says. The store must be empty, and is empty afterwards.
- * Nobody else may write to it. Each write must take the next revision, unless the store `hasGaps` between its revisions.
+ * Runs a case through a client session and checks its expectations. The store must be empty and have no other writers,
+ * and is left empty. Each write must take the next revision, unless the store `hasGaps` between its revisions.
  */
 export async function checkOnSession(session: Session, one: Case, { hasGaps = false } = {}): Promise<void> {
   const pageSize = isLarge(one) ? 1 : 1_000
@@ -44,7 +44,7 @@ function withRevisions({ source, place }: Case, revisions: readonly number[]): C
 
 function expectedOf(one: Case): Account {
   const { outcome, ...rest } = expectedAccount(one)
-  // A client is not told whether a program was refused before it ran, nor (yet) what was written.
+  // Responses do not reveal whether a program was rejected before it ran, nor (yet) what it wrote.
   return {
     outcome: outcome.type === 'uncompiled' ? { ...outcome, type: 'failed' } : outcome,
     reads: rest.reads,
@@ -53,7 +53,7 @@ function expectedOf(one: Case): Account {
   }
 }
 
-/** Whether its values fill a result one by one. */
+/** Whether the case's values are so large that only one fits in a result. */
 function isLarge({ source }: Case): boolean {
   return / × \d{5,}⟩/.test(source)
 }
@@ -67,7 +67,10 @@ function revisionIn(answer: ProgramResult): number {
   return answer.value.revision
 }
 
-/** Writes the entries, one transaction for each revision, each key as often as its version asks for. Returns the revisions. */
+/**
+ * Writes the entries with one transaction per revision, putting each key as often as its version requires. Returns the
+ * revisions.
+ */
 async function prepare(session: Session, entries: ReadonlyMap<string, Entry>): Promise<readonly number[]> {
   const revisions: number[] = []
   for (let revision = 1; revision <= revisionOf(entries); revision += 1) {

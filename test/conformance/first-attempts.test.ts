@@ -12,7 +12,7 @@ const FILE = new URL('./first-attempts.txt', import.meta.url)
 const RECORDED = readFileSync(FILE, 'utf8')
 const LEARNINGS = parseLearnings(RECORDED, 'first-attempts.txt')
 
-/** When something else is meant to be said: `npx vitest run test/conformance/first-attempts.test.ts -u`, and read the difference. */
+/** After changing a message, run `npx vitest run test/conformance/first-attempts.test.ts -u` and review the diff. */
 describe('first attempts by habit', () => {
   it('are answered as recorded', async () => {
     await expect(recordLearnings(RECORDED, told)).toMatchFileSnapshot(fileURLToPath(FILE))
@@ -35,7 +35,7 @@ describe('first attempts by habit', () => {
   })
 })
 
-/** What the prompt says about an attempt, beside its result. */
+/** Returns the diagnostics that the prompt prints for an attempt, in addition to its result. */
 function told(program: string, { before, parameters, place }: Case): string {
   let notes: readonly Note[] = []
   try {

@@ -1,11 +1,11 @@
 import type { Case } from './case.ts'
 import { parseCases } from './parse-cases.ts'
 
-/** What somebody writes by habit, until the program is right. */
+/** The programs that a user writes out of habit before arriving at the correct one. */
 export interface Learning {
-  /** The right program, with what it does. */
+  /** The correct program and its expected effects. */
   readonly learned: Case
-  /** The programs before it. */
+  /** The earlier attempts. */
   readonly attempts: readonly string[]
 }
 
@@ -21,7 +21,7 @@ export function parseLearnings(text: string, file: string): readonly Learning[] 
   })
 }
 
-/** The same text with what `tell` says of each attempt behind it. */
+/** Returns the text with the output of `tell` recorded after each attempt. */
 export function recordLearnings(text: string, tell: (attempt: string, learned: Case) => string): string {
   const told = parseLearnings(text, '').flatMap(({ attempts, learned }) => attempts.map((each) => tell(each, learned)))
   return text.replace(ATTEMPT, (_, program: string) => {
@@ -30,5 +30,5 @@ export function recordLearnings(text: string, tell: (attempt: string, learned: C
   })
 }
 
-/** A program, and what is recorded about it. */
+/** Matches a program and its recorded output. */
 const ATTEMPT = /((?:^ {4}.*\n)+)(?:^\|.*\n)+/gm

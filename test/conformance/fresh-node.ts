@@ -12,15 +12,15 @@ import type { ThreadCall } from '../../proto/wire/thread-call.ts'
 
 const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined, debug: () => undefined }
 const ADDRESS = 'alone:1'
-/** It has nobody to wait for. */
+/** Minimal timeouts, because the node has no peers to wait for. */
 const HASTE = { rotateTicks: 0, heartbeatTicks: 1, suspectTicksMin: 1, suspectTicksMax: 2 }
 
-/** A node of its own for tests, and a client's session with it. */
+/** A dedicated test node, and a client session connected to it. */
 export interface FreshNode {
   readonly session: Session
-  /** Where it serves gRPC. */
+  /** The node's gRPC address. */
   readonly address: string
-  /** Serves a call of the node's own process. */
+  /** Serves an in-process call. */
   accept(call: ThreadCall): void
   stop(): Promise<void>
 }
@@ -38,7 +38,7 @@ export async function startFreshNode(): Promise<FreshNode> {
   const served = serveClients(server, node)
   const address = await listen(server)
   const session = await connectSession(address)
-  // Opens the session, which takes a revision, before anybody counts them.
+  // Opening the session consumes a revision, so do it before any test counts revisions.
   await session.execute(encodeProgram('if false { put "k" 1; }'), true)
   return {
     session,

@@ -6,14 +6,14 @@ import { readCases } from './read-cases.ts'
 
 const NOW_MS = 1_700_000_000_000
 const TOPICS = readCases()
-/** One for all cases: their texts and shapes meet in it. */
+/** Shared by all cases, so that their texts and shapes can collide in it. */
 const CACHE = new ProgramCache(1024 * 1024)
 
 describe.each([...TOPICS])('on the interpreter, %s:', (_, cases) => {
   it.each(cases)('$title', (each) => {
     const expected = tell(expectedAccount(each))
     expect(tell(account(each, compile)), each.place).toBe(expected)
-    // Twice: a text that is new to it, then one that it knows.
+    // Run twice: first a cache miss, then a hit.
     for (let time = 1; time <= 2; time += 1) {
       expect(tell(account(each, (text) => CACHE.compile(text))), `${each.place}, from the cache`).toBe(expected)
     }

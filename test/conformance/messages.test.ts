@@ -11,7 +11,7 @@ const FILE = new URL('./messages.txt', import.meta.url)
 const RECORDED = readFileSync(FILE, 'utf8')
 const MISTAKES = parseMistakes(RECORDED)
 
-/** When a message is meant to be another: `npx vitest run test/conformance/messages.test.ts -u`, and read the difference. */
+/** After changing a message, run `npx vitest run test/conformance/messages.test.ts -u` and review the diff. */
 describe('the messages for mistakes', () => {
   it('are what is recorded', async () => {
     await expect(record(RECORDED, tellMistake)).toMatchFileSnapshot(fileURLToPath(FILE))
@@ -45,7 +45,7 @@ describe('the messages for mistakes', () => {
   )
 })
 
-/** `not_allowed` depends on an access token, which these programs have none of. */
+/** `not_allowed` is excluded because these programs run without an access token. */
 const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed'>, true> = {
   syntax_error: true,
   unknown_name: true,

@@ -2,9 +2,9 @@ import type { Value } from '../../lang/index.ts'
 import type { Entry } from './case.ts'
 import { expand, parseValue, readValue } from './notation.ts'
 
-/** A program that somebody may write, and that is wrong. */
+/** An incorrect program that a user might write. */
 export interface Mistake {
-  /** Where in the file it begins, from 1. */
+  /** The 1-based line on which it starts. */
   readonly line: number
   readonly before: ReadonlyMap<string, Entry>
   readonly parameters: ReadonlyMap<string, Value>
@@ -12,8 +12,8 @@ export interface Mistake {
 }
 
 /**
- * The mistakes of a file: paragraphs of `before` and `given` lines and of a program, indented by four, as in the cases;
- * lines that begin with `| ` are what was recorded. All else is commentary.
+ * Parses a file of mistakes. Each is a paragraph of `before` and `given` lines and a program indented by four spaces,
+ * as in the case files. Lines that begin with `| ` are recorded output. Everything else is commentary.
  */
 export function parseMistakes(text: string): readonly Mistake[] {
   const mistakes: Mistake[] = []
@@ -24,7 +24,7 @@ export function parseMistakes(text: string): readonly Mistake[] {
   return mistakes
 }
 
-/** The same file with what `tell` says of each mistake behind it. */
+/** Returns the text with the output of `tell` recorded after each mistake. */
 export function record(text: string, tell: (mistake: Mistake) => string): string {
   return paragraphs(text, (lines, mistake) => {
     if (mistake === null) return lines

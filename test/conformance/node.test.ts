@@ -4,8 +4,8 @@ import { type FreshNode, startFreshNode } from './fresh-node.ts'
 import { readCases } from './read-cases.ts'
 
 /**
- * From the client's session over gRPC through decrees into a store, and back. The session is what a `Database` calls;
- * it is asked itself because its answers still tell ints and floats apart.
+ * Tests the full round trip: client session, gRPC, decrees and store. The session is used directly, rather than through
+ * a `Database`, because its results still distinguish ints from floats.
  */
 describe.each([...readCases()])('on a node, %s:', (_, cases) => {
   let node: FreshNode

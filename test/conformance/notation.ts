@@ -1,6 +1,6 @@
 import type { Value } from '../../lang/index.ts'
 
-/** A text with its abbreviations written out: `⟨text × 65⟩` is the text 65 times, `⟨U+00A0⟩` a character by number. */
+/** Expands abbreviations: `⟨text × 65⟩` repeats the text 65 times, and `⟨U+00A0⟩` is a code point. */
 export function expand(text: string): string {
   const expanded = text
     .replace(/⟨U\+([0-9A-F]{4,6})⟩/g, (_, digits: string) => String.fromCodePoint(Number.parseInt(digits, 16)))
@@ -10,8 +10,8 @@ export function expand(text: string): string {
 }
 
 /**
- * A value and what of the text follows it. `@2`, revision 2, is the int `revisions[2]`, or 2 if there is no such
- * element. Throws an Error on what is no value.
+ * Parses a leading value and returns it with the remaining text. `@2` (revision 2) is the int `revisions[2]`, or 2 if
+ * there is no such element. Throws an Error on invalid input.
  */
 export function readValue(text: string, revisions: readonly number[] = []): readonly [value: Value, rest: string] {
   const reader = new Reader(text, revisions)
@@ -19,14 +19,14 @@ export function readValue(text: string, revisions: readonly number[] = []): read
   return [value, text.slice(reader.at)]
 }
 
-/** The value that the whole text is. Throws an Error. */
+/** Parses the whole text as one value. Throws an Error on invalid input. */
 export function parseValue(text: string, revisions: readonly number[] = []): Value {
   const [value, rest] = readValue(text, revisions)
   if (rest !== '') throw new Error(`a value was expected to end before ${JSON.stringify(shorten(rest))}`)
   return value
 }
 
-/** A value as the cases write it, so that values of different types never look alike. */
+/** Formats a value in the notation of the case files, in which values of different types never look alike. */
 export function formatValue(value: Value): string {
   if (value === null || typeof value === 'boolean' || typeof value === 'bigint') return String(value)
   if (typeof value === 'number') {
@@ -41,7 +41,7 @@ export function formatValue(value: Value): string {
   return `[${(value as readonly Value[]).map(formatValue).join(', ')}]`
 }
 
-/** Long text with its middle left out. */
+/** Elides the middle of a long text. */
 export function shorten(text: string): string {
   return text.length <= SHOWN_MAX ? text : `${text.slice(0, SHOWN_MAX / 2)}…${text.slice(-SHOWN_MAX / 2)}`
 }

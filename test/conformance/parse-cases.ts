@@ -36,7 +36,7 @@ export function parseCases(text: string, file: string, revisions: readonly numbe
   return cases
 }
 
-/** The kinds of lines in the order in which they come. */
+/** The kinds of lines, in their required order. */
 const ORDER = ['before', 'given', 'program', 'outcome', 'reads', 'after'] as const
 type Kind = (typeof ORDER)[number]
 
@@ -54,7 +54,7 @@ const CODES: Record<LanguageErrorCode, true> = {
   not_allowed: true,
 }
 
-/** A case of which not all lines have been read. */
+/** A partially parsed case. */
 class Draft {
   readonly #title: string
   readonly #place: string
@@ -208,7 +208,7 @@ class Draft {
     this.#reached = kind
   }
 
-  /** Every revision up to the last has written something: there is no other way for a store to come to it. */
+  /** Checks that every revision up to the last wrote something, because only writes advance a store's revision. */
   #checkRevisions(): void {
     const found = new Set([...this.#before.values()].map(({ revision }) => revision))
     for (let revision = 1; revision <= found.size; revision += 1) {
@@ -249,7 +249,7 @@ function isLimit(name: string): name is Limit {
   return Object.hasOwn(limits, name)
 }
 
-/** `"key" = value`, and what follows. */
+/** Parses `"key" = value`, and returns the remaining text as `marks`. */
 function readEntry(text: string): { readonly key: string; readonly value: Value; readonly marks: string } {
   const [key, rest] = readValue(text)
   if (typeof key !== 'string' || !rest.startsWith(' = ')) throw new Error('an entry is written as "key" = value')

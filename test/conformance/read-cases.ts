@@ -6,7 +6,7 @@ import { parseCases } from './parse-cases.ts'
 const ATTEMPTS = '../first-attempts.txt'
 const FOLDER = new URL('./cases/', import.meta.url)
 
-/** All cases, by topic. Throws an Error that names the file and line of what is wrong with one. */
+/** Reads all cases, by topic. Throws an Error with the file and line of an invalid case. */
 export function readCases(): ReadonlyMap<string, readonly Case[]> {
   const topics = new Map<string, readonly Case[]>()
   const places = new Map<string, string>()

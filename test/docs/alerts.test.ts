@@ -12,7 +12,7 @@ import { ROOT } from './blocks.ts'
 
 const RULES = join(ROOT, 'docs/operating/decree-alerts.yml')
 const DAY_MS = 86_400_000
-/** Prometheus reads the metrics so often, s. */
+/** The Prometheus scrape interval, in seconds. */
 const INTERVAL = 15
 /** Longer than any rule looks back or waits. */
 const MINUTES = 20
@@ -42,14 +42,14 @@ const HEALTHY: Reading = {
 interface Trouble {
   readonly name: string
   readonly alerts: readonly string[]
-  /** What the node says of itself. */
+  /** The status that the node reports. */
   readonly status?: Partial<Reading['status']>
   readonly reading?: Partial<Reading>
-  /** What others than the nodes tell Prometheus. */
+  /** Metrics from sources other than the nodes. */
   readonly others?: string
-  /** What happens between two readings of the metrics. */
+  /** The activity between two scrapes. */
   readonly happens?: (measurements: Measurements) => unknown
-  /** Of each node that Prometheus knows, whether it answers. Default: two that do. */
+  /** Whether each scraped node is up. Defaults to two nodes, both up. */
   readonly up?: readonly (0 | 1)[]
 }
 
@@ -90,7 +90,7 @@ const TROUBLES: readonly Trouble[] = [
     name: 'expensive programs',
     alerts: ['DecreeBusyEventLoop'],
     happens: async () => {
-      // Node.js compares the times of two turns of the event loop, and begins anew after each reading.
+      // Node.js measures the delay between two turns of the event loop, and starts over after each scrape.
       for (let turn = 0; turn < 4; turn += 1) {
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 150)
         await setImmediate()
@@ -108,7 +108,7 @@ const TROUBLES: readonly Trouble[] = [
   {
     name: 'an old certificate',
     alerts: ['DecreeCertificateExpires'],
-    // The tests of promtool begin in 1970.
+    // The clock in promtool tests starts in 1970.
     status: { process: { ...STATUS.process!, tls: { optional: false, expiresMs: 10 * DAY_MS } } },
   },
 ]
@@ -155,7 +155,7 @@ describe('who is alerted because of', () => {
         },
       ],
     }
-    // JSON is YAML, too.
+    // JSON is valid YAML.
     const file = join(directory, 'test.yml')
     writeFileSync(file, JSON.stringify(test))
     const { stdout, stderr } = await runCommand(['promtool', 'test', 'rules', file])
@@ -163,7 +163,7 @@ describe('who is alerted because of', () => {
   })
 })
 
-/** The series of a node on which the same goes on between all readings as between these two. */
+/** Extrapolates a node's series from two scrapes, assuming the same activity in every interval. */
 function seriesOf(before: string, after: string): readonly { readonly series: string; readonly values: string }[] {
   const earlier = samplesIn(before)
   const types = new Map([...after.matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name = '', type = '']) => [name, type]))

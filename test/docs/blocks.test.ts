@@ -48,12 +48,12 @@ it('the TypeScript of all pages passes the compiler', () => {
   expect(complaints(snippets)).toEqual([])
 })
 
-/** All but the tables that have no examples. */
+/** All blocks except tables without examples. */
 function shown({ blocks }: Page): readonly Block[] {
   return blocks.filter((block) => block.language !== 'table' || isExampleTable(block))
 }
 
-/** Examples of a section find what those before them have left, and nothing else. */
+/** The current section. Its examples share a store, which is cleared between sections. */
 let section = ''
 
 async function show(page: Page, block: Block): Promise<void> {
@@ -81,20 +81,20 @@ async function show(page: Page, block: Block): Promise<void> {
     case 'ini':
       return showUnit(page, block)
     case 'csv':
-      // A file that the commands after it read.
+      // An input file for later commands.
       return expect(block.note).toMatch(/\.csv$/)
     case 'python':
       // other-languages.test.ts runs these scripts.
       return expect(page.path).toBe('docs/other-languages.md')
     case 'text':
-      // What `ts` and `decree` give is compared there; the rest is for the reader's eye.
+      // The output of `ts` and `decree` blocks is checked with those blocks. Other text is only illustrative.
       return
     default:
       throw new Error(`${block.page}:${block.line}: a block of an unknown language, ${block.language}`)
   }
 }
 
-/** Without a result shown behind it the program must commit. */
+/** If no result is shown after the program, it must commit. */
 async function showProgram(page: Page, block: Block): Promise<void> {
   const { status, lines } = await runExample(stage.session, block.text)
   const next = page.blocks[page.blocks.indexOf(block) + 1]
@@ -116,10 +116,10 @@ async function showExamples(block: Block): Promise<void> {
   expect(told((example) => given.get(example) ?? '')).toEqual(told(({ expected }) => expected))
 }
 
-/** Calls over HTTP, with the responses shown behind them. */
+/** Runs HTTP calls and checks the responses shown after them. */
 async function showCalls(page: Page, block: Block): Promise<void> {
   const commands = commandsOf(block)
-  // A watch does not end: test/integration/http-watch.test.ts.
+  // A watch never finishes, so it is covered by test/integration/http-watch.test.ts instead.
   if (commands.some((command) => command.startsWith('curl -N '))) return
   const responses = await http.call(commands, stage.folder(page))
   const next = page.blocks[page.blocks.indexOf(block) + 1]
@@ -144,14 +144,14 @@ async function showTranscript(page: Page, block: Block): Promise<void> {
   expect(status).toBe(0)
 }
 
-/** A file is read by whatever reads such files. */
+/** Validates a file with the parser for its type. */
 function showFile({ note, text, page, line }: Block): void {
   if (note.endsWith('.jsonl')) expect(parseHistory(text).operations).not.toEqual([])
   else if (note.endsWith('.json')) settingsFrom(['--config', join(stage.folder(pageOf(page)), note)])
   else throw new Error(`${page}:${line}: which file is this?`)
 }
 
-/** A service's unit: systemd accepts it, and its command has the settings of the page. */
+/** Checks that systemd accepts a service unit, and that its command uses the page's settings. */
 async function showUnit(page: Page, { text }: Block): Promise<void> {
   const [, program = '', file = ''] = /^ExecStart=(\S+)\/decree-server --config \/etc\/decree\/(\S+)$/m.exec(text) ?? []
   expect(parseSettings(['--config', join(stage.folder(page), file)], {}).addresses).toHaveLength(3)
@@ -166,7 +166,7 @@ function settingsFrom(args: readonly string[]): void {
   expect(parseSettings([...args, '--my-ip', '10.0.0.1']).addresses).toContain('10.0.0.1:50051')
 }
 
-/** Blocks that are files: those with a name behind their language. */
+/** Returns the blocks that represent files, which have a file name after their language. */
 function named({ blocks }: Page): readonly Block[] {
   return blocks.filter(
     (block) => isModuleFile(block) || (['json', 'csv'].includes(block.language) && block.note !== ''),

@@ -2,12 +2,12 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-/** The top of the project, with a slash behind it. */
+/** The project root, with a trailing slash. */
 export const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 
 /** A page of the documentation. */
 export interface Page {
-  /** From the top of the project. */
+  /** Relative to the project root. */
   readonly path: string
   readonly text: string
   readonly blocks: readonly Block[]
@@ -16,13 +16,13 @@ export interface Page {
 /** A fenced block of a page, or a table. */
 export interface Block {
   readonly page: string
-  /** Of its fence or its head, from 1. */
+  /** The 1-based line of the opening fence or table header. */
   readonly line: number
-  /** The line of the heading of the first or second level above it. */
+  /** The line of the nearest preceding level 1 or level 2 heading. */
   readonly section: number
-  /** What stands behind the fence: a language, or nothing. A table: `table`. */
+  /** The language after the opening fence, if any, or `table` for a table. */
   readonly language: string
-  /** What stands behind the language: a name for a file, or what the block is. */
+  /** The text after the language: a file name or the kind of block. */
   readonly note: string
   readonly text: string
 }
@@ -47,7 +47,7 @@ export function fileIn(path: string, name: string): string {
   return `${block.text}\n`
 }
 
-/** Of a page's text. */
+/** Extracts the fenced blocks and tables from a page's text. */
 export function blocksOf(page: string, text: string): readonly Block[] {
   const blocks: Block[] = []
   let section = 1
@@ -73,7 +73,7 @@ export function blocksOf(page: string, text: string): readonly Block[] {
   return blocks
 }
 
-/** Rows of the tables below a heading, each cell trimmed, without heads and rules. */
+/** Returns the rows of the tables under a heading, with trimmed cells and without header or separator rows. */
 export function tableRows({ path, text }: Page, heading: string): readonly (readonly string[])[] {
   const lines = text.split('\n')
   const start = lines.findIndex((line) => /^#+ /.test(line) && line.replace(/^#+ /, '') === heading)

@@ -4,7 +4,7 @@ import type { ServingLog } from '../../client/frontends/shared/options.ts'
 import { runCommand } from '../support/commands.ts'
 import type { Stage } from './stage.ts'
 
-/** Where the pages serve HTTP. */
+/** The HTTP address used in the documentation. */
 const SHOWN = '127.0.0.1:8080'
 
 const failing = (fields: object, message: string) => {
@@ -29,7 +29,7 @@ export class HttpStage {
     this.#url = url
   }
 
-  /** Runs the commands one after the other. Returns the responses, each on a line of its own. */
+  /** Runs the commands sequentially. Returns the responses, one per line. */
   async call(commands: readonly string[], cwd: string): Promise<string> {
     const responses: string[] = []
     for (const command of commands) {

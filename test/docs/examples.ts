@@ -7,17 +7,17 @@ import { encodeProgram, mayWrite, type Parameters } from '../../client/program/p
 import type { Session } from '../../client/session/session.ts'
 import { type Block, cellsOf } from './blocks.ts'
 
-/** A program in a row of a table, and what it must give. */
+/** A program from a table row, and its expected result. */
 export interface Example {
   readonly line: number
   readonly text: string
   readonly expected: string
 }
 
-/** What came of a program. */
+/** The result of running a program. */
 export interface Outcome {
   readonly status: 'committed' | 'aborted' | 'failed'
-  /** What the prompt prints, without a `result` that is empty. */
+  /** The prompt's output, omitting an empty `result`. */
   readonly lines: readonly string[]
   /** The value, or `aborted: ` and the value, or the error's code. */
   readonly brief: string
@@ -26,8 +26,8 @@ export interface Outcome {
 const PARAMETER_LINE = /^\/\/ (\$\w+ = .*)$/
 
 /**
- * Parameters that a program's first lines name, in comments: `// $from = "ann", $amount = 5`. Values are JSON, as behind
- * the client's `--param`.
+ * Parses the parameters in a program's leading comments: `// $from = "ann", $amount = 5`. Values are JSON, as for the
+ * client's `--param`.
  */
 export function parametersOf(text: string): Parameters {
   const lines = text.split('\n')
@@ -54,23 +54,23 @@ export async function runExample(session: Session, text: string, timeoutMs = 30_
   }
 }
 
-/** Whether `actual` is what a page shows: the same, but for any characters where the page has `…`. */
+/** Whether `actual` matches the text shown on a page, where `…` is a wildcard. */
 export function isAsShown(shown: string, actual: string): boolean {
   const parts = shown.split('…').map((part) => part.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'))
   return new RegExp(`^${parts.join('.+')}$`, 's').test(actual)
 }
 
-/** The columns of a table whose rows are run, and what the column behind says they give. */
+/** Matches the header of a table of examples: a column of code followed by a column of results. */
 const RUN = /^\| .*\b(expression|Decree) \| (gives|returns) \|/
 
-/** Whether the table is one of examples. */
+/** Whether the block is a table of examples. */
 export function isExampleTable({ language, text }: Block): boolean {
   return language === 'table' && RUN.test(text)
 }
 
 /**
- * Rows of a table of examples. In the column `expression` stand expressions, in the column `Decree` programs, or words,
- * which are no examples. An empty cell in the result column, `gives` or `returns`, stands for null.
+ * Extracts the examples from a table. The `expression` column contains expressions. The `Decree` column contains
+ * programs, or prose, which is skipped. An empty cell in the result column (`gives` or `returns`) means null.
  */
 export function examplesOf({ text, line }: Block): readonly Example[] {
   const [head = '', , ...rows] = text.split('\n')
@@ -86,7 +86,10 @@ export function examplesOf({ text, line }: Block): readonly Example[] {
   })
 }
 
-/** A cell's code, without its marks, parts on lines of their own as lines; null for a cell with anything else in it. */
+/**
+ * Returns a cell's code without backticks and with `<br>` as line breaks, or null if the cell contains anything but
+ * code.
+ */
 function codeOf(cell: string): string | null {
   const parts = cell.split('<br>').map((part) => /^(`+)(.*)\1$/s.exec(part.trim())?.[2])
   return parts.some((part) => part === undefined || part.includes('`')) ? null : parts.join('\n').replaceAll('\\|', '|')

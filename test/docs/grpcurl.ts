@@ -6,8 +6,8 @@ import { expect } from 'vitest'
 import { ROOT } from './blocks.ts'
 
 /**
- * Does what `grpcurl -plaintext [-d JSON] ADDRESS [list | describe NAME | SERVICE/METHOD]` would: machines may lack it.
- * Names come from the .proto files; that servers tell them by reflection is tested where reflection is.
+ * Emulates `grpcurl -plaintext [-d JSON] ADDRESS [list | describe NAME | SERVICE/METHOD]`, which may not be installed.
+ * Names come from the .proto files. Server reflection is tested separately.
  */
 export async function callAsGrpcurl(command: string): Promise<void> {
   const match = /^grpcurl -plaintext (?:-d '([^']*)' )?(\S+) (?:(list)|describe (\S+)|(\S+)\/(\w+))$/.exec(command)
@@ -28,7 +28,7 @@ function serviceNamed(name: string): ServiceClientConstructor {
   return found as ServiceClientConstructor
 }
 
-/** Fields that the message does not have are refused here, as grpcurl does. */
+/** Rejects unknown fields, as grpcurl does. */
 async function ask(address: string, Service: ServiceClientConstructor, name: string, request: object): Promise<void> {
   const client = new Service(address, credentials.createInsecure())
   const method = Service.service[name]

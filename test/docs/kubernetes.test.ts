@@ -17,7 +17,7 @@ const resources = parseAllDocuments(readFileSync(join(ROOT, 'docs/operating/kube
   (document) => document.toJS() as { readonly apiVersion: string; readonly kind: string },
 )
 
-/** The types are made from the schemas that Kubernetes publishes. In a literal, the compiler refuses unknown fields. */
+/** The types are generated from the published Kubernetes schemas. The compiler rejects unknown fields in a literal. */
 describe('the manifests', () => {
   let directory: string
 
@@ -31,7 +31,7 @@ describe('the manifests', () => {
     const files = manifests.map((manifest, n) => {
       const types = `kubernetes-types/${manifest.apiVersion === 'v1' ? 'core/v1' : manifest.apiVersion}.js`
       const file = join(directory, `${n}.ts`)
-      // In a manifest, null removes a field of the object that is applied over.
+      // In a manifest, null removes a field from the existing object.
       const fields = JSON.stringify(manifest, (_, value) => value ?? undefined)
       writeFileSync(
         file,
@@ -77,7 +77,7 @@ describe('the manifests keep a majority running:', () => {
   })
 })
 
-/** Processes with the environment of the pods, whose names are known from their start on. */
+/** Processes with the pods' environment. Each host name resolves once its process has started. */
 class Pods extends Processes {
   readonly #names = new Names()
   readonly #forget = this.#names.hear()
@@ -93,7 +93,7 @@ class Pods extends Processes {
       const value = { 'metadata.name': name, 'metadata.namespace': 'default' }[field ?? ''] ?? variable.value ?? ''
       known[variable.name] = value.replace(/\$\((\w+)\)/g, (_, other: string) => known[other] ?? '')
     }
-    // All pods share this machine, and have no file system of their own.
+    // All pods share this machine and its file system.
     const own = Object.entries(known).map(([variable, value]) =>
       `${variable}=${value}`.replace('0.0.0.0', host).replace('=/tls/', `=${this.directory}/`),
     )

@@ -14,7 +14,7 @@ import { commandsOf, onBuild } from './shell.ts'
 
 const PAGES = pages()
 
-/** Loopback addresses in place of those of the manual. The nodes listen on the usual port. */
+/** The loopback network that replaces the manual's addresses. The nodes listen on the default port. */
 let network: string
 
 let directory: string
@@ -34,7 +34,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true })
 })
 
-/** The command that a page shows with these words, preferably at its end, ready to run in `directory`. */
+/** Finds a command on a page that contains, and preferably ends with, `words`. It is ready to run in `directory`. */
 function shown(page: string, words: string): string {
   const commands = PAGES.filter(({ path }) => path === page).flatMap(({ blocks }) =>
     blocks.filter(({ language }) => language === 'sh').flatMap(commandsOf),
@@ -48,7 +48,7 @@ function localized(command: string): string {
   return command.replace(/\b(10|127)\.0\.0\./g, network)
 }
 
-/** What programs find in the environment of an operator, or of a node. */
+/** The environment variables for an operator or a node. */
 function environment(name: string, token = ''): NodeJS.ProcessEnv {
   const [ca, cert, key] = ['ca.pem', `${name}.pem`, `${name}-key.pem`]
   return { ...process.env, DECREE_TLS_CA: ca, DECREE_TLS_CERT: cert, DECREE_TLS_KEY: key, DECREE_TOKEN: token }
@@ -74,7 +74,7 @@ async function stop(node: string, signal: NodeJS.Signals): Promise<void> {
   await ended
 }
 
-/** Carries a command out in `directory`, and returns what it says. */
+/** Runs a command in `directory` and returns its output. */
 async function carryOut(command: string): Promise<string> {
   const { status, stdout, stderr } = await runCommand(['sh', '-c', localized(command)], { cwd: directory, env })
   if (status !== 0) throw new Error(`${command}: exit status ${status}\n${stdout}${stderr}`)
@@ -150,7 +150,7 @@ it('an operator gets through the life of a cluster with the commands of the manu
   await carryOut(shown(backups, 'restore decree.gz user/'))
   expect(await count()).toMatch(/300$/)
 
-  // An upgrade: each node is restarted, when the others can do without it.
+  // A rolling upgrade: restart each node once it is safe to stop.
   for (const node of ['1', '2', '3']) {
     await waitFor('the others', () => carryOut(`${client} ready-to-stop 10.0.0.${node}`).then(Boolean, () => false))
     await stop(node, 'SIGTERM')
@@ -164,7 +164,7 @@ it('an operator gets through the life of a cluster with the commands of the manu
     await start(node, shown(members, '--join').replace('10.0.0.4', `10.0.0.${node}`), environment(`${network}${node}`))
   }
 
-  // A lost disk, and with it a machine.
+  // The loss of a machine and its disk.
   const members = 'docs/operating/members.md'
   await stop('3', 'SIGKILL')
   rmSync(join(directory, 'data', `${network}3-50051`), { recursive: true })

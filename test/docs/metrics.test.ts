@@ -9,12 +9,12 @@ const PAGE = readPage('docs/operating/metrics.md')
 const rules = readFileSync(join(ROOT, 'docs/operating/decree-alerts.yml'), 'utf8')
 const dashboard = readFileSync(join(ROOT, 'docs/operating/decree-dashboard.json'), 'utf8')
 
-/** The metrics of prom-client itself, which describe themselves. */
+/** prom-client's built-in metrics, which are self-documenting. */
 const OF_LIBRARY = /^decree_(process|nodejs)_/
 
-/** The metrics of a node: the type of each by its name. */
+/** The type of each node metric, by name. */
 let types: ReadonlyMap<string, string>
-/** Those that `client backup --every` writes to a file. */
+/** The metrics that `client backup --every` writes to a file. */
 const OF_BACKUPS = typesIn(statusText('/backups', 0, 0))
 
 beforeAll(async () => {
@@ -58,7 +58,7 @@ function isExported(name: string): boolean {
   return types.has(name) ? types.get(name) !== 'histogram' : types.get(whole) === 'histogram'
 }
 
-/** The values of all fields `expr` and `query` that are texts. */
+/** Collects the string values of all `expr` and `query` fields. */
 function expressionsIn(value: unknown): readonly string[] {
   if (typeof value !== 'object' || value === null) return []
   return Object.entries(value).flatMap(([name, inner]: [string, unknown]) =>

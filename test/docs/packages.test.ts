@@ -10,8 +10,8 @@ interface Locked {
   readonly optionalDependencies?: Readonly<Record<string, string>>
 }
 
-// npm leaves out those of other platforms when the lock file is made anew beside installed packages; there, an install would
-// then find none.
+// If the lock file is regenerated while packages are installed, npm omits the packages for other platforms, and
+// installs on those platforms cannot find them.
 test.each(LOCKS)('%s names the packages of every platform', (file) => {
   const packages = packagesIn(file)
   const places = Object.keys(packages)
@@ -21,7 +21,7 @@ test.each(LOCKS)('%s names the packages of every platform', (file) => {
   expect(missing).toEqual([])
 })
 
-// npm leaves them out where a user's settings say so; .npmrc has why they are here.
+// npm omits the URLs if the user's configuration says so. See .npmrc for why we keep them.
 test.each(LOCKS)('%s names the address of every package', (file) => {
   const missing = Object.entries(packagesIn(file)).filter(([place, { resolved }]) => place !== '' && !resolved)
   expect(missing.map(([place]) => place)).toEqual([])

@@ -14,10 +14,10 @@ import { LIMIT_TABLES, settingRows } from './tables.ts'
 
 const PAGES = pages()
 const DIRECTORIES = ['lang', 'node', 'client', 'proto', 'test', 'bench', 'docs', 'spec', 'scripts', '.ci']
-/** What is made by the build and the tests, and what users make. */
+/** Paths created by the build, the tests or users. */
 const MADE = /^(data|dist|node_modules)\b/
 
-/** The headings under which the manual has the lines of each level. */
+/** The manual's heading for each log level. */
 const LEVELS = { fatal: 'Fatal', error: 'Errors', warn: 'Warnings', info: 'Information' }
 
 const FILES = new Set(
@@ -97,7 +97,7 @@ describe('the reference', () => {
     const shown = rows.map(([name, bound]) => `${name} ${bound}`)
     const known = limits.map((limit) => limit.join(' '))
     expect(shown.filter((limit) => !known.includes(limit))).toEqual([])
-    // Those of programs are for everybody who writes one. Of the others, the page has what people can meet.
+    // Program limits affect every user, so all must be listed. Other tables list only the limits that users can hit.
     if (heading === 'Programs and values') expect(shown).toEqual(known)
     for (const [, , why] of rows) expect(why).not.toBe('')
   })
@@ -167,27 +167,27 @@ describe('what operators read of the log', () => {
   })
 })
 
-/** What stands in backquotes in the first cells of the tables below a heading. */
+/** Returns the code spans in the first column of the tables under a heading. */
 function messages(path: string, heading: string): readonly string[] {
   const rows = tableRows(readPage(path), heading)
   return rows.flatMap(([line = '']) => [...line.matchAll(/`([^`]+)`/g)].map((match) => match[1] ?? ''))
 }
 
 /**
- * Sentences for the log, as the source calls for them: behind the fields, and where a node ends itself, whose level is not
- * in the call. Of a template, what stands before its first value.
+ * Matches log messages in the source: the argument after the fields in a log call, or the argument of `#fail`, which
+ * stops the node and names no level. For a template literal, captures the text before the first interpolation.
  */
 const LOGGED =
   /(?:(?:[lL]og\.(?<level>info|warn|error|fatal)|\btell)\([^,()]*(?:\{[^}]*\})?, |#fail\()(?<quote>['"`])(?<message>(?:(?!\k<quote>|\$\{).)+)/g
 
-/** Without tests, and without files of the names `except`. */
+/** Excludes tests and files whose names match `except`. */
 function sources(directory: string, except = /^$/): readonly string[] {
   return readdirSync(join(ROOT, directory), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.ts') && !/\.test\.ts$|testing/.test(name) && !except.test(name))
     .map((name) => readFileSync(join(ROOT, directory, name), 'utf8'))
 }
 
-/** What stands in the text, outside of blocks. */
+/** The page's text without its code blocks. */
 function prose({ text }: Page): string {
   return text.replace(/^```[\s\S]*?^```$/gm, '')
 }
@@ -203,7 +203,7 @@ function inlineCode(page: Page): readonly string[] {
   return [...prose(page).matchAll(/`([^`]+)`/g)].map((match) => (match[1] ?? '').replace(/\s+/g, ' '))
 }
 
-/** Of the headings, as they are made of their words. */
+/** The anchors generated from a page's headings. */
 function anchors(path: string): readonly string[] {
   return [...readFileSync(join(ROOT, path), 'utf8').matchAll(/^#+ (.*)$/gm)].map((match) =>
     (match[1] ?? '')

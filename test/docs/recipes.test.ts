@@ -12,15 +12,15 @@ const PROGRAMS = readPage('docs/recipes.md').blocks.filter(({ language }) => lan
 const RECIPES = new Map(PROGRAMS.filter(({ note }) => note !== '').map(({ note, text }) => [note, text]))
 const tried = new Set<string>()
 
-/** An hour: nothing expires that is not meant to. */
+/** One hour, so that nothing expires unintentionally. */
 const LONG_MS = 3_600_000
 
 let cluster: ProcessCluster
-/** Each knows another server. */
+/** Each caller is configured with a different server. */
 let callers: readonly Database[] = []
 
 beforeAll(async () => {
-  // Several leaders will have had a part in every test.
+  // Rotate quickly, so that every test spans several leaders.
   cluster = await ProcessCluster.start(3, ['--rotate', '1s'])
   callers = await Promise.all(cluster.addresses.map((servers) => connect({ servers, timeoutMs: 30_000 })))
 })
@@ -46,12 +46,12 @@ async function valueFrom(recipe: string, given: Given, caller = 0): Promise<Valu
   return value
 }
 
-/** What a recipe that gives a map gives. */
+/** Runs a recipe that returns a map. */
 async function mapFrom(recipe: string, given: Given, caller = 0): Promise<Readonly<Record<string, Value>>> {
   return (await valueFrom(recipe, given, caller)) as Readonly<Record<string, Value>>
 }
 
-/** Calls made all at once, by all callers. */
+/** Makes `count` concurrent calls, spread over all callers. */
 function atOnce<T>(count: number, call: (n: number) => Promise<T>): Promise<readonly T[]> {
   return Promise.all(Array.from({ length: count }, (_, n) => call(n)))
 }
@@ -108,7 +108,7 @@ describe('compare and set', () => {
   })
 })
 
-/** Takes a place in the queue of a lock. Returns it when nobody is ahead. */
+/** Joins a lock's queue, and returns the place once it is at the front. */
 async function lock(name: string, caller: number, ms = LONG_MS): Promise<{ place: string; token: number }> {
   const taken = await mapFrom('lock', { name, owner: `worker ${caller}`, ms }, caller)
   const place = String(taken.place)
@@ -264,7 +264,7 @@ describe('the bank', () => {
     const accounts = ['ann', 'ben', 'cem', 'dov']
     for (const account of accounts) await put(`account/${account}`, 50)
     const transfers = await atOnce(120, (n) => {
-      // Every pair occurs, an account with itself too; some want more than there is at all.
+      // Covers every pair of accounts, including self-transfers. Some amounts exceed the total balance.
       const [from, to] = [accounts[n % 4] ?? '', accounts[Math.floor(n / 4) % 4] ?? '']
       return run('transfer', { from, to, amount: n % 10 === 0 ? 201 : n % 40 }, n)
     })
@@ -306,7 +306,7 @@ describe('the queue', () => {
   it('lends each item to one, and has it back, in its old place, if it is not finished in time', async () => {
     const queue = 'lent'
     for (let n = 0; n < 5; n += 1) await valueFrom('push', { queue, item: n }, n)
-    // Its time has passed already.
+    // The deadline has already passed.
     expect(await mapFrom('take', { queue, ms: -1 })).toMatchObject({ item: 0 })
     const taken = await atOnce(8, (n) => valueFrom('take', { queue, ms: LONG_MS }, n))
     const jobs = taken.filter((job) => job !== null) as { id: string; item: number }[]
@@ -356,7 +356,7 @@ describe('the worker of the queue', () => {
 
 describe('the rate limiter', () => {
   it('by a fixed window lets exactly as many through as it says', async () => {
-    // A window of 30 years: none ends during the test.
+    // A 30-year window, so that it does not roll over during the test.
     const given = { key: 'fixed', limit: 10, ms: 1_000_000_000_000 }
     const allowed = await atOnce(30, (n) => valueFrom('fixed-window', given, n))
     expect(allowed.filter((each) => each === true)).toHaveLength(10)

@@ -17,37 +17,37 @@ export const SCRIPTS = (
 ).scripts
 
 /**
- * Commands that are not run here, because they would take minutes or start what this very test is part of. They are run
- * on every change, or on their own; here it is checked that they and their options exist.
+ * Commands that are skipped because they would take minutes or start this test suite recursively. They run on every
+ * change or separately. Here we only check that they and their options exist.
  */
 const RUN_ELSEWHERE = [
   /^npm (start|test|run check)\b/,
   /^npx vitest run\b/,
   /^npm run spec\b/,
   /^npm run chaos\b/,
-  // Its exit status is a judgement on times.
+  // The exit status depends on timing.
   /^npm run perseus -- --rolling\b/,
-  // Its exit status is a judgement on the machine, too.
+  // The exit status also depends on the machine's health.
   /^npm run client .*\bdoctor\b/,
-  // It ends when it is told to: client/cli/top/top.test.ts.
+  // Runs until it is stopped. See client/cli/top/top.test.ts.
   /^npm run client .*\btop$/,
   /^npm run (sim|explore) -- --mutants\b/,
-  // test/cluster/members.test.ts runs these, with a node that is not among the three of the pages.
+  // test/cluster/members.test.ts runs these, because they need a node beyond the three used here.
   /^npm run client .*\bmember (add|remove|replace)\b/,
   // test/cluster/access.test.ts runs these. They would lock the other pages out of the cluster.
   /^npm run (--silent )?client .*\btoken (add|list|revoke)\b/,
   /^npm run server .*(--join|10\.0\.0\.4)\b/,
   // test/cluster/tls.test.ts runs nodes and clients with certificates.
   /--(tls-ca|ca) /,
-  // The tools for measuring start clusters of their own, and run only with `npm run test:all`.
+  // The benchmark tools start separate clusters, and run only with `npm run test:all`.
   ...(IS_SHORT ? [/^npm run (bench|perseus|wan)\b/] : []),
   // `.ci/run` runs the simulator and the explorer itself, and test/sim/sim.test.ts prints a trace.
   ...(IS_SHORT ? [/^npm run (--silent )?(sim|explore)\b/] : []),
 ]
 
 /**
- * Options that make a long command short; the last one wins. Such a command is run once for all pages; where it is shown
- * again, with other options, these are checked.
+ * Options that shorten a long-running command. The last occurrence of an option wins. Each such command runs once
+ * across all pages. Where it appears again, only its options are checked.
  */
 const SHORTER: Readonly<Record<string, readonly string[]>> = {
   sim: ['--seeds', '2'],
@@ -55,7 +55,7 @@ const SHORTER: Readonly<Record<string, readonly string[]>> = {
   bench: ['--callers', '4', '--keys', '50', '--warm-up', '0.1', '--seconds', '0.3'],
 }
 
-/** Commands of a block, comments and continued lines resolved. */
+/** Returns a block's commands, with comments removed and continuation lines joined. */
 export function commandsOf({ text }: Block): readonly string[] {
   return text
     .replaceAll('\\\n', ' ')
@@ -69,7 +69,7 @@ function asScript(command: string): string {
   return command.replace(/(?<![\w/-])(?:npx )?decree-(client|server)(?= |$)/g, 'npm run $1 --')
 }
 
-/** Carries a command out in `cwd`, on the stage's cluster; throws when it does not do what it is shown for. */
+/** Runs a command in `cwd` against the stage's cluster. Throws if it does not behave as documented. */
 export async function carryOut(command: string, stage: Stage, cwd: string): Promise<void> {
   if (RUN_ELSEWHERE.some((pattern) => pattern.test(command))) return checkOptions(command)
   if (command.startsWith('grpcurl ')) return callAsGrpcurl(stage.localize(command))
@@ -83,7 +83,7 @@ export async function carryOut(command: string, stage: Stage, cwd: string): Prom
   if (status !== 0) throw new Error(`${command}: exit status ${status}\n${stdout}${stderr}`)
 }
 
-/** The program that an npm script runs, by its place, and without what npm says. */
+/** Replaces each npm script with the path of the built program that it runs, which avoids npm's output. */
 export function onBuild(command: string): string {
   return asScript(command).replace(/npm run (?:--silent )?([\w-]+)(?: --)?/g, (_, script: string) => {
     const program = /^node scripts\/launch\.mjs (\S+)$/.exec(SCRIPTS[script] ?? '')?.[1]
@@ -92,7 +92,7 @@ export function onBuild(command: string): string {
   })
 }
 
-/** A server on addresses of its own: it must listen, and end in good order. */
+/** Starts a server on free addresses, and checks that it listens and shuts down cleanly. */
 async function startServer(command: string, cwd: string): Promise<void> {
   const addresses = await freeAddresses(3)
   const [http = ''] = await freeAddresses(1)
@@ -103,7 +103,8 @@ async function startServer(command: string, cwd: string): Promise<void> {
       writeFileSync(file, withAddresses(readFileSync(join(cwd, name), 'utf8'), addresses))
       return `--config '${file}'`
     })
-  // Whoever is told to log less must be heard all the same. The shell gives way to the server, which so gets the signal.
+  // The test needs the log even if the command reduces logging. `exec` replaces the shell, so that the server receives
+  // the signal.
   const heard = onBuild(onOwn).replace(/DECREE_LOG_LEVEL=\w+/, 'DECREE_LOG_LEVEL=info')
   const server = spawn('sh', ['-c', `exec env ${heard}`], { cwd })
   let said = ''
@@ -129,7 +130,7 @@ function helpOf(command: string): Promise<string> {
   return text
 }
 
-/** What a command is shown with exists: the files that tests are in, the script, its options. */
+/** Checks that the test files, script and options named in a command exist. */
 async function checkOptions(command: string): Promise<void> {
   const tests = /^npx vitest run (.*)$/.exec(command)?.[1]
   if (tests !== undefined) {

@@ -5,7 +5,7 @@ import { type Ended, runCommand } from '../support/commands.ts'
 import { type Block, type Page, ROOT } from './blocks.ts'
 import type { Stage } from './stage.ts'
 
-/** A TypeScript block in a file of its own, where `decree` can be imported, and blocks of the page that name their file. */
+/** A TypeScript block extracted to a file. It can import `decree` and the page's named blocks. */
 export interface Snippet {
   readonly block: Block
   readonly file: string
@@ -18,7 +18,7 @@ export function writeSnippet(page: Page, block: Block, stage: Stage): Snippet {
   return { block, file }
 }
 
-/** What the compiler has against the snippets, as sentences. */
+/** Type-checks the snippets and returns the error messages. */
 export function complaints(snippets: readonly Snippet[]): readonly string[] {
   const program = ts.createProgram(
     snippets.map(({ file }) => file),
@@ -27,14 +27,14 @@ export function complaints(snippets: readonly Snippet[]): readonly string[] {
   return sentences(ts.getPreEmitDiagnostics(program), snippets)
 }
 
-/** The project's own, so that examples are checked as strictly as everything else, with some others. */
+/** The project's compiler options with `others` applied, so that examples are checked as strictly as the source. */
 export function compilerOptions(others: object): ts.CompilerOptions {
   const { config } = ts.readConfigFile(join(ROOT, 'tsconfig.json'), ts.sys.readFile)
   const { compilerOptions: own } = config as { readonly compilerOptions: object }
   return ts.convertCompilerOptionsFromJson({ ...own, ...others }, ROOT).options
 }
 
-/** Names the place in the page, if it is in a snippet. */
+/** Formats diagnostics, mapping positions in snippets back to their pages. */
 export function sentences(diagnostics: readonly ts.Diagnostic[], snippets: readonly Snippet[] = []): readonly string[] {
   return diagnostics.map(({ file, start, messageText }) => {
     const snippet = snippets.find((each) => file !== undefined && basename(each.file) === basename(file.fileName))

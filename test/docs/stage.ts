@@ -9,21 +9,21 @@ import { ProcessCluster } from '../support/cluster.ts'
 import { orStop } from '../support/commands.ts'
 import { type Page, ROOT } from './blocks.ts'
 
-/** What the examples import besides `decree`, and the types of packages without their own. */
+/** The packages that examples import besides `decree`, and `@types` for those that ship no types. */
 const PACKAGES = ['@types', 'express', 'express-session', 'keyv', 'rate-limiter-flexible', 'unstorage', 'zod']
 
-/** Addresses as the pages show them: three of one machine, or of three machines; with the usual port or none. */
+/** Matches the three node addresses used in the pages, on one machine or three, with or without the default port. */
 const SHOWN = /(?<![\w.-])(?:127\.0\.0|10\.0\.0)\.([123])(?::50051)?(?![\w:-]|\.\d)/g
 
-/** The text with the nth of `addresses` in place of each nth address that pages show. */
+/** Replaces the nth documented address in the text with the nth of `addresses`. */
 export function withAddresses(text: string, addresses: readonly string[]): string {
   return text.replace(SHOWN, (shown, n: string) => addresses[Number(n) - 1] ?? shown)
 }
 
-/** Where the pages are carried out: a running cluster, and a folder for each page in which `decree` can be imported. */
+/** The environment for running examples: a cluster, and a folder per page in which `decree` can be imported. */
 export class Stage {
   readonly cluster: ProcessCluster
-  /** Of this test's own. */
+  /** The test's own session. */
   readonly session: Session
   readonly #directory = mkdtempSync(join(tmpdir(), 'decree-docs-'))
   readonly #run = new Set<string>()
@@ -50,19 +50,19 @@ export class Stage {
     return folder
   }
 
-  /** Whether this was asked for `script` before. */
+  /** Marks `script` as run, and returns whether it already was. */
   wasRun(script: string): boolean {
     const wasRun = this.#run.has(script)
     this.#run.add(script)
     return wasRun
   }
 
-  /** The text with the cluster's addresses. */
+  /** Substitutes the cluster's addresses into the text. */
   localize(text: string): string {
     return withAddresses(text, this.cluster.addresses)
   }
 
-  /** Deletes everything, so that what is shown next finds nothing. */
+  /** Deletes all keys, so that the next example starts with an empty store. */
   async clear(): Promise<void> {
     const program = encodeProgram(
       'entries = scan "" limit 400; for key, value in entries { delete key; } return len(entries);',

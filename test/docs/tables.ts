@@ -9,7 +9,7 @@ import { LIMITS as NODE_LIMITS } from '../../node/shared/limits.ts'
 const KiB = 1024
 const MiB = 1024 * KiB
 
-/** What each row of the table of settings must say, but for its last cell, the meaning. */
+/** The expected rows of the settings table, without the description in the last column. */
 export function settingRows(): readonly (readonly string[])[] {
   return SETTING_NAMES.map((name) => {
     const { kind, otherwise } = SETTINGS[name]
@@ -23,7 +23,7 @@ export function settingRows(): readonly (readonly string[])[] {
   })
 }
 
-/** The source of each table of limits, by heading: what the first two cells of each row must say. */
+/** The expected first two columns of each table of limits, by heading. */
 export const LIMIT_TABLES: Readonly<Record<string, readonly (readonly [name: string, bound: string])[]>> = {
   'Programs and values': rows(LANGUAGE_LIMITS),
   'Requests to a node': [...rows(NODE_LIMITS), ...rows(EXECUTOR_OPTIONS)],

@@ -1,6 +1,6 @@
 import type { Block } from './blocks.ts'
 
-/** What was typed at the prompt, and what the prompt said, without the prompts themselves. */
+/** The input and output of an interactive session, without the prompts. */
 export interface Transcript {
   readonly input: string
   readonly output: readonly string[]
@@ -10,7 +10,7 @@ export function isTranscript({ text }: Block): boolean {
   return text.startsWith('> ')
 }
 
-/** Lines that begin with `> ` or `. ` were typed; a lone `.` is the empty line that sends. */
+/** Lines that begin with `> ` or `. ` are input. A lone `.` is the empty line that submits the program. */
 export function transcriptOf({ text }: Block): Transcript {
   const typed: string[] = []
   const output: string[] = []
@@ -21,7 +21,7 @@ export function transcriptOf({ text }: Block): Transcript {
   return { input: `${typed.join('\n')}\n`, output }
 }
 
-/** What the prompt printed where nobody types: its prompts stand before its answers, without line ends between. */
+/** Strips the prompts from the output. With piped input, they precede the responses on the same line. */
 export function withoutPrompts(printed: string): readonly string[] {
   return printed
     .split('\n')

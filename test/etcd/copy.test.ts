@@ -46,7 +46,7 @@ interface Found {
   readonly kvs: readonly { readonly key: string; readonly mod_revision: string }[]
 }
 
-/** What programs can see, apart from the order of keys that are no text, and the time that leases have left. */
+/** The state visible to applications, ignoring the order of binary keys and the remaining time of leases. */
 async function seen({ addresses }: { readonly addresses: readonly string[] }): Promise<object> {
   const { kvs } = (await ask(addresses, 'kv/range', ALL)) as Found
   const { leases } = (await ask(addresses, 'lease/leases', {})) as {

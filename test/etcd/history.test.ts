@@ -14,11 +14,11 @@ const REGISTERS = ['register 1', 'register 2']
 const LISTS = ['list 1', 'list 2', 'list 3']
 const CLIENTS = 6
 const KILLS = rounds(4, 2)
-/** Operations that take effect between two faults. */
+/** The number of operations that take effect between faults. */
 const STEPS = 200
 const CALL_MS_MAX = 2_000
 
-/** What an operation asks for, and how it is done. It resolves with what it has found, or null if it had no effect. */
+/** An operation and the function that runs it. `run` resolves with the observed values, or null if it had no effect. */
 interface Step {
   readonly ops: readonly MicroOperation[]
   readonly run: () => Promise<{ readonly ops: readonly MicroOperation[]; readonly revision: number } | null>
@@ -49,7 +49,7 @@ test('a history of clients of etcd is strictly serializable while nodes are kill
     for (let life = 0; !isOver; life += 1) {
       const etcd = clientOf([own.pick(addresses)])
       const draw = stepsOf(etcd, own, `${index}/${life}`)
-      // A process ends with an operation whose outcome is unknown.
+      // A process is retired after an operation with an unknown outcome.
       while (!isOver && (await perform(`${index}/${life}`, await draw())));
       etcd.close()
     }
@@ -88,12 +88,12 @@ function clientOf(addresses: readonly string[]): Etcd3 {
   return new Etcd3({
     hosts: addresses.map((address) => `http://${address}`),
     defaultCallOptions: () => ({ deadline: Date.now() + CALL_MS_MAX }),
-    // By default, it repeats writes whose outcome is unknown.
+    // By default, the client retries writes whose outcome is unknown.
     faultHandling: { global: noop },
   })
 }
 
-/** Draws operations. `name` makes their values unique. */
+/** Generates random operations. `name` makes their values unique. */
 function stepsOf(etcd: Etcd3, random: Random, name: string): () => Promise<Step> {
   let count = 0
   const known = new Map<string, Json>()

@@ -43,7 +43,7 @@ export const LEASE_IDS = [7n, 300n, -5n]
 
 const KEY_PARTS = '00 00 01 2f 61 61 62 7f 80 a9 c3 c3a9 e282ac f48fbc80 ff'.split(' ')
 const VALUES = ['', '61', '6162', '62', '00', 'ff', 'c3a9', '61ff', '2235'].map((hex) => Buffer.from(hex, 'hex'))
-/** etcd's sort keeps the order of ties only up to this many entries. */
+/** etcd's sort is stable only up to this many entries. */
 const KEYS = 12
 
 /**
@@ -106,8 +106,9 @@ export function requestsOf(random: Random, revision: (random: Random) => bigint)
   }
 
   /**
-   * etcd misses some overlaps of puts and deletes. It crashes if such a put keeps a deleted value, and Decree has no revision
-   * for a key that is created and deleted at once. So deletes come first, and then puts keep nothing.
+   * etcd fails to detect some overlapping puts and deletes, and crashes if such a put keeps a deleted value. Decree has
+   * no revision for a key created and deleted in one transaction. So deletes come first, and later puts keep nothing
+   * from the old entry.
    */
   const drawTransaction = (depth: number, state: { hasPut: boolean; hasDeleted: boolean }): KvRequest => {
     const operation = (): KvRequest => {

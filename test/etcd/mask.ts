@@ -1,4 +1,4 @@
-/** What differs between two runs, or between etcd and Decree, without a meaning for the program that reads it. */
+/** Output that varies between runs, or between etcd and Decree, but does not matter to applications. */
 const DIFFERENT: readonly (readonly [RegExp, string])[] = [
   [/"(cluster_id|member_id|leader|ID)":"?\d+"?/g, '"$1":ID'],
   [/"(rev|revision|raft_term|raftTerm|raftIndex|raftAppliedIndex|dbSize|dbSizeInUse)":"?\d+"?/g, '"$1":N'],
@@ -14,7 +14,7 @@ const DIFFERENT: readonly (readonly [RegExp, string])[] = [
     '$1, ID, $2, SIZE, $3, false, N, N, N',
   ],
   [/^[0-9a-f]+, started, [^,]+, /gm, 'ID, started, NAME, '],
-  // Sessions take a few of the 500 seconds that their leases have.
+  // A session uses up a few seconds of its 500-second leases.
   [/(remaining\(|"ttl":)(4[89]\d|500)(?!\d)/g, '$1LEFT'],
 ]
 

@@ -5,7 +5,7 @@ import { Processes } from '../support/cluster.ts'
 import { idsOf, USER, VERSIONS } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** What a Patroni says about itself and its PostgreSQL. */
+/** The status that a Patroni instance reports for itself and its PostgreSQL server. */
 interface PatroniStatus {
   readonly role: string
   readonly state: string
@@ -13,7 +13,7 @@ interface PatroniStatus {
   readonly dcs_last_seen: number
 }
 
-/** What a Patroni knows about all. */
+/** A Patroni instance's view of the cluster. */
 interface ClusterStatus {
   readonly members: readonly { readonly role: string; readonly state: string; readonly timeline?: number }[]
 }
@@ -25,8 +25,8 @@ export class PatroniCluster extends Processes {
   readonly #ttl: number
 
   /**
-   * Does not start any process yet. `etcd`: where all of them find etcd; `ttl`: seconds after which another PostgreSQL may
-   * take over from one that is not heard of.
+   * Creates the cluster without starting any process. `etcd` lists the etcd endpoints. `ttl` is the number of seconds
+   * after which another server may take over from an unresponsive one.
    */
   static async create(size: number, etcd: readonly string[], ttl: number): Promise<PatroniCluster> {
     return new PatroniCluster(await freeAddresses(size), await freeAddresses(size), etcd, ttl)
@@ -69,16 +69,16 @@ export class PatroniCluster extends Processes {
       name: `server-${this.addresses.indexOf(address) + 1}`,
       restapi: { listen: api, connect_address: api },
       etcd3: { hosts: this.#etcd },
-      // It would restart the machine when the test kills Patroni.
+      // The watchdog would reboot the machine when the test kills Patroni.
       watchdog: { mode: 'off' },
       bootstrap: {
         dcs: {
           ttl: this.#ttl,
           loop_wait: 1,
-          // A primary that does not reach etcd tries for up to twice this time, and must have stopped when the TTL ends.
+          // A primary that cannot reach etcd retries for up to twice this time, and must stop before the TTL expires.
           retry_timeout: Math.floor((this.#ttl - 1) / 2),
           synchronous_mode: true,
-          // A standby that is ahead of the new primary cannot follow it at once.
+          // A standby that is ahead of the new primary cannot follow it immediately.
           synchronous_node_count: 2,
           postgresql: { use_pg_rewind: true },
         },
@@ -94,7 +94,7 @@ export class PatroniCluster extends Processes {
         pg_hba: ['host all all 127.0.0.0/8 trust', 'host replication all 127.0.0.0/8 trust'],
         basebackup: ['no-sync', { checkpoint: 'fast' }],
         parameters: {
-          // Without one of its own, a server that finds the socket of another one does not start.
+          // Each server needs a separate directory, because it will not start if it finds another server's socket.
           unix_socket_directories: directory,
           shared_buffers: '32MB',
           // Standbys look for the new primary more often than every five seconds.
@@ -113,13 +113,15 @@ export class PatroniCluster extends Processes {
     return (await response.json()) as Answer
   }
 
-  /** What each says that runs, by its address. */
+  /** Returns the address and status of each running instance. */
   #statuses(): Promise<(readonly [string, PatroniStatus])[]> {
     const running = this.addresses.filter((address) => this.pid(address) !== undefined)
     return Promise.all(running.map(async (address) => [address, await this.#get(address, 'patroni')] as const))
   }
 
-  /** Resolves with the only primary when all others that run follow it, and one of them has all that it confirms. */
+  /**
+   * Resolves with the sole primary once all other running servers follow it and one of them is a synchronous standby.
+   */
   leader(): Promise<string> {
     const find = async () => {
       const all = await this.#statuses()
@@ -127,7 +129,7 @@ export class PatroniCluster extends Processes {
         return role !== 'replica' && state === 'running' ? [address] : []
       })
       if (leader === undefined || others.length > 0) return undefined
-      // Only the primary knows at once which standbys it has.
+      // Only the primary has an up-to-date list of its standbys.
       const { members } = await this.#get<ClusterStatus>(leader, 'cluster')
       const isWhole = members.length === all.length && members.every(({ state }) => state === 'running')
       const isSafe = all.length === 1 || members.some(({ role }) => role === 'sync_standby')
@@ -136,7 +138,7 @@ export class PatroniCluster extends Processes {
     return Promise.race([this.died, waitFor('a primary', find, 60_000)])
   }
 
-  /** Resolves when all that run have reached etcd, or none has, for longer than the TTL. */
+  /** Resolves once all running instances have been able (`reached`) or unable to reach etcd for longer than the TTL. */
   async outlast(reached: boolean): Promise<void> {
     const begin = Date.now() / 1_000
     await waitFor('the TTL to pass', async () => {
@@ -145,10 +147,10 @@ export class PatroniCluster extends Processes {
     })
   }
 
-  /** Ends a Patroni and its PostgreSQL, as the loss of their machine does. */
+  /** Kills a Patroni instance and its PostgreSQL server, to simulate the loss of their machine. */
   override async kill(address: string): Promise<number | null> {
     let hasEnded = false
-    // Also waits for PostgreSQL, which has the same output.
+    // This also waits for PostgreSQL, which shares Patroni's output streams.
     const status = super.kill(address).finally(() => {
       hasEnded = true
     })

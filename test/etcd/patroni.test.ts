@@ -4,7 +4,7 @@ import { leaderOf } from '../support/status.ts'
 import { PatroniCluster } from './patroni-cluster.ts'
 import { RowWriters } from './row-writers.ts'
 
-/** Each waits for leases to end, and for elections. */
+/** Each test waits for lease expiry and elections. */
 const TEST_MS_MAX = 120_000
 
 let decree: EtcdCluster
@@ -20,13 +20,15 @@ beforeAll(async () => {
 }, TEST_MS_MAX)
 
 afterAll(async () => {
-  // First, because a transaction may wait for a standby.
+  // Stop Patroni first, because a writer's transaction may be waiting for a standby.
   await patroni?.stop()
   await writers?.stop()
   await decree?.nodes.stop()
 })
 
-/** Resolves with the primary, which takes rows and has all that were confirmed, and has had no rival. */
+/**
+ * Returns the primary, after checking that it accepts writes, has all acknowledged rows, and never had a rival primary.
+ */
 async function primary(): Promise<string> {
   const leader = await patroni.leader()
   await writers.progress()

@@ -11,10 +11,13 @@ const COMMANDS = [
   'history',
 ]
 
-/** Returns what `patronictl` prints about two servers while the second one takes over from the first, without what differs. */
+/**
+ * Returns the output of `patronictl` during a switchover from the first server to the second, with variable parts
+ * masked.
+ */
 export async function patronictlSession(etcd: readonly string[]): Promise<string> {
   await using patroni = await PatroniCluster.create(2, etcd, 30)
-  // One after the other, so that the first one leads.
+  // Start the servers sequentially, so that the first becomes the primary.
   for (const address of patroni.addresses) {
     patroni.start(address)
     await patroni.leader()
@@ -32,7 +35,7 @@ export async function patronictlSession(etcd: readonly string[]): Promise<string
 function masked(output: string): string {
   return (
     output
-      // The table behind it shows how far the other server is.
+      // Drop the table that follows, which depends on the other server's progress.
       .replace(/(switched over to \S+).*/s, '$1')
       .replace(/\d{4}-\d\d-\d\d[ T][\d:.+]+/g, 'TIME')
       .replace(/127(\.\d+){3}:\d+/g, 'ADDRESS')

@@ -34,7 +34,7 @@ const RANGE_REQUEST = RangeRequest.encode(RangeRequest.fromJSON({ key: base64('a
 const watchRequest = (key: string) =>
   WatchRequest.encode(WatchRequest.fromJSON({ create_request: { key: base64(key) } })).finish()
 
-/** Sends the messages, and closes the client's half of the stream. `ended`: the status and its message as they were sent. */
+/** Sends the messages and half-closes the stream. `ended` is the raw status and its message. */
 function grpc(
   address: string,
   path: string,
@@ -88,7 +88,7 @@ async function firstLines({ body }: Response, count: number): Promise<unknown[]>
     .map((line) => JSON.parse(line))
 }
 
-/** Puts a client into the queue of a lock or an election, and resolves when it has its key. */
+/** Queues a client for a lock or an election, and resolves once its key exists. */
 async function enqueue(address: string, path: string, name: string) {
   const { ID } = await json(address, 'lease/grant', { TTL: 600 })
   const key = base64(`${name}/${BigInt(String(ID)).toString(16)}`)

@@ -1,13 +1,15 @@
 import { Pool } from 'pg'
 import { waitFor } from '../support/wait.ts'
 
-/** The timeline of a server that accepts rows, which changes with every promotion; null for a standby. */
+/** Queries a writable server's timeline, which changes with every promotion. Returns null on a standby. */
 const TIMELINE = `SELECT CASE WHEN NOT pg_is_in_recovery()
   THEN ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int END AS timeline`
 
-/** Knows which of several PostgreSQL servers accept rows, writes rows to the newest primary, and knows which it confirmed. */
+/**
+ * Tracks which PostgreSQL servers are writable, inserts rows on the newest primary, and records the acknowledged rows.
+ */
 export class RowWriters {
-  /** Servers that accepted rows although another one had begun to, on their timeline or a later one. */
+  /** Servers that were still writable after another had become writable on the same or a later timeline. */
   readonly rivals: string[] = []
   readonly #pools: readonly Pool[]
   readonly #confirmed = new Set<string>()
@@ -18,13 +20,13 @@ export class RowWriters {
   constructor(urls: readonly string[]) {
     this.#pools = urls.map((url) => new Pool({ connectionString: url, connectionTimeoutMillis: 2_000 }))
     this.#loops = this.#pools.flatMap((pool, server) => {
-      // The next query tells, too, that the connection was lost.
+      // Safe to ignore, because the next query also reports the lost connection.
       pool.on('error', () => undefined)
       return [this.#repeat(() => this.#ask(pool, server)), this.#repeat((count) => this.#write(pool, server, count))]
     })
   }
 
-  /** Goes on after errors, because servers end. */
+  /** Repeats `act`, ignoring errors because servers get killed. */
   #repeat(act: (count: number) => Promise<void>): Promise<unknown> {
     let count = 0
     const next = async () => {
@@ -42,7 +44,7 @@ export class RowWriters {
     if (timeline === null) return
     const newest = this.#newest
     if (timeline > newest.timeline) this.#newest = { server, timeline }
-    // An answer may be older than what others have answered meanwhile.
+    // This response may predate those received from other servers in the meantime.
     else if (timeline < before.timeline || (timeline === newest.timeline && server !== newest.server)) {
       this.rivals.push(`${server} on timeline ${timeline}, after ${newest.server} on ${newest.timeline}`)
     }
@@ -55,13 +57,13 @@ export class RowWriters {
     this.#confirmed.add(name)
   }
 
-  /** Resolves when some server has confirmed more rows. */
+  /** Resolves once more rows have been acknowledged. */
   async progress(): Promise<void> {
     const enough = this.#confirmed.size + 10
     await waitFor('a server that takes rows', () => this.#confirmed.size >= enough)
   }
 
-  /** Rows that were confirmed and that the newest primary does not have. */
+  /** Returns the acknowledged rows that are missing from the newest primary. */
   lost(): Promise<readonly string[]> {
     return waitFor('the rows of the primary', async () => {
       const confirmed = [...this.#confirmed]

@@ -26,7 +26,7 @@ afterAll(() => Promise.all([etcd?.stop(), decree?.nodes.stop()]))
 /** Each session starts up to 200 processes. */
 const MS_MAX = 100_000
 
-/** Debian's packages are not on the path of another Python. */
+/** Only the system Python can import Debian's packages. */
 const PYTHON = '/usr/bin/python3'
 
 test.each([

@@ -1,6 +1,6 @@
 /** The bounds of a search. Everything within them is explored completely; `main.ts` describes what can happen. */
 export interface Bounds {
-  /** Number of candidacies of all nodes together. Each opens one ballot. */
+  /** The total number of candidacies across all nodes. Each opens one ballot. */
   readonly ballots: number
   /**
    * How many of the three nodes may become candidates, beginning with the lowest id. If this is 3 or at least the
@@ -10,29 +10,28 @@ export interface Bounds {
   readonly proposers: number
   /** The highest slot for which leaders propose. */
   readonly slots: number
-  /** Number of crashes with a restart, of all nodes together. */
+  /** The total number of crashes and restarts across all nodes. */
   readonly crashes: number
   /** Number of reads. Each needs a confirming round, whose heartbeats also say what is chosen. */
   readonly reads: number
-  /** How often followers that are behind ask their leader for what they lack, all together. */
+  /** The total number of catch-up requests from lagging followers to their leader. */
   readonly syncs: number
-  /** How often nodes drop tombstones, all together. If 0, no decree deletes anything. */
+  /** The total number of times that nodes drop tombstones. If 0, no decree deletes anything. */
   readonly collects: number
   /**
-   * How often a node that has won a ballot may ask others for what it lacks, between two crashes, if their responses
-   * did not help.
+   * How many times between crashes a node that has won a ballot may request missing data, if the responses did not
+   * help.
    */
   readonly questions: number
   /**
-   * Number of chosen decrees that a node keeps for others. If it is less than the number of slots, others need
-   * snapshots.
+   * The number of chosen decrees that a node retains for its peers. If this is less than `slots`, peers need snapshots.
    */
   readonly ring: number
   /** Whether votes are sent to all members, who then count them, too. */
   readonly votesToAll: boolean
-  /** The initial members, such as `AB`. The others of the three nodes have no data, and take part once they are added. */
+  /** The initial members, such as `AB`. The remaining nodes have no data, and participate once they are added. */
   readonly members: string
-  /** The change of members that is in progress at the start, such as `+C`, `-A` or `+C-A`; empty: there is none. */
+  /** The membership change in progress at the start, such as `+C`, `-A` or `+C-A`. Empty if there is none. */
   readonly change: string
   readonly depthMax: number
   readonly statesMax: number
@@ -40,8 +39,8 @@ export interface Bounds {
 }
 
 /**
- * Whether a leader may need to hear from heartbeats how complete its followers are, before it can continue a change of
- * members. Up to slot 2, their votes say enough.
+ * Whether a leader may need heartbeats to learn its followers' progress before it can continue a membership change. Up
+ * to slot 2, their votes are sufficient.
  */
 export function needsHints({ change, slots }: Bounds): boolean {
   return change !== '' && slots > 2

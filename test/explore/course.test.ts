@@ -71,15 +71,15 @@ it('a deleted key stays deleted on a node that gathered rows as a candidate whil
   course.do('C', { type: 'stand' })
   course.persist('C')
   course.settle('C>B prepare')
-  // Slot 2 is chosen, and A drops its tombstone. C takes a whole snapshot and receives the first of two pieces, without
-  // key 1.
+  // Slot 2 is chosen, and A drops its tombstone. C fetches a full snapshot and receives the first of two chunks,
+  // without key 1.
   course.settle('B>A voted 1A slot 2')
   course.do('A', { type: 'tick' })
   course.persist('A')
   course.do('A', { type: 'collect' })
   course.settle('C>A syncRequest', 'A>C syncChunk', 'C>A syncRequest', 'A>C syncChunk')
   expect(course.local('C').core.state.sync).toMatchObject({ whole: true, cursor: '1' })
-  // C has won its ballot and collects what it lacks. B has not merged slot 2, so it sends key 1.
+  // C has won its ballot and fetches the data it is missing. B has not merged slot 2, so it sends key 1.
   course.settle('B>C promise', 'C>B syncRequest', 'B>C syncChunk')
   expect(course.local('C').disk.rows.get(1)?.body).toBe('1A/1')
   // A leads again, and C receives the rest of the snapshot.

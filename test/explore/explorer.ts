@@ -30,7 +30,7 @@ export interface Report {
   readonly violation: { readonly what: string; readonly actions: readonly Action[] } | null
 }
 
-/** The clock is read once per this number of states. */
+/** The number of states between clock checks. */
 const STATES_PER_LOOK = 1024
 
 /** Searches breadth-first, so that the first violation is found with a shortest sequence of actions. */
@@ -49,7 +49,7 @@ export class Explorer {
     this.worlds = new Worlds(bounds, rules)
   }
 
-  /** @param onProgress called now and then with the preliminary result */
+  /** @param onProgress called periodically with the result so far */
   run(onProgress: (report: Report) => void = () => {}): Report {
     const { worlds } = this
     const started = performance.now()

@@ -12,7 +12,7 @@ export interface Vote {
   readonly header: DecreeHeader
 }
 
-/** All votes so far, and the decrees that they have made chosen. */
+/** All votes so far, and the decrees chosen by them. */
 export interface History {
   readonly number: number
   readonly votes: readonly Vote[]
@@ -34,7 +34,7 @@ export class Histories {
   readonly #next = new Map<string, History>()
   readonly #config: Config
 
-  /** @param config at the start */
+  /** @param config the initial configuration */
   constructor(config: Config) {
     this.#config = config
     this.#intern([])

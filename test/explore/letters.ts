@@ -3,7 +3,7 @@ import { type Hash, hashOf } from './hash.ts'
 import { indexOf, NAMES, RENAMED } from './names.ts'
 import { messageText } from './texts.ts'
 
-/** All messages that occurred, with numbers. */
+/** Interns every message seen, assigning each a number. */
 export class Letters {
   readonly #all: Message[] = []
   readonly #to: number[] = []

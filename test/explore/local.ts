@@ -23,7 +23,7 @@ import type { Vote } from './histories.ts'
 import { bodyOf, CLUSTER, configOf, IDS, indexOf } from './names.ts'
 import { type Ahead, ahead, NOTHING_SPENT } from './spent.ts'
 
-/** The times are so long that nothing is ever due unless `age` advances the clock. */
+/** These intervals are long enough that nothing is ever due unless `age` advances the clock. */
 const HEARTBEAT_TICKS = 1_000_000
 const SUSPECT_TICKS = 1_000_000_000
 const LONG_TICKS = 1_000_000_000_000
@@ -73,11 +73,11 @@ export type Happening =
   | { readonly type: 'stand' }
   /** The node leads and proposes a decree for the next slot. */
   | { readonly type: 'propose' }
-  /** A tick at a leader: it merges what it knows to be chosen, or continues to complete itself. */
+  /** A tick at a leader, which merges what it knows to be chosen or continues catching up. */
   | { readonly type: 'tick' }
   /** A read arrives at a leader when slots up to `answered` have been answered to other clients. */
   | { readonly type: 'read'; readonly answered: number }
-  /** A follower that has been behind for a long time asks its leader for what it lacks. */
+  /** A follower that has lagged for a long time requests the missing data from its leader. */
   | { readonly type: 'catchUp' }
   /** The node drops the tombstones of all slots up to its `complete`, regardless of the other nodes. */
   | { readonly type: 'collect' }
@@ -93,7 +93,7 @@ export interface Outcome {
   readonly wins: readonly Win[]
   /** The highest slot that may have been answered to the node's clients; 0: none. */
   readonly answered: number
-  /** Whether the node has been told that it is not needed any more. */
+  /** Whether the node has been notified that it is no longer needed. */
   readonly isDismissed: boolean
 }
 
@@ -227,10 +227,7 @@ class Course {
     state.tick += ticks
   }
 
-  /**
-   * Makes the node a candidate, through a hand-over message from the leader that it knows or from another possible
-   * leader.
-   */
+  /** Makes the node a candidate by sending it a handoff from its known leader or another possible leader. */
   #stand(): void {
     if (this.#state.phase.type !== 'follower') {
       this.#age(LONG_TICKS)
@@ -253,7 +250,7 @@ class Course {
     this.#step({ type: 'message', message })
   }
 
-  /** A real node that lacks much asks another follower instead, which shows nothing more. */
+  /** A real node that is far behind asks another follower instead, which exercises no additional behaviour. */
   #catchUp(): void {
     const state: State = this.#state
     const { sync, phase, leader, marks, knownChosen } = state
@@ -313,7 +310,7 @@ class Course {
     }
     for (const message of send) {
       JUDGE.sent(message, this.#local.disk)
-      // A leader that is to be removed hands over. `#stand` does what its successor would do.
+      // A leader that is being removed sends a handoff. `#stand` already models its successor's reaction.
       if (message.body.type !== 'handoff') this.#seen.sent.push(withoutHints(message, this.#bounds))
     }
     for (const notice of notices) {
@@ -331,7 +328,8 @@ class Course {
           const { to, nonce, after, cursor, upTo } = notice
           const { chunk, cursor: next } = this.#local.view.chunk(after, cursor, ROWS_PER_CHUNK)
           const { floor } = this.#local.view.marks
-          // The asker would only restart the snapshot until this node's disk has everything up to its `complete`.
+          // The requester would just keep restarting the snapshot until this node has persisted everything up to its
+          // `complete`.
           if (this.#rules.isBelowFloor(after, floor) && !this.#rules.mayEnd(upTo, floor)) break
           this.#seen.sent.push({
             cluster: CLUSTER,
@@ -359,7 +357,7 @@ class Course {
         case 'proposed':
           break
         case 'removed':
-          // It may as well continue: that it leaves is the same as that its messages are lost.
+          // The node can keep running, because its departure is equivalent to losing all its messages.
           this.#seen.isDismissed = true
           break
         default:

@@ -30,7 +30,7 @@ export function indexOf(id: NodeId): number {
 /** A permutation of the nodes' names: node `index` gets the name that normally belongs to node `renaming[index]`. */
 export type Renaming = readonly number[]
 
-/** All renamings. The first one changes nothing. */
+/** All renamings. The first is the identity. */
 export const RENAMINGS: readonly Renaming[] = [
   [0, 1, 2],
   [0, 2, 1],

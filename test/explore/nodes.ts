@@ -178,7 +178,7 @@ export class Nodes {
     const what = happening()
     const transition = this.#run(state, what)
     const { core, firstNonce } = transition.next.local
-    // Requests for further pieces of a snapshot count too. Continuing after the last piece does not.
+    // Requests for further snapshot chunks count too. Continuing after the last chunk does not.
     const asks = core.state.nonce > state.local.core.state.nonce
     const isTooMuch = what.type === 'tick' && asks && core.state.nonce - firstNonce > this.#bounds.questions
     const allowed = isTooMuch && transition.violation === null ? unheeded(state, transition) : transition

@@ -30,7 +30,7 @@ export const STUDIES: readonly Study[] = [
   study('three candidates', { ballots: 3, slots: 1, proposers: 3 }),
 ]
 
-/** For mutants that need other bounds than two ballots and two slots. */
+/** Overrides for mutants that need bounds other than two ballots and two slots. */
 const MUTANT_BOUNDS: Readonly<Record<string, Partial<Bounds>>> = {
   'A3 skipped': { slots: 3 },
   'accepted overwritten before answering missing': { slots: 3 },
@@ -43,9 +43,9 @@ const MUTANT_BOUNDS: Readonly<Record<string, Partial<Bounds>>> = {
 }
 
 /**
- * Only the random walk detects this mutant. One change of members alone loses nothing: the nodes that have an old slot
- * are still enough. It takes two changes in a row, such as from five members to three, and there are three nodes and
- * one change here.
+ * Only the random walk detects this mutant. A single membership change loses nothing, because enough nodes still have
+ * each old slot. Data loss takes two consecutive changes, such as from five members to three, but the explorer has only
+ * three nodes and one change.
  */
 const TOO_DEEP = 'members changed without a complete majority'
 

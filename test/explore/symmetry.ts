@@ -20,7 +20,7 @@ export class Symmetry {
 
   constructor(bounds: Bounds) {
     this.#bounds = bounds
-    // A change of members makes nodes differ.
+    // A membership change breaks the symmetry between nodes.
     if (bounds.change !== '') {
       this.#duringElections = [0]
       this.#afterwards = []
@@ -34,7 +34,7 @@ export class Symmetry {
     })
   }
 
-  /** The indexes of the valid renamings. The one that changes nothing is always included. */
+  /** The indexes of the valid renamings. The identity is always included. */
   renamings({ ballots, stood }: Spent): readonly number[] {
     return ballots < this.#bounds.ballots ? this.#duringElections : (this.#afterwards[stood] ?? [0])
   }

@@ -113,7 +113,7 @@ function restText(local: Local, names: Names): string {
     state.votesHeard === null ? '' : `+${names.nodes(state.votesHeard)}`,
     marksText(state.marks),
     syncMarkText(state.syncMark),
-    // Otherwise it does not cause a request for a whole snapshot.
+    // A floor at or below `complete` does not trigger a request for a full snapshot.
     state.floorMet > state.marks.complete ? state.floorMet : '',
     [...state.recent]
       .sort((a, b) => a[0] - b[0])
@@ -209,7 +209,7 @@ function phaseText({ core, lastSlot }: Local, names: Names): string {
   }
 }
 
-/** What a change of members depends on, and whom the leader tells about it. */
+/** The follower state that a membership change depends on, or that determines whom the leader notifies of it. */
 function knowledgeText({ complete, votedFrom, votedTo, configVersion }: Follower, isChanging: boolean): string {
   const version = configVersion > 1 ? ` v${configVersion}` : ''
   return isChanging ? ` ${complete} ${votedFrom}-${votedTo}${version}` : version
@@ -223,7 +223,7 @@ function promisesText(
   promises: ReadonlyMap<string, { accepted: Parameters<Names['accepted']>[0]; complete: number }>,
   names: Names,
 ): string {
-  // In the order of arrival, which decides between equally good sources.
+  // Keep the arrival order, which breaks ties between equally good sources.
   return [...promises]
     .map(([id, { accepted, complete }]) => `${names.node(id)} ${names.accepted(accepted)} ${complete}`)
     .join()

@@ -22,8 +22,8 @@ interface Deed {
 }
 
 /**
- * Executes the actions again, one after the other, on three cores without the explorer's optimizations: no states are
- * merged, and no transitions are cached. So the result does not depend on the explorer's abstractions.
+ * Replays the actions on three cores without merging states or caching transitions, so that the result does not depend
+ * on the explorer's abstractions.
  */
 export function retrace(worlds: Worlds, actions: readonly Action[], bounds: Bounds, rules: Rules = RULES): Trace {
   const lines: string[] = []
@@ -74,8 +74,8 @@ function isPossible({ core, pending }: Local, happening: Happening, sent: Readon
 }
 
 /**
- * The actions, with the deliveries added that caused responses the explorer sends at once. Only responses that a later
- * action needs are included.
+ * Expands the actions with the implicit deliveries that the explorer answered immediately. Includes only those whose
+ * responses a later action needs.
  */
 function deedsOf(worlds: Worlds, actions: readonly Action[]): Deed[] {
   const steps: { readonly action: Action; readonly sent: readonly number[]; readonly answers: readonly Answer[] }[] = []

@@ -3,9 +3,9 @@ import { mix } from './hash.ts'
 const INITIAL_SLOTS = 1 << 16
 
 /**
- * The set of visited states, each stored as a hash of 64 bits in an open-addressing table. It needs 8 bytes per state,
- * and up to three times as much with the free places. With n states, the probability that two have the same hash, so
- * that one is missed, is about n² / 2⁶⁵.
+ * The set of visited states, stored as 64-bit hashes in an open-addressing table. It needs 8 bytes per state, or up to
+ * three times that including empty buckets. With n states, the probability that a collision hides a state is about n² /
+ * 2⁶⁵.
  */
 export class Visited {
   #high = new Int32Array(INITIAL_SLOTS)
@@ -15,7 +15,7 @@ export class Visited {
 
   /** Returns false if the hash was already in the set. */
   add(high: number, low: number): boolean {
-    // Two zeros mark a free place.
+    // Two zeros mark an empty bucket.
     const safeLow = high === 0 && low === 0 ? 1 : low
     let place = mix(high ^ safeLow) & this.#mask
     while (this.#high[place] !== 0 || this.#low[place] !== 0) {
@@ -45,7 +45,7 @@ export class Visited {
   }
 }
 
-/** A growing list of integers. It consists of pieces, so that no element is ever moved. */
+/** A growable list of integers, stored in chunks so that elements never move. */
 export class Numbers {
   static readonly #PIECE_BITS = 16
   static readonly #PIECE = 1 << Numbers.#PIECE_BITS

@@ -40,7 +40,7 @@ const EMPTY: Inbox = { letters: [], hash: { high: 0, low: 0 } }
 export interface Answer {
   readonly node: number
   readonly letter: number
-  /** The responses that were sent at once, or wait for the disk. */
+  /** The responses that were sent immediately or are waiting for the disk. */
   readonly sent: readonly number[]
 }
 
@@ -110,7 +110,7 @@ export class Worlds {
   }
 
   /**
-   * The messages after a step: without obsolete ones, and with all responses that can be sent at once. May change
+   * Returns the inboxes after a step, dropping obsolete messages and adding all immediate responses. May modify
    * `nodes`.
    */
   #settle(before: World, nodes: NodeState[], sent: readonly number[], answers: Answer[] | null): readonly Inbox[] {
@@ -197,7 +197,7 @@ export class Worlds {
     }
   }
 
-  /** Reads the state that starts at `place`. Also returns the place behind it. */
+  /** Reads the state at offset `place`. Also returns the offset after it. */
   read(from: Numbers, place: number): { readonly world: World; readonly next: number } {
     let at = place
     const nodes: NodeState[] = []

@@ -6,7 +6,7 @@ import { encodePatch, openMemoryStore, type PatchEntry, type Store } from '../..
 import type { WatchDetail, WatchOptions, WatchStream } from '../index.ts'
 import { Watches } from '../index.ts'
 
-/** What a transaction puts; null deletes. */
+/** A transaction's writes, by key. A null value deletes the key. */
 export type Writes = Readonly<Record<string, string | null | Pick<PatchEntry, 'value' | 'owner' | 'expiresMs'>>>
 
 /** A node's store and its watches, driven by hand. */
@@ -67,7 +67,10 @@ export class TestNode {
     return { slot: this.slot, body: encodePatch(patch) }
   }
 
-  /** Merges decrees. `complete`: every slot up to this one is merged then. `isSnapshot`: the watches do not see them. */
+  /**
+   * Merges decrees. Afterwards, every slot up to `complete` is merged. With `isSnapshot`, the watches do not see the
+   * decrees.
+   */
   merge(
     decrees: readonly { readonly slot: number; readonly body: Uint8Array }[],
     { complete = this.slot, floor = 0, isSnapshot = false } = {},
@@ -90,7 +93,7 @@ export class TestNode {
     if (this.watches.isActive) this.watches.merged(isSnapshot ? [] : decrees)
   }
 
-  /** The node learns which decree was chosen for a slot that has come with a snapshot. */
+  /** Records the decree chosen for a slot that the node received in a snapshot. */
   learn({ slot, body }: { readonly slot: number; readonly body: Uint8Array }): void {
     this.#bodies.set(slot, body)
   }
@@ -108,7 +111,7 @@ export class TestNode {
     return turns.length > 0
   }
 
-  /** Lets ticks pass. */
+  /** Advances time by `ticks`. */
   wait(ticks: number): void {
     for (let tick = 0; tick < ticks; tick += 1) this.watches.tick(null)
   }
@@ -120,7 +123,7 @@ export class TestNode {
 
 const HEADER: DecreeHeader = { config: { cluster: 'c', version: 1, members: [] }, collectable: 0, count: 1 }
 
-/** Gives each watch the batches that it shares with others. */
+/** Expands shared batches into one batch per watch. */
 function apart({ batches, revision }: WatchResponse): WatchResponse {
   const each = batches.flatMap(({ watch, also, ...batch }) => {
     return [watch, ...also].map((id) => ({ ...batch, watch: id, also: [] }))
@@ -131,10 +134,10 @@ function apart({ batches, revision }: WatchResponse): WatchResponse {
 /** A client with one call. */
 export class TestClient {
   readonly responses: WatchResponse[] = []
-  /** The size of each response, bytes. */
+  /** The size of each response, in bytes. */
   readonly sizes: number[] = []
   why: string | null = null
-  /** Whether it reads what it gets. */
+  /** Whether the client reads its responses. */
   reads = true
   readonly stream: WatchStream
   readonly #node: TestNode
@@ -161,12 +164,12 @@ export class TestClient {
     return this
   }
 
-  /** Makes room for further responses. */
+  /** Acknowledges the pending responses, so that more can be sent. */
   readOnce(): void {
     for (const written of this.#unread.splice(0)) written()
   }
 
-  /** Takes what has arrived, as short texts: `revision flags: key=value …`. */
+  /** Consumes the received batches and formats each as `revision flags: key=value …`. */
   told(): readonly string[] {
     do {
       this.#node.settle()

@@ -36,9 +36,9 @@ import { type Carrier, Stream, type StreamEvents, type Written } from './stream.
 import { Unread } from './unread.ts'
 
 export interface ConnectionEvents {
-  /** The other end speaks HTTP/2. */
+  /** The HTTP/2 handshake has completed. */
   ready?(): void
-  /** Only on a server: the client has begun a call. `accept` must be called at once. */
+  /** Server only: the client has started a call. `accept` must be called synchronously. */
   called?(headers: Headers, accept: (events: StreamEvents) => Stream): void
   /** No further stream can be opened. */
   retired?(): void
@@ -46,17 +46,17 @@ export interface ConnectionEvents {
   closed?(why: string): void
 }
 
-/** What a server offers on each connection. */
+/** A server's per-connection settings and limits. */
 export interface ServerProfile {
-  /** Its first `SETTINGS` frame. */
+  /** The server's first `SETTINGS` frame. */
   readonly opening: Buffer
-  /** The size of the dynamic table of headers, as the opening announces it. */
+  /** The size of the dynamic header table, as advertised in `opening`. */
   readonly tableBytes: number
-  /** The most calls at a time. */
+  /** The maximum number of concurrent calls. */
   readonly callsMax: number
   /**
-   * The server retires a connection after so many calls. Otherwise a client that resets each call at once could begin them faster than
-   * they are served.
+   * The server retires a connection after this many calls. Otherwise, a client that resets each call immediately could
+   * start calls faster than they are served.
    */
   readonly callsInAllMax: number
 }
@@ -64,23 +64,23 @@ export interface ServerProfile {
 /** For Decree's own clients, which make two calls: one for requests, one for watches. */
 const DIRECT: ServerProfile = { opening: OPENINGS.server, tableBytes: 0, callsMax: 16, callsInAllMax: 1_000 }
 
-/** Tells the receiver of headers that the sender's dynamic table has the size 0. */
+/** Announces that the sender's dynamic header table has size 0. */
 const EMPTY_TABLE = Buffer.of(0x20)
 
-/** The window of the whole connection. It is large, because those of the streams limit the memory. */
+/** The connection-level window. It can be large because the stream windows bound memory use. */
 const WINDOW_BYTES = 2 ** 30
-/** Data waits in its stream while the socket holds more than this, whatever the windows allow. */
+/** Data stays queued in its stream while the socket buffers more than this, regardless of the windows. */
 const UNWRITTEN_BYTES_MAX = 2 ** 20
 /** Headers are not under flow control. A client that leaves more than this unread cannot begin another call. */
 const UNWRITTEN_HEADERS_BYTES_MAX = 8 * 2 ** 20
-/** The data that all streams of a connection may hold together, and after how much new data that is checked. */
+/** The limit on data buffered across a connection's streams, and the number of bytes received between checks. */
 const UNREAD_BYTES_MAX = 256 * 2 ** 20
 const UNREAD_CHECK_BYTES = 4 * 2 ** 20
-/** The largest block of headers that is read. */
+/** The maximum size of an incoming header block. */
 const HEADERS_BYTES_MAX = 64 * 1024
-/** The most replies to pings, settings and calls that may wait because the other end does not read. */
+/** The maximum number of replies to pings, settings and calls that are queued for a peer that is not reading. */
 const REPLIES_MAX = 1_000
-/** After so many frames and messages in one read, the next read waits for a turn of the event loop. */
+/** After this many frames and messages in one read, yield to the event loop before reading again. */
 const AT_ONCE_MAX = 256
 
 const DROPPED = 'Connection dropped'
@@ -94,26 +94,26 @@ const DROPPED = 'Connection dropped'
  */
 export class Http2Connection implements Carrier {
   isReady = false
-  /** Whether the server has identified itself as a node by its first settings, so that no HTTP/2 proxy is in between. */
+  /** Whether the server's initial settings identified it as a node, which rules out an HTTP/2 proxy in between. */
   isDirect = false
   readonly #events: ConnectionEvents
   readonly #isServer: boolean
   readonly #profile: ServerProfile
   readonly #table: HeaderTable
-  /** Whether a client has reduced its table of headers, which the server must confirm although it uses none. */
+  /** Whether the client has shrunk its header table. The server must confirm this even though it uses no table. */
   #confirmsTable = false
   #socket: Socket | null = null
   readonly #streams = new Map<number, Stream>()
-  /** The id of the latest stream. Those of clients are odd. */
+  /** The id of the latest stream. Client-initiated streams have odd ids. */
   #lastId = -1
-  /** The window that the other end gives to new streams. */
+  /** The initial window that the peer grants to new streams. */
   #streamWindow = FIRST_WINDOW_BYTES
-  /** The number of bytes of data that the other end accepts on all streams together. */
+  /** The connection-level send window, in bytes. */
   #window = FIRST_WINDOW_BYTES
   readonly #unread = new Unread()
-  /** Bytes received that the other end's window has not got back yet. */
+  /** Bytes received but not yet credited back to the peer's window. */
   #owed = 0
-  /** Headers whose end has not arrived. */
+  /** A partially received header block. */
   #begun: { readonly id: number; readonly isLast: boolean; readonly block: Unread } | null = null
   #replies = 0
   /** Bytes of data received since the last check of `UNREAD_BYTES_MAX`. */
@@ -121,7 +121,7 @@ export class Http2Connection implements Carrier {
   #isRetired = false
   #isClosed = false
 
-  /** It is the server's end if `events` has `called`. */
+  /** Acts as the server if `events.called` is defined. */
   constructor(events: ConnectionEvents, profile = DIRECT) {
     this.#profile = profile
     this.#table = new HeaderTable(profile.tableBytes)
@@ -138,7 +138,10 @@ export class Http2Connection implements Carrier {
     return (this.#socket?.writableLength ?? 0) > UNWRITTEN_BYTES_MAX ? 0 : this.#window
   }
 
-  /** Begins to speak on the socket. The client's opening has been sent by then, and a server has checked it but not read it. */
+  /**
+   * Starts using the socket. The client's opening must already have been sent. On a server, it must have been checked
+   * but not consumed.
+   */
   attach(socket: Socket): void {
     this.#socket = socket
     if (this.#isServer) {
@@ -156,7 +159,7 @@ export class Http2Connection implements Carrier {
     socket.write(numbersFrame(WINDOW_UPDATE, 0, WINDOW_BYTES))
   }
 
-  /** Begins a call. Nothing of it is sent before the connection is ready. */
+  /** Starts a call. Nothing is sent until the connection is ready. */
   open(headers: Headers, events: StreamEvents): Stream {
     const stream = this.#add(this.#lastId + 2, false, events)
     if (this.#isRetired) stream.lose('The connection is closed')
@@ -164,25 +167,25 @@ export class Http2Connection implements Carrier {
     return stream
   }
 
-  /** Makes the other end send something. */
+  /** Prompts the peer to respond. */
   ping(): void {
     this.write(frame(PING, 0, 0, Buffer.alloc(8)))
   }
 
-  /** Sends something that needs no reply. */
+  /** Sends a keepalive frame that needs no reply. */
   showLife(): void {
     this.#owed -= 1
     this.write(numbersFrame(WINDOW_UPDATE, 0, 1))
   }
 
-  /** Further calls need another connection. This one is closed after the last call. */
+  /** Stops accepting new calls, and closes the connection when the last call finishes. */
   goAway(): void {
     if (this.#isRetired) return
     this.write(numbersFrame(GOAWAY, 0, this.#isServer ? Math.max(0, this.#lastId) : 0, NO_ERROR))
     this.#retire()
   }
 
-  /** Closes the connection and its streams at once. Idempotent. */
+  /** Closes the connection and its streams immediately. Idempotent. */
   close(why = 'The connection is closed'): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -251,7 +254,7 @@ export class Http2Connection implements Carrier {
     setImmediate(() => socket.resume())
   }
 
-  /** Handles the frame that begins `at`. Returns the number of messages that it completes. */
+  /** Handles the frame at offset `at`. Returns the number of messages that it completes. */
   #take(bytes: Buffer, at: number, size: number): number {
     const type = bytes[at + 3] ?? 0
     const flags = bytes[at + 4] ?? 0
@@ -305,7 +308,7 @@ export class Http2Connection implements Carrier {
       case GOAWAY: {
         const lastId = numberIn(payload)
         for (const stream of this.#streams.values()) if (!this.#isServer && stream.id > lastId) stream.lose(DROPPED)
-        // A server of Node.js keeps the connection until it is told so, too.
+        // A Node.js server keeps the connection open until it receives a GOAWAY in return.
         return this.goAway()
       }
       case WINDOW_UPDATE:
@@ -314,7 +317,7 @@ export class Http2Connection implements Carrier {
         return this.#widenAll(0)
       case PUSH_PROMISE:
         throw new Violation('a push, which is disabled')
-      // HTTP/2 demands that all other frames are ignored.
+      // HTTP/2 requires all other frames to be ignored.
     }
   }
 
@@ -363,7 +366,7 @@ export class Http2Connection implements Carrier {
     if (id >= 2 * callsInAllMax - 1) this.goAway()
   }
 
-  /** Replies are not under flow control, so they would fill the memory if the other end did not read them. */
+  /** Limits queued replies. They are not flow-controlled, so a peer that never reads could exhaust memory. */
   #reply(bytes: Buffer): void {
     this.#replies += 1
     if (this.#replies > REPLIES_MAX) throw new Violation('frames whose replies are not read')
@@ -373,7 +376,7 @@ export class Http2Connection implements Carrier {
   }
 }
 
-/** The stream id, window or error code with which a payload begins. */
+/** Reads the stream id, window or error code at the start of a payload. */
 function numberIn(payload: Buffer): number {
   if (payload.length < 4) throw new Violation('a frame that is cut off')
   return payload.readUInt32BE(0) & UINT31_MAX

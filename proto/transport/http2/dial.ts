@@ -4,22 +4,22 @@ import { later } from '../../util/timers.ts'
 import { hostOf, portOf } from '../address.ts'
 import { OPENINGS } from './frames.ts'
 
-/** If a name has several addresses, the next one is tried as well after this time, in ms. */
+/** If a name resolves to several addresses, the delay before trying the next one in parallel, in ms. */
 const NEXT_MS = 250
 
-/** Begins TLS on a new connection, if that is wanted, and returns the socket to speak on. */
+/** Starts TLS, if enabled, on a new connection, and returns the socket to use. */
 export type Secure = (socket: Socket, isAbandoned: () => boolean) => Promise<Socket>
 
 /** A connection on which the client's opening has been sent, and a response can be read. */
 export interface Dialed {
   readonly socket: Socket
-  /** The socket below TLS, or else `socket` itself. */
+  /** The underlying TCP socket. Without TLS, this is `socket` itself. */
   readonly carrier: Socket
 }
 
 /**
- * Connects to the first of a host's addresses that responds: accepting the connection is not enough, because a process that hangs
- * does that, too. Calls `done` once, never before this returns, unless the returned function is called before.
+ * Connects to the first of a host's addresses that responds. Accepting the connection is not enough, because a hung
+ * process does that too. Calls `done` once, asynchronously, unless the returned function cancels the attempt first.
  */
 export function dial(address: string, secure: Secure, done: (outcome: Dialed | Error) => void): () => void {
   const host = hostOf(address)
@@ -64,7 +64,7 @@ export function dial(address: string, secure: Secure, done: (outcome: Dialed | E
   }
 
   const found = isIP(host) === 0 ? dns.lookup(host, { all: true }) : Promise.resolve([{ address: host }])
-  // A port that does not exist makes `connect` throw.
+  // `connect` throws if the port is invalid.
   found
     .then((all) => {
       untried = all.map((each) => each.address)

@@ -1,4 +1,4 @@
-// The frames of HTTP/2, as RFC 9113 names and numbers them.
+// HTTP/2 frames. Names and numbers follow RFC 9113.
 
 export const DATA = 0
 export const HEADERS = 1
@@ -23,16 +23,19 @@ export const CANCEL = 8
 export const HEADER_TABLE_SIZE = 1
 const ENABLE_PUSH = 2
 export const INITIAL_WINDOW_SIZE = 4
-/** From the range for private use, so other servers ignore it. The client will call only methods with streams. */
+/**
+ * Declares that the client calls only streaming methods. The id is in the private-use range, so other servers ignore
+ * it.
+ */
 const ONLY_STREAMS = 0xf0de
 
-/** The size of what precedes the payload of a frame. */
+/** The size of a frame header. */
 export const HEAD_BYTES = 9
 /** The largest payload, in both directions. Every implementation accepts it. */
 export const PAYLOAD_BYTES_MAX = 16_384
-/** Every flow-control window has this size until its receiver says otherwise. */
+/** The initial size of every flow-control window, until the receiver changes it. */
 export const FIRST_WINDOW_BYTES = 65_535
-/** The dynamic table of headers has this size until its receiver says otherwise. */
+/** The initial size of the dynamic header table, until the receiver changes it. */
 export const FIRST_TABLE_BYTES = 4_096
 /** The window of a stream holds the largest decree or result, so that sending one takes a single round trip. */
 export const STREAM_WINDOW_BYTES = 4 * 2 ** 20
@@ -43,7 +46,7 @@ export const UINT31_MAX = 2 ** 31 - 1
 
 export const NOTHING: Buffer = Buffer.alloc(0)
 
-/** Writes the head of a frame at the beginning of `bytes`. The rest of them is the payload. */
+/** Writes a frame header at the start of `bytes`. The remaining bytes are the payload. */
 export function withHead(bytes: Buffer, type: number, flags: number, stream: number): Buffer {
   bytes.writeUInt32BE((bytes.length - HEAD_BYTES) * 256 + type, 0)
   bytes[4] = flags
@@ -57,14 +60,14 @@ export function frame(type: number, flags: number, stream: number, payload: Uint
   return withHead(bytes, type, flags, stream)
 }
 
-/** A frame whose payload consists of numbers of 32 bits. */
+/** Builds a frame whose payload consists of 32-bit integers. */
 export function numbersFrame(type: number, stream: number, ...numbers: readonly number[]): Buffer {
   const payload = Buffer.alloc(4 * numbers.length)
   for (const [index, number] of numbers.entries()) payload.writeUInt32BE(number, 4 * index)
   return frame(type, 0, stream, payload)
 }
 
-/** The frames for encoded headers of any size. `flags`: those of the first frame. */
+/** Splits an encoded header block of any size into frames. `flags` applies to the first frame. */
 export function headersFrames(stream: number, block: Buffer, flags: number, type = HEADERS): Buffer {
   if (block.length <= PAYLOAD_BYTES_MAX) return frame(type, flags | END_HEADERS, stream, block)
   const first = frame(type, flags, stream, block.subarray(0, PAYLOAD_BYTES_MAX))
@@ -79,7 +82,7 @@ function settingsFrame(settings: readonly (readonly [id: number, value: number])
   return frame(SETTINGS, 0, 0, payload)
 }
 
-/** Without a table, headers can be decoded one block at a time, and ignored. */
+/** Without a dynamic table, each header block can be decoded or skipped independently. */
 const COMMON = [
   [HEADER_TABLE_SIZE, 0],
   [INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES],
@@ -93,14 +96,17 @@ export const OPENINGS: Readonly<Record<'client' | 'server', Buffer>> = {
   server: settingsFrame(COMMON),
 }
 
-/** The first bytes of a server for any gRPC client. It keeps the dynamic table, which such clients may use before they read this. */
+/**
+ * The server's opening for generic gRPC clients. It leaves the dynamic table enabled, because those clients may use the
+ * table before they read the opening.
+ */
 export const PUBLIC_OPENING: Buffer = settingsFrame([[INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES]])
 
-/** The other end has violated HTTP/2, so the connection cannot go on. */
+/** An HTTP/2 protocol violation by the peer, which is fatal to the connection. */
 export class Violation extends Error {
   override readonly name = 'Violation'
 
-  /** `what` has been received. */
+  /** `what` describes the invalid input. */
   constructor(what: string) {
     super(`HTTP/2 protocol error: ${what}`)
   }

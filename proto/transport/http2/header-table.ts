@@ -18,10 +18,10 @@ const STATIC: readonly Field[] = `
     return [name, value]
   })
 
-/** What an entry of the dynamic table counts in addition to its name and value. */
+/** The overhead of a dynamic table entry, in addition to its name and value. */
 const ENTRY_BYTES = 32
 
-/** The headers to which the other end of a connection can refer by index: the static table, followed by the dynamic table. */
+/** The headers that the peer can reference by index: the static table, followed by the dynamic table. */
 export class HeaderTable {
   readonly #bytesMax: number
   /** Newest first. */

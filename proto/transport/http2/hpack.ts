@@ -3,10 +3,10 @@ import { HeaderTable } from './header-table.ts'
 
 // The encoding of headers (RFC 7541).
 
-/** Values by names in lower case. Each character is one byte. */
+/** Header values by lowercase name. Each character is one byte. */
 export type Headers = Readonly<Record<string, string>>
 
-/** Writes every header as it is, which all receivers accept. */
+/** Encodes every header as a plain literal, which all receivers accept. */
 export function encodeHeaders(headers: Headers): Buffer {
   const fields = Object.entries(headers).map(([name, value]) => `\0${literal(name)}${literal(value)}`)
   return Buffer.from(fields.join(''), 'latin1')
@@ -20,14 +20,14 @@ function literal(text: string): string {
   return String.fromCharCode(...length, rest) + text
 }
 
-/** `table`: that of the connection, which the block may change. Throws a `Violation` if the block is malformed. */
+/** Decodes a block, which may update the connection's `table`. Throws a `Violation` if the block is malformed. */
 export function decodeHeaders(block: Buffer, table = new HeaderTable()): Headers {
   let at = 0
   const byte = (): number => {
     if (at >= block.length) throw new Violation('headers that are cut off')
     return block.readUInt8(at++)
   }
-  /** `prefix`: the bits of its first byte that belong to the number. */
+  /** `prefix` masks the bits of the first byte that belong to the number. */
   const number = (first: number, prefix: number): number => {
     let value = first & prefix
     for (let shift = 0, more = value === prefix; more; shift += 7) {
@@ -63,8 +63,8 @@ export function decodeHeaders(block: Buffer, table = new HeaderTable()): Headers
 }
 
 /**
- * The Huffman code of appendix B: for each byte the number of its bits, as a digit in base 36. That determines the code,
- * because it is canonical: codes of one length count up in the order of their bytes.
+ * The Huffman code of appendix B, stored as one base-36 digit per byte: its code length in bits. The lengths are
+ * sufficient because the code is canonical: codes of equal length are consecutive, in byte order.
  */
 const CODE_BITS = [
   'dnsssssssoussussssssssusssssssss6aacd68baa8b8666555666666678f6ca',
@@ -73,13 +73,13 @@ const CODE_BITS = [
   'qqkjmnmpqqqrrqopjlqrrqrollqqsrrrkoklmllnmmppooqnqrqqrrrrrsrrrrrq',
 ].join('')
 
-/** The bytes by the length of their codes. */
+/** Byte values, grouped by code length. */
 const BYTES_BY_BITS: readonly number[][] = Array.from({ length: 31 }, () => [])
 for (const [byte, digit] of [...CODE_BITS].entries()) BYTES_BY_BITS[Number.parseInt(digit, 36)]?.push(byte)
 
 function expand(coded: Buffer): Buffer {
   const bytes: number[] = []
-  /** The number of bits read of the present code, and its rank among all codes and prefixes of that length. */
+  /** The number of bits read of the current code, and its rank among all codes and prefixes of that length. */
   let [bits, rank] = [0, 0]
   for (const byte of coded) {
     for (let shift = 7; shift >= 0; shift -= 1) {

@@ -14,7 +14,7 @@ import { MESSAGE_BYTES_MAX } from './frames.ts'
 import type { Headers } from './hpack.ts'
 import { OutgoingConnection } from './outgoing.ts'
 
-// The server in these tests is that of Node.js, as in nodes of earlier versions.
+// These tests use the Node.js HTTP/2 server, as earlier versions of Decree did.
 
 let ends: (() => unknown)[] = []
 

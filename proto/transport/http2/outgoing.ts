@@ -8,26 +8,26 @@ import { dial, type Secure } from './dial.ts'
 import type { Headers } from './hpack.ts'
 import type { Status, Stream } from './stream.ts'
 
-/** What becomes of a call. None is called during a call of its owner. */
+/** A call's event handlers. They never run synchronously inside a method that the owner calls. */
 export interface CallEvents {
   /** The server has accepted the call. */
   accepted?(headers: Headers): void
   message?(bytes: Buffer): void
-  /** The last event. `wasSent`: false if certainly nothing has arrived. */
+  /** The last event. `wasSent` is false if the server definitely received nothing. */
   ended(how: Status, wasSent: boolean): void
 }
 
-/** The client's end of a call with streams in both directions. */
+/** The client side of a bidirectional streaming call. */
 export type OutgoingCall = Pick<Stream, 'write' | 'cancel'> & { end(): void }
 
-/** The server is pinged when it has been silent for so long, in ms. */
+/** Ping the server after it has been silent for this long, in ms. */
 const PING_MS = 1_000
-/** It is also pinged at every so many checks for silence, because it closes connections on which nothing arrives. */
+/** Also ping once per this many liveness checks, because the server closes connections on which it receives nothing. */
 const PING_LOOKS = 20
 
 /**
- * One connection to a node, for calls with streams. It is made at once and never again, so the owner makes another one when this is
- * not usable any more. The owner also decides how long connecting may take.
+ * A connection to a node for streaming calls. It connects immediately and never reconnects, so the owner must replace
+ * it once it is unusable. The owner is also responsible for the connect timeout.
  */
 export class OutgoingConnection {
   readonly #http2: Http2Connection
@@ -42,7 +42,7 @@ export class OutgoingConnection {
       ':method': 'POST',
       ':scheme': access.usesTls ? 'https' : 'http',
       ':authority': address,
-      // Each call sets it. Names with a colon must come first.
+      // A placeholder that each call overwrites. Pseudo-headers must come first.
       ':path': '',
       'content-type': 'application/grpc',
       te: 'trailers',
@@ -79,7 +79,7 @@ export class OutgoingConnection {
     return this.#http2.isUsable
   }
 
-  /** Grows with every byte from the server. */
+  /** The number of bytes received from the server. */
   get bytesRead(): number {
     return this.#carrier?.bytesRead ?? 0
   }
@@ -115,7 +115,7 @@ export class OutgoingConnection {
     }
   }
 
-  /** Ends all calls, which are told `why`. Idempotent. */
+  /** Terminates all calls with the reason `why`. Idempotent. */
   close(why?: string): void {
     this.#http2.close(why)
   }

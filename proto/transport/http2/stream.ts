@@ -20,7 +20,7 @@ import {
 } from './frames.ts'
 import type { Headers } from './hpack.ts'
 
-/** How a call has ended. */
+/** The final status of a call. */
 export interface Status {
   readonly code: status
   readonly details: string
@@ -28,20 +28,22 @@ export interface Status {
   readonly httpStatus?: number
 }
 
-/** What the other end of a stream does. None is called during a call of the stream's owner. */
+/** A stream's event handlers. They never run synchronously inside a method that the owner calls. */
 export interface StreamEvents {
   /** The headers of a response, or its trailers if `isLast`. */
   headers?(headers: Headers, isLast: boolean): void
   message(bytes: Buffer): void
-  /** The other end has sent everything, and all of it has been passed on. */
+  /** The peer has finished sending, and all its messages have been delivered. */
   finished(): void
-  /** The other end has sent something that is no valid message. Nothing more is read. */
+  /** The peer sent an invalid message. Nothing more is read. */
   misread(why: Status): void
   /** The last event: both ends have finished, one has reset the stream, or the connection is lost. */
   closed(why: string): void
 }
 
-/** Is called when the system has taken the bytes; with an error, or never, if the connection is lost before. */
+/**
+ * Called once the OS has accepted the bytes. If the connection is lost first, it is called with an error or not at all.
+ */
 export type Written = (error?: Error | null) => void
 
 /** What a stream needs of its connection. */
@@ -52,42 +54,45 @@ export interface Carrier {
   readonly room: number
   write(frames: Buffer): void
   encodeHeaders(headers: Headers): Buffer
-  /** Writes one frame with data, for which there must be room. */
+  /** Writes one DATA frame, whose payload must fit in `room`. */
   writeData(frame: Buffer, written?: Written): void
   forget(stream: Stream): void
 }
 
-/** What waits to be sent: data, which needs room in the windows, or whole frames. */
+/** Queued output: either data, which is subject to flow control, or complete frames. */
 interface Unsent {
   bytes: Buffer
   readonly kind: 'data' | 'frames' | 'last frames'
   readonly written?: Written | undefined
 }
 
-/** The window is restored when so much of it has been read. */
+/** The window is replenished after this many bytes have been read. */
 const CREDIT_BYTES = STREAM_WINDOW_BYTES / 8
 
 /** One end of a gRPC call: messages in both directions, under flow control. */
 export class Stream {
   readonly id: number
-  /** Whether anything has been written, so that the other end may know of the stream. If not, its call certainly had no effect. */
+  /**
+   * Whether anything has been written, so that the peer may know of the stream. If false, the call definitely had no
+   * effect.
+   */
   isKnown: boolean
   /** The number of bytes of data received, including incomplete messages. */
   bytesRead = 0
   readonly #carrier: Carrier
   readonly #events: StreamEvents
-  /** The number of bytes of data that the other end accepts. */
+  /** The send window, in bytes. */
   #window: number
   readonly #unsent: Unsent[] = []
   #own: 'open' | 'ending' | 'ended' = 'open'
   readonly #messages = new MessageReader(MESSAGE_BYTES_MAX)
-  /** Bytes received that the other end's window has not got back yet. */
+  /** Bytes received but not yet credited back to the peer's window. */
   #owed = 0
   #other: 'open' | 'ending' | 'ended' | 'ignored' = 'open'
   #isPaused = false
   #isClosed = false
 
-  /** `isKnown`: the other end has opened it. */
+  /** `isKnown`: whether the peer opened the stream. */
   constructor(carrier: Carrier, id: number, window: number, isKnown: boolean, events: StreamEvents) {
     this.#carrier = carrier
     this.id = id
@@ -104,7 +109,7 @@ export class Stream {
     this.#add({ bytes: headersFrames(this.id, this.#carrier.encodeHeaders(headers), 0), kind: 'frames' })
   }
 
-  /** Sends a message. It waits for room in the windows without any bound, so the owner must heed `written`. */
+  /** Sends a message. The flow-control queue is unbounded, so the owner must use `written` for backpressure. */
   write(message: Uint8Array, written?: Written): void {
     const bytes = frameMessage(message, HEAD_BYTES)
     if (bytes.length - HEAD_BYTES > this.#room() || this.#unsent.length > 0 || this.#own !== 'open') {
@@ -113,7 +118,7 @@ export class Stream {
     this.#sendData(withHead(bytes, DATA, 0, this.id), written)
   }
 
-  /** Finishes this end after all messages. A server gives `trailers`, which end the whole call. */
+  /** Half-closes the stream after all queued messages. A server passes `trailers`, which finish the whole call. */
   end(trailers?: Headers): void {
     const bytes =
       trailers === undefined
@@ -124,12 +129,12 @@ export class Stream {
     if (trailers !== undefined) this.#ignore()
   }
 
-  /** Closes the stream at once, and drops what has not been sent. */
+  /** Closes the stream immediately and discards unsent data. */
   cancel(why = 'Cancelled'): void {
     this.#close(why, CANCEL)
   }
 
-  /** Messages wait, and the other end stops sending when they fill the window. */
+  /** Buffers incoming messages. The peer stops sending once they fill the window. */
   pause(): void {
     this.#isPaused = true
   }
@@ -141,7 +146,7 @@ export class Stream {
 
   // --- For the connection ---
 
-  /** The data that has arrived, and has not been passed on as messages. */
+  /** Bytes received but not yet delivered as messages. */
   get unreadBytes(): number {
     return this.#messages.unreadBytes
   }
@@ -170,7 +175,7 @@ export class Stream {
     this.#close(why, null)
   }
 
-  /** Changes the window by `bytes`, and sends what has room now. */
+  /** Adjusts the send window by `bytes`, and sends any queued data that now fits. */
   widen(bytes: number): void {
     this.#window += bytes
     for (let next = this.#unsent[0]; next !== undefined && this.#carrier.isReady; next = this.#unsent[0]) {
@@ -227,7 +232,7 @@ export class Stream {
       this.#events.finished()
       this.#closeIfDone()
     } else if (this.#other === 'open' && this.#owed >= CREDIT_BYTES) {
-      // Also for a part of a message, which may be larger than the window.
+      // Credit partial messages too, because a message may be larger than the window.
       this.#carrier.write(numbersFrame(WINDOW_UPDATE, this.id, this.#owed))
       this.#owed = 0
     }
@@ -245,7 +250,7 @@ export class Stream {
     else if (this.#own === 'ended' && this.#other === 'ignored') this.#close('', NO_ERROR)
   }
 
-  /** `reset`: the code that the other end is sent; null: it needs none. */
+  /** `reset`: the error code to send to the peer, or null if no reset is needed. */
   #close(why: string, reset: number | null): void {
     if (this.#isClosed) return
     this.#isClosed = true

@@ -1,12 +1,12 @@
 import { NOTHING } from './frames.ts'
 
-/** Bytes that have arrived in pieces and are read from the front. What has been read stays valid. */
+/** A byte queue that is filled in chunks and consumed from the front. Consumed bytes are never overwritten. */
 export class Unread {
-  /** The unread ones are those from `start` to `end`. */
+  /** The unread bytes lie between `start` and `end`. */
   bytes = NOTHING
   start = 0
   end = 0
-  /** Whether the space behind `end` may be written to. */
+  /** Whether the space after `end` may be written to. */
   #isOwn = false
 
   get length(): number {
@@ -23,7 +23,7 @@ export class Unread {
       return
     }
     if (!this.#isOwn || this.end + end - start > this.bytes.length) {
-      // Doubling keeps the time linear, however small the pieces are.
+      // Doubling keeps the total time linear, however small the chunks are.
       const larger = Buffer.allocUnsafe(this.length + Math.max(this.length, end - start))
       this.end = this.bytes.copy(larger, 0, this.start, this.end)
       this.start = 0
@@ -33,7 +33,7 @@ export class Unread {
     this.end += source.copy(this.bytes, this.end, start, end)
   }
 
-  /** Drops this many from the front. */
+  /** Discards `count` bytes from the front. */
   skip(count: number): void {
     this.start += count
     if (this.length === 0) this.bytes = NOTHING

@@ -2,13 +2,13 @@ import { constants, createPrivateKey, type KeyObject, X509Certificate } from 'no
 import { readFileSync } from 'node:fs'
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
 
-/** Certificates for connections over TLS. Each is the path of a file in PEM format, or what such a file contains. */
+/** Certificates for TLS connections. Each option is either the path or the contents of a PEM file. */
 export interface TlsOptions {
-  /** The certificates of the authorities that the other end's certificate must come from. */
+  /** The CA certificates used to verify the peer's certificate. */
   readonly ca: string | Uint8Array
-  /** The own certificate, followed by those between it and its authority, if there are any. */
+  /** The certificate to present, followed by any intermediate certificates. */
   readonly cert?: string | Uint8Array | undefined
-  /** The private key of `cert`, not encrypted. */
+  /** The unencrypted private key of `cert`. */
   readonly key?: string | Uint8Array | undefined
 }
 
@@ -31,21 +31,21 @@ export interface TlsSettings {
 /** How the options are named in error messages, such as `--tls-cert`. */
 export type TlsNames = { readonly [N in keyof Required<TlsOptions>]: string }
 
-/** The names of a server's certificate files. */
+/** The option names for a server's certificate files. */
 export const SERVER_NAMES: TlsNames = { ca: '--tls-ca', cert: '--tls-cert', key: '--tls-key' }
 
-/** Certificates and key in PEM format, which belong together. */
+/** A matching set of certificates and key, in PEM format. */
 export interface TlsIdentity {
   readonly ca: Buffer
   readonly cert?: Buffer
   readonly key?: Buffer
   /** The fingerprints of the certificates in `ca`. */
   readonly authorities: ReadonlySet<string>
-  /** When the own certificate expires, ms since 1970; infinity without one. */
+  /** When `cert` expires, in ms since 1970, or infinity if there is no `cert`. */
   readonly expiresMs: number
 }
 
-/** Says in one sentence which file or option is wrong, and why. */
+/** An invalid TLS file or option. The message is one sentence that names it and explains the problem. */
 export class TlsError extends Error {}
 
 /** Reads and checks the certificates and the key. Throws a `TlsError`. */
@@ -72,8 +72,8 @@ export function readIdentity(options: TlsOptions, names: TlsNames): TlsIdentity 
 }
 
 /**
- * For servers. Each connection begins with a whole handshake: a resumed session would be accepted with a certificate that
- * has expired since, or that never existed.
+ * TLS options for servers. Every connection requires a full handshake, because a resumed session would be accepted even
+ * if its certificate had since expired or had never been presented.
  */
 export function serverContextOptions({ ca, cert, key }: TlsIdentity): SecureContextOptions {
   return { ca, cert, key, minVersion: 'TLSv1.2', secureOptions: constants.SSL_OP_NO_TICKET }
@@ -90,7 +90,7 @@ export function expiresSoon(expiresMs: number, nowMs: number): boolean {
   return expiresMs - nowMs < SOON_MS
 }
 
-/** `2027-01-31`, in UTC. */
+/** Formats a time as a UTC date, such as `2027-01-31`. */
 export function dayOf(ms: number): string {
   return new Date(ms).toISOString().slice(0, 10)
 }

@@ -3,10 +3,10 @@ import { loggable } from '../../util/log-text.ts'
 const AGAIN_MS = 3_600_000
 const REPORTS_MAX = 1_000
 
-/** Passes on why connections fail, which is noticed again and again: each reason once an hour for each address. */
+/** Throttles reports of recurring connection failures to one per hour for each address and reason. */
 export class Reports {
   readonly #tell: (address: string, why: string) => void
-  /** When each report was passed on. */
+  /** When each report was last emitted. */
   readonly #told = new Map<string, number>()
 
   constructor(tell: (address: string, why: string) => void) {
@@ -14,12 +14,12 @@ export class Reports {
   }
 
   add(address: string, reason: string, nowMs: number = performance.now()): void {
-    // It may have names from the certificate of a stranger.
+    // The reason may contain names from an untrusted certificate.
     const why = loggable(reason)
     const report = `${address} ${why}`
     const toldMs = this.#told.get(report)
     if (toldMs !== undefined && nowMs - toldMs < AGAIN_MS) return
-    // Any number of strangers may try to connect.
+    // Bound the map, because any number of unknown hosts may try to connect.
     if (toldMs === undefined && this.#told.size >= REPORTS_MAX) this.#told.clear()
     this.#told.set(report, nowMs)
     this.#tell(address, why)

@@ -1,4 +1,4 @@
-/** Messages of OpenSSL and Node.js about the other end's certificate, with plain explanations. */
+/** OpenSSL and Node.js errors about the peer's certificate, with plain explanations. */
 const REASONS: readonly (readonly [RegExp, string])[] = [
   [/cert(ificate)? has expired/i, 'its certificate has expired'],
   [/cert(ificate)?( is)? not yet valid/i, 'its certificate is not valid yet'],
@@ -7,7 +7,7 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
   [/wrong version number|packet length too long|unexpected message/i, 'it does not use TLS'],
 ]
 
-/** Explains in plain words why a connection could not be secured. Undefined if the cause is another one. */
+/** Explains a TLS failure in plain words. Returns undefined for other errors. */
 export function tlsTrouble(message: string): string | undefined {
   const [, names] = /does not match certificate's altnames: .*list: (.*?)\.? ?(?:\(|$|Resolution)/.exec(message) ?? []
   if (names !== undefined) return `its certificate is for ${names}`

@@ -7,7 +7,7 @@ export interface Cycle {
   readonly steps: readonly CycleStep[]
 }
 
-/** A dependency between two operations, identified by index, because of a key, identified by number. */
+/** A dependency between two operations (by index), caused by a key (by number). */
 export interface CycleStep extends Pick<Step, 'kind'> {
   readonly from: number
   readonly to: number
@@ -66,8 +66,8 @@ function shortCycle(
 }
 
 /**
- * Finds a cycle of one `rw` edge and otherwise edges in `mask`. Stops after a bounded amount of work; the cycle is then
- * reported under a weaker name.
+ * Finds a cycle with one `rw` edge and all other edges in `mask`. Gives up after a bounded amount of work, in which
+ * case the cycle is reported as a weaker anomaly.
  */
 function cycleThroughOne(
   graph: Graph,
@@ -187,7 +187,7 @@ function nameOf(steps: readonly CycleStep[]): CycleAnomaly {
 
 /** Maximum number of components for which a cycle is reported. */
 const KNOTS_MAX = 10
-/** Number of operations from which a short cycle is searched. */
+/** Maximum number of starting operations to try when searching for a short cycle. */
 const STARTS_MAX = 16
 /** Maximum number of nodes visited when searching for a cycle with one `rw` edge. */
 const VISITS_MAX = 3_000_000

@@ -7,8 +7,8 @@ import { judgeAppends } from './append.ts'
 import { elementsOf } from './lists.ts'
 
 /**
- * Small histories with random reads. The checker must find a history valid if and only if its operations can be
- * executed one after the other.
+ * Generates a small history with random reads. The checker must accept it if and only if its operations can be executed
+ * serially.
  */
 
 function story(random: Random): Story {
@@ -54,7 +54,7 @@ function execute({ ops, sees }: Operation, before: Lists): Lists | undefined {
   return lists
 }
 
-/** Whether the operations can be executed one after the other. Tries all orders. */
+/** Whether the operations can be executed serially. Tries all orders. */
 function isSerial(operations: readonly Operation[], lists: Lists = new Map()): boolean {
   if (operations.every(({ outcome }) => outcome === 'unknown')) return true
   return operations.some((operation) => {

@@ -32,7 +32,7 @@ export function judgeRegisters(
 }
 
 /**
- * Reports values that no operation with an effect has written, because that says more than a failed search for an
+ * Reports reads of values that no effective operation wrote. This is more informative than a failed search for an
  * order.
  */
 function hasImpossibleReads({ key, accesses, values, refused }: Register, findings: Findings): boolean {

@@ -8,24 +8,23 @@ export type Answer =
   | { readonly type: 'exhausted' }
 
 /**
- * Searches for an order of the accesses to one register in which each takes effect between its beginning and its end.
- * `accesses` must be in the order in which they began. The algorithm is Wing and Gong's (1993), with a memory of
+ * Searches for an order of the accesses to one register in which each takes effect between its invocation and its
+ * completion. `accesses` must be in invocation order. Uses Wing and Gong's algorithm (1993), with memoization of
  * visited configurations (Lowe 2017). A configuration consists of the accesses that have taken effect and the
  * register's value. The search takes at most `stepsMax` steps.
  *
- * An access that changes nothing and fits the current value takes effect at once, because it cannot prevent any later
- * order.
+ * A read-only access that matches the current value is applied immediately, because it cannot rule out any later order.
  */
 export function linearize(accesses: readonly Access[], stepsMax: number): Answer {
   return new Linearization(accesses).search(stepsMax)
 }
 
-/** One step of the search: the chosen access, and the accesses without a change that took effect directly after it. */
+/** One search step: the chosen access, and the read-only accesses applied directly after it. */
 interface Decision {
   readonly access: number
   readonly before: State
   readonly absorbed: readonly number[]
-  /** The alternatives to this choice that are left, the most promising last. */
+  /** The remaining alternatives to this choice, the most promising last. */
   readonly others: number[]
 }
 
@@ -91,7 +90,7 @@ class Linearization {
     return { type: 'impossible', stuck: this.#stuck.access, state: this.#stuck.state }
   }
 
-  /** Lets all accesses take effect that fit the current value and change nothing. */
+  /** Applies all read-only accesses that match the current value. */
   #absorb(): readonly number[] {
     const absorbed: number[] = []
     for (let isDone = false; !isDone; ) {

@@ -2,7 +2,7 @@ import type { MicroOperation } from '../event.ts'
 import type { Operation } from '../history.ts'
 import { type Json, nameOf } from '../json.ts'
 
-/** The content of a register, as the number of a value. A missing value has a number, too. */
+/** The content of a register, as a numeric value id. The absent value has an id too. */
 export type State = number
 
 export const ABSENT: State = 0
@@ -26,13 +26,13 @@ export type Step =
 export interface Register {
   readonly key: string
   readonly accesses: Access[]
-  /** By number. */
+  /** Indexed by `State`. */
   readonly values: readonly Json[]
   /** Values written only by operations without effect. */
   readonly refused: ReadonlyMap<State, Operation>
 }
 
-/** The content of the register afterwards. Undefined: the steps contradict the content before. */
+/** Returns the register's new state, or undefined if the steps are inconsistent with `before`. */
 export function apply(steps: readonly Step[], before: State): State | undefined {
   let state = before
   for (const step of steps) {

@@ -8,13 +8,12 @@ import { type Rerun, rerun, writesOf } from './run.ts'
 import type { Sequence } from './sequence.ts'
 import { State } from './state.ts'
 
-/** An aborted program that gives a different result on every state that it can have seen. */
+/** An aborted program whose reported result cannot be reproduced on any state that it could have seen. */
 export interface Misfit {
   readonly entry: Entry
   readonly difference: string
   /**
-   * Whether randomness may explain the difference, or a program with an unknown outcome that could take effect
-   * elsewhere.
+   * Whether the difference could be explained by randomness, or by placing a program with an unknown outcome elsewhere.
    */
   readonly isExplicable: boolean
 }

@@ -37,8 +37,7 @@ class Tracing {
   }
 
   trace({ at, entry, keys, settled }: Mismatch): Causes {
-    // If there is no revision left for the writers of this group, the unknown programs placed before it may be too
-    // many.
+    // If no revision is left for this group's writers, too many unknown programs may have been placed before it.
     for (const placed of this.#sequence.placed[at] ?? []) this.#placed.add(placed)
     const looked = keys ?? entry.reach.keys
     const rival = this.#sequence.writers[at]
@@ -79,7 +78,7 @@ class Tracing {
     const { groups, placed, wrote } = this.#sequence
     const recent: number[] = []
     const earlier: number[] = []
-    // Whether a committed program between this position and the mismatch has read the key without a difference.
+    // Whether a committed program between this position and the mismatch read the expected value of the key.
     let isFound = false
     for (let at = last; at >= 0; at -= 1) {
       const group = groups[at]
@@ -99,8 +98,8 @@ class Tracing {
     }
     const places = this.#places.get(key) ?? new Set()
     this.#places.set(key, places)
-    // After the last program that read the key without a difference, the earliest position leaves most space for other
-    // programs. Before it, the latest position does.
+    // After the key's last matching read, the earliest position leaves the most space for other programs. Before that
+    // read, the latest position does.
     for (const at of [...recent.reverse(), ...earlier]) places.add(at)
   }
 }

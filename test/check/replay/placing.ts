@@ -15,10 +15,9 @@ export type Outcome =
   | { readonly type: 'exhausted'; readonly mismatch: Mismatch; readonly sequence: Sequence }
 
 /**
- * Replays the committed programs. If a result differs, places unknown programs at unused revisions, as few as
- * necessary. Only programs that may explain the mismatch are tried. If all positions fail, the search returns to the
- * last decision that is related to the failure, and skips unrelated ones. `runsMax`: maximum number of program runs
- * beyond those of a single replay.
+ * Replays the committed programs. If a result differs, places as few unknown programs as necessary at unused revisions,
+ * trying only those that may explain the mismatch. If all positions fail, the search backjumps to the last decision
+ * related to the failure. `runsMax` limits the program runs beyond those of a single replay.
  */
 export function place(groups: readonly Group[], unknown: readonly Entry[], runsMax: number): Outcome {
   return new Placing(groups, unknown, runsMax).search()

@@ -1,9 +1,6 @@
 import type { Json } from '../json.ts'
 
-/**
- * What a program may read, write and depend on, derived from its text. It may include more than the program uses, but
- * never less.
- */
+/** A conservative over-approximation, derived from a program's text, of what it may read, write and depend on. */
 export interface Reach {
   /** Null: any key. */
   readonly keys: ReadonlySet<string> | null
@@ -16,8 +13,8 @@ export interface Reach {
 }
 
 /**
- * Examines only the words of the text, not its grammar. A key is the word that follows `get`, `put` and similar words.
- * If it is computed, it may be any key.
+ * Scans the tokens without parsing them. A key is the token after `get`, `put` or a similar keyword. A computed key may
+ * be any key.
  */
 export function reachOf(text: string, parameters: Readonly<Record<string, Json>>): Reach {
   const words = (text.match(WORDS) ?? []).filter((word) => !GAP.test(word))
@@ -48,7 +45,7 @@ export function reaches({ keys }: Reach, key: string): boolean {
 function keyOf(word: string, parameters: Readonly<Record<string, Json>>): string | undefined {
   if (word.startsWith('"')) {
     try {
-      // Strings of the language may contain line breaks, those of JSON may not.
+      // Decree strings may contain raw line breaks, but JSON strings may not.
       return String(JSON.parse(word.replace(/[\n\r\t]/g, (character) => CONTROLS[character] ?? character)))
     } catch {
       return undefined
@@ -66,7 +63,7 @@ const GAP = /^(?:\s|\/\/|\/\*)/
 
 const KEYED: ReadonlySet<string> = new Set(['get', 'put', 'delete', 'exists', 'version', 'revision', 'expires'])
 
-/** What these return is not in the program's `reads`. */
+/** Operations whose results do not appear in the program's `reads`. */
 const HIDDEN: ReadonlySet<string> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
 
 const CONTROLS: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }

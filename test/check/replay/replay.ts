@@ -18,13 +18,13 @@ export interface ReplayOptions {
 }
 
 /**
- * Executes the committed programs one after the other in the order of their revisions. Checks that they give the
- * reported results, and that this order agrees with real time.
+ * Executes the committed programs serially in revision order. Checks that they produce the reported results, and that
+ * this order agrees with real time.
  *
- * A program with an unknown outcome may have taken effect at any revision that no other operation has reported (some of
- * these belong to opened sessions), or never. It is placed only if that is necessary to explain a result; see `place`.
- * The verdict is undecided if this takes too long, if a committed program cannot be replayed, or if it has no revision.
- * An aborted program must give its result on one of the states that it can have seen.
+ * A program with an unknown outcome may have taken effect at any revision that no other operation reported (some of
+ * those revisions opened sessions), or never. It is placed only if necessary to explain a result; see `place`. The
+ * verdict is undecided if placement takes too long, or if a committed program cannot be replayed or has no revision. An
+ * aborted program must produce its result on one of the states that it could have seen.
  */
 export function judgeReplay(operations: readonly Operation[], options: ReplayOptions = {}): Verdict {
   const { programs = CACHE, runsMax = RUNS_MAX } = options
@@ -97,8 +97,8 @@ function report(outcome: Outcome, entries: Entries, operations: readonly Operati
 }
 
 /**
- * Checks that an operation has read at no lower revision, and has written at a higher one, than any operation reported
- * that ended before it began.
+ * Checks that revisions agree with real time. If A completed before B began, B must read at or above A's revision, and
+ * write above it.
  */
 function checkOrder(operations: readonly Operation[], writers: ReadonlySet<Operation>, findings: Findings): void {
   const floors = floorsOf(operations)

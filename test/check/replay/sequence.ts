@@ -10,7 +10,7 @@ export interface Mismatch {
   readonly entry: Entry
   /** As in `Rerun`. */
   readonly keys: readonly string[] | null
-  /** As the end of a sentence. */
+  /** The difference, phrased as the end of a sentence. */
   readonly difference: string
   /** The writes of another program at the same revision, which ran before it. */
   readonly settled: ReadonlyMap<string, Written>
@@ -134,8 +134,8 @@ export class Sequence {
   }
 
   /**
-   * Whether a possible writer may have written nothing instead, at a revision that the history does not show as taken. A
-   * program that asks for its own revision can write at one revision and not at the next.
+   * Whether a possible writer could instead have been read-only, at a revision that the history does not show as used.
+   * A program that depends on its own revision may write at one revision but not at the next.
    */
   #readsAt(revision: number, entry: Entry): boolean {
     if (!entry.reach.asksRevision) return false

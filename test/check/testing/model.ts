@@ -6,7 +6,7 @@ export interface Shape {
   readonly operations: number
   readonly processes: number
   readonly keys: number
-  /** Shares of operations that end in `fail` and in `info`. */
+  /** The fractions of operations that end in `fail` and in `info`. */
   readonly refused: number
   readonly unknown: number
 }
@@ -20,8 +20,8 @@ interface Running {
 }
 
 /**
- * Generates a valid history: overlapping operations on a store that executes one transaction after the other. Some
- * operations are refused. Others have an unknown outcome, with or without effect. Sessions take revisions, too.
+ * Generates a valid history of overlapping operations on a store that executes transactions serially. Some operations
+ * are rejected. Others have an unknown outcome, with or without effect. Opening a session also consumes a revision.
  */
 export function modelHistory(random: Random, shape: Shape): (Event | EndEvent)[] {
   return new Model(random, shape).run()

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { Etcd3, EtcdLockFailedError, type IKeyValue, type Watcher } from 'etcd3'
 
-/** What npm's `etcd3` returns, over gRPC. Usage: npm-etcd3.js ADDRESS:PORT,… */
+/** Prints the results of the npm `etcd3` client, over gRPC. Usage: npm-etcd3.js ADDRESS:PORT,… */
 const hosts = (process.argv[2] ?? '').split(',').map((address) => `http://${address}`)
 const client = new Etcd3({ hosts })
 
@@ -13,7 +13,7 @@ function heading(title: string): void {
   process.stdout.write(`# ${title}\n`)
 }
 
-/** What the client makes of an entry, with the bytes as text. */
+/** Converts an entry's key and value to strings. */
 function readable({ key, value, ...rest }: IKeyValue) {
   return { key: key.toString(), value: value.toString(), ...rest }
 }
@@ -60,7 +60,7 @@ for (const value of ['first', 'second']) {
 }
 
 heading('Software transactional memory')
-// In one revision: the client takes different ones for a conflict, with every attempt.
+// Write both keys in one revision. The client treats different revisions as a conflict on every attempt.
 const fill = (from: number) =>
   client.if('none', 'Create', '==', 0).then(client.put('from').value(from), client.put('to').value(0)).commit()
 await fill(10)
@@ -69,7 +69,7 @@ await client.stm().transact(async (tx) => {
   attempts += 1
   const from = (await tx.get('from').number()) ?? 0
   const to = (await tx.get('to').number()) ?? 0
-  // A conflict, which the client answers with a second attempt.
+  // Cause a conflict, which makes the client retry.
   if (attempts === 1) await fill(20)
   await tx.put('from').value(from - 5)
   await tx.put('to').value(to + 5)
@@ -77,7 +77,7 @@ await client.stm().transact(async (tx) => {
 show('after a conflict', { attempts, from: await client.get('from'), to: await client.get('to') })
 
 heading('Watches')
-/** The events of a watch, until the key `end` below its prefix is put. */
+/** Collects a watch's events until the key `end` is put under its prefix. */
 async function events(watcher: Watcher, end: string): Promise<string[]> {
   const seen: string[] = []
   watcher.on('delete', ({ key }) => seen.push(`delete ${key}`))
@@ -135,7 +135,7 @@ const first = await election.campaign('first').wait()
 const observer = await election.observe()
 show('leader', [await election.leader(), observer.leader()])
 const successor = election.campaign('successor')
-// It has its place in the queue.
+// Wait until the successor is queued.
 await successor.getCampaignKey()
 const proclaimed = once(observer, 'change')
 await first.proclaim('first again')

@@ -13,17 +13,17 @@ const PROGRAM = fileURLToPath(new URL('./process.js', import.meta.url))
 export interface ProcessOptions {
   /** How many processes the callers are spread over. Default: 1. */
   readonly processes?: number
-  /** Rejects when the callers cannot go on, because a server has ended. */
+  /** Rejects when the callers cannot continue because a server has exited. */
   readonly died?: Promise<never> | undefined
   /** Is called for each process before it connects, so that a network can identify its connections. */
   readonly onFork?: (pid: number) => void
 }
 
-/** Callers in closed loops, in processes of their own. Every response is checked. */
+/** Closed-loop callers that run in separate processes. Every response is checked. */
 export class Callers {
   /** Number of failed calls by error code. */
   readonly failures = new Map<string, number>()
-  /** Number of failed writes that may have had their effect. */
+  /** Number of failed writes that may have taken effect. */
   doubts = 0
   readonly #workers: readonly Worker[]
   readonly #keys: Keys
@@ -47,7 +47,7 @@ export class Callers {
     this.#workers = Array.from({ length: processes }, () => new Worker(died))
   }
 
-  /** Fills the keys until the time is over. Returns the number of keys filled without a gap. */
+  /** Populates the keys for up to `msMax`. Returns the number of consecutive keys populated. */
   async fill(to: number = this.#keys.count, msMax = Number.POSITIVE_INFINITY): Promise<number> {
     return Math.min(...(await Promise.all(this.#workers.map((worker) => worker.call('fill', to, msMax)))))
   }
@@ -96,7 +96,7 @@ export class Callers {
     })
   }
 
-  /** Begins so many watches in the first process. */
+  /** Starts `count` watches in the first process. */
   async watch(count: number): Promise<void> {
     await this.#workers[0]?.call('watch', count)
   }
@@ -119,7 +119,7 @@ class Worker {
   readonly #gone: Promise<never>
 
   constructor(died: Promise<never> | undefined) {
-    // In a process group of its own, so that Ctrl-C reaches only the parent, which then ends the child.
+    // Use a separate process group, so that Ctrl-C reaches only the parent, which then stops the child.
     this.#child = fork(PROGRAM, { serialization: 'advanced', detached: true })
     const ended = new Promise<never>((_, reject) => {
       this.#child.once('error', reject)

@@ -1,6 +1,6 @@
 /**
- * Runs callers that each make one call after the other, until `call` resolves with false. `call` gets the number of the caller,
- * from 0. An error that it throws ends only this caller, but is thrown here at once.
+ * Runs concurrent callers that each repeat `call` until it resolves with false. `call` receives the caller's 0-based
+ * index. If it throws, only that caller stops, but the returned promise rejects immediately.
  */
 export async function closedLoop(callers: number, call: (caller: number) => Promise<boolean>): Promise<void> {
   await Promise.all(

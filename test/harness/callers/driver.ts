@@ -31,26 +31,26 @@ export interface Driver {
   readonly ownKeys: boolean
   /** Writes the initial values of the keys from `from` (inclusive) to `to` (exclusive). */
   fill(from: number, to: number): Promise<void>
-  /** Does in advance what the first operation would have to do first. The keys must be filled. Undefined: nothing. */
+  /** Performs any setup that the first operation would otherwise do. The keys must already be populated. */
   prepare?(): Promise<void>
   /** Throws `FailedCall` if a call fails. Any other error ends the benchmark. */
   perform(operation: Operation): Promise<Answer>
   /** Numbers of the values of the keys from `from` (inclusive) to `to` (exclusive). */
   readBack(from: number, to: number): Promise<readonly number[]>
   /**
-   * Begins so many watches of all keys, and resolves when all of them have begun. A watch that fails ends the process.
-   * Undefined: not measured with this system.
+   * Starts `count` watches on all keys, and resolves once all are established. A failed watch terminates the process.
+   * Undefined if watches are not measured for this system.
    */
   readonly watch?: (count: number, received: Received) => Promise<void>
 }
 
 /**
- * Is called for each batch of changes: with the index of the watch, the revision that its client knows after it, the number
- * of changes, and whether changes in between were left out.
+ * Called for each batch with the watch's index, the revision reached, the number of changes, and whether intermediate
+ * changes were omitted.
  */
 export type Received = (watch: number, revision: number, changes: number, isMerged: boolean) => void
 
-/** What a driver is opened with. */
+/** Options for opening a driver. */
 export interface DriverOptions {
   readonly addresses: readonly string[]
   /**
@@ -58,12 +58,12 @@ export interface DriverOptions {
    * `addresses`. Only Decree's driver uses it.
    */
   readonly connections?: readonly (readonly string[])[] | undefined
-  /** What Decree's driver proves to the servers. */
+  /** The credentials for Decree's driver. */
   readonly access?: AccessOptions | undefined
   readonly keys: Keys
   /** Maximum number of callers, for systems that need a connection for each. */
   readonly callersMax: number
-  /** Deadline of a call in ms. Default: that of the system's client. Only Decree's driver uses it. */
+  /** The call timeout in ms. Defaults to the client's own timeout. Only Decree's driver uses it. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -72,7 +72,7 @@ export class FailedCall extends Error {
   override readonly name = 'FailedCall'
   /** A short name of the error. */
   readonly code: string
-  /** Whether the call may have had its effect. */
+  /** Whether the call may have taken effect. */
   readonly isUnknown: boolean
 
   constructor(code: string, isUnknown: boolean, message: string) {

@@ -100,7 +100,7 @@ export interface TimedCall extends Span {
   readonly revision: number
 }
 
-/** The calls of callers that keep their times. `times`: see `Look`. */
+/** Decodes the call timings that callers recorded. See `Look` for the layout of `times`. */
 export function callsIn(times: Float64Array): TimedCall[] {
   return Array.from({ length: times.length / 3 }, (_, n) => {
     const [revision = 0, fromMs = 0, toMs = 0] = times.subarray(3 * n, 3 * n + 3)

@@ -25,10 +25,10 @@ export interface Manners {
 const PATIENT_MS = 30_000
 /** Deadline of one attempt to connect, in ms. Further attempts follow. */
 const CONNECT_MS_MAX = 3_000
-/** Comes first, because the cluster is ready only when something was committed, and the workloads may have nothing to set up. */
+/** Runs first, because the cluster is ready only after a commit and the workloads may have no setup calls. */
 const FIRST: Call = { workload: 'first', program: 'put "first" true;', parameters: {}, ops: null, done: () => null }
 
-/** Clients that make the calls of workloads. What they are told is recorded, and judged in the end. */
+/** Clients that run workloads. Their responses are recorded and checked at the end. */
 export class JudgedClients {
   readonly record: Recorder
   readonly #servers: readonly string[]
@@ -43,7 +43,7 @@ export class JudgedClients {
   readonly #seen = new Map<Workload, readonly Seen[]>()
   readonly #reads: { [key: string]: Json } = {}
 
-  /** `file`: gets the history, and is overwritten. */
+  /** The history is written to `file`, which is overwritten. */
   constructor(
     servers: readonly string[],
     workloads: readonly Workload[],
@@ -58,10 +58,10 @@ export class JudgedClients {
     this.record = new Recorder(file)
   }
 
-  /** Connects all clients, and makes the calls with which the workloads begin. */
+  /** Connects all clients and runs the workloads' setup calls. */
   async connect(): Promise<void> {
     while (this.#clients.length < this.#manners.clients) {
-      // Each begins with another server, which matters if all servers serve.
+      // Each client starts with a different server, which matters if every server handles requests.
       const at = this.#clients.length % this.#servers.length
       const servers = [...this.#servers.slice(at), ...this.#servers.slice(0, at)]
       this.#clients.push({ db: await connect({ servers, timeoutMs: PATIENT_MS }) })
@@ -132,7 +132,7 @@ export class JudgedClients {
     this.record.end(replicas, this.#reads)
   }
 
-  /** Lets the checkers and the workloads judge all calls. Returns a sentence for each problem. */
+  /** Validates all calls with the checkers and the workloads. Returns a message for each problem. */
   problems(options: JudgeOptions = {}): readonly string[] {
     const history = historyOf(this.record.events)
     const { valid, findings } = judge(history, options)

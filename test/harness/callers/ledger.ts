@@ -4,15 +4,15 @@ import { joined } from './numbers-log.ts'
  * Number of fields per operation: revision, transaction, key, number of the value read, number of the value written.
  */
 export const FIELDS = 5
-/** Instead of the number of a written value: nothing was written. */
+/** Sentinel for the written value: nothing was written. */
 export const NOTHING = -1
-/** Instead of the number of a value read: nothing was read. */
+/** Sentinel for the read value: nothing was read. */
 export const UNREAD = -2
-/** Instead of the number of a written value: the write may have happened, and its value is unknown. */
+/** Sentinel for the written value: the write may have happened, and its value is unknown. */
 export const ANY = -3
-/** Instead of the number of a written value: the previous number plus one. */
+/** Sentinel for the written value: the previous number plus one. */
 export const INCREMENTED = -4
-/** Instead of the number of a written value: the previous value was written again. */
+/** Sentinel for the written value: the previous value was written again. */
 export const UNCHANGED = -5
 
 /**
