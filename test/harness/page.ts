@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { VERSION } from '../../node/shared/version.ts'
 import { percentile } from './statistics.ts'
 
-/** A table of texts. The first `labels` columns contain words, the others numbers. */
+/** A table of strings. The first `labels` columns contain text, and the rest contain numbers. */
 export interface Table {
   readonly labels: number
   readonly heads: readonly string[]
@@ -15,14 +15,14 @@ export interface Table {
 export interface Page {
   readonly title?: string
   readonly facts: readonly string[]
-  /** Tables, and what is written above them. */
+  /** Tables and the text above them. */
   readonly parts: readonly (string | Table)[]
-  /** Sentences. */
+  /** Notes, written as complete sentences. */
   readonly notes: readonly string[]
 }
 
 export function asText({ facts, parts, notes }: Page): string {
-  // A headline needs no mark here.
+  // Plain text does not need the Markdown heading marker.
   const blocks = parts.flatMap((part) => [
     '',
     ...(typeof part === 'string' ? [part.replace(/^## /, '')] : aligned(part)),
@@ -46,7 +46,7 @@ export function machineLine(): string {
   return `${processors}, ${memoryGiB} GiB of memory, ${disk}, ${type()} ${release()} ${arch()}, Node ${process.versions.node}, Decree ${VERSION}`
 }
 
-/** The median time to overwrite one block and sync it, where the servers have their data. */
+/** The median time to overwrite and sync one block, on the file system that holds the servers' data. */
 function syncMs(): number {
   const directory = mkdtempSync(join(tmpdir(), 'decree-disk-'))
   const file = openSync(join(directory, 'written'), 'w')

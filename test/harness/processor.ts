@@ -4,8 +4,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 const TICK_US = 10_000
 
 /**
- * CPU time in microseconds that a process and its child processes have used so far, including ended threads and
- * children. Null: not available.
+ * CPU time in microseconds used so far by a process and its children, including threads and children that have exited.
+ * Null if unavailable.
  */
 export function processorTimeUs(pid: number): number | null {
   const own = statOf(pid)
@@ -20,7 +20,7 @@ export function processorTimeUs(pid: number): number | null {
 interface Stat {
   readonly parent: number
   readonly ownUs: number
-  /** CPU time of ended child processes. */
+  /** CPU time of child processes that have exited. */
   readonly endedUs: number
 }
 
@@ -38,7 +38,7 @@ function statOf(pid: number): Stat | null {
   return Number.isNaN(parent + ownUs + endedUs) ? null : { parent, ownUs, endedUs }
 }
 
-/** Load average of the last minute; null: not available. */
+/** The one-minute load average, or null if unavailable. */
 export function loadAverage(): number | null {
   const load = Number.parseFloat(readProc('loadavg') ?? '')
   return Number.isNaN(load) ? null : load
@@ -59,7 +59,7 @@ export interface MachineTime {
   readonly stolenUs: number
 }
 
-/** Null: not available. */
+/** Returns null if unavailable. */
 export function machineTime(): MachineTime | null {
   const fields = readProc('stat')?.split('\n')[0]?.trim().split(/\s+/).slice(1, 9).map(Number)
   if (fields === undefined || fields.length < 8 || fields.some(Number.isNaN)) return null

@@ -28,7 +28,10 @@ export interface Spread {
   readonly most: number
 }
 
-/** Null if a round lacks the value. For an even number of rounds, the median is the mean of the middle two. */
+/**
+ * Returns null if any round is missing the value. For an even number of rounds, the median is the mean of the middle
+ * two.
+ */
 export function spreadOf(values: readonly (number | null)[]): Spread | null {
   const known = values.filter((value) => value !== null)
   const sorted = known.toSorted((a, b) => a - b)

@@ -77,7 +77,7 @@ it('a program operates a cluster from its first start to the restore of its back
   })
   expect(told).toContainEqual(expect.stringContaining(other))
   expect(await admin.members.remove(added)).toMatchObject({ tolerates: 1 })
-  // Without a spare, somebody must agree.
+  // A removal that leaves no spare member requires confirmation.
   const warnings: string[] = []
   const confirm = (warning: string) => warnings.push(warning) > 1
   await expect(admin.members.remove(other, { confirm })).rejects.toThrow(/stops as soon as/)
@@ -117,7 +117,7 @@ async function backUpAndRestore(admin: Admin, token: string): Promise<void> {
   await db.close()
 }
 
-/** Deleted entries are brought back with the rights to their prefix only. */
+/** Restores deleted entries with a token that has access only to their prefix. */
 async function restoreAsTenant(admin: Admin, token: string, file: string): Promise<void> {
   const servers = (await admin.members.list()).members.map(({ address }) => address)
   const db = await connect({ servers, token })

@@ -14,7 +14,7 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 
-/** Every second, because backups are named by the second. */
+/** One second, which is the resolution of the timestamps in backup names. */
 const EVERY_MS = 1_000
 const HOUR_MS = 3_600_000
 
@@ -40,7 +40,7 @@ it('regular backups replace each other, go on after a failure, and doctor knows 
     writeFileSync(join(backups, 'decree-20261221T030000Z.gz.partial-0123abcd'), '')
     const first = await next()
     expect(first).toMatchObject({ entries: 1, deleted: 0 })
-    // What a killed process has left is gone.
+    // Files left by a killed process have been removed.
     expect(readdirSync(backups).sort()).toEqual([
       expect.stringMatching(/^decree-\d{8}T\d{6}Z\.gz$/),
       'decree-backup.prom',

@@ -81,7 +81,7 @@ it('says how many entries programs have written meanwhile', async () => {
   let reads = 0
   etcd.onRange = () => {
     reads += 1
-    // The state, the examination, the copy.
+    // The first read gets the state, the second examines the keys, and the third copies them.
     if (reads === 3) etcd.put('b', '2')
   }
   expect(await refusal()).toMatch(

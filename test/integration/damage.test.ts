@@ -23,7 +23,7 @@ it('a database that reads a damaged entry fails, and cannot be opened again', as
     // The next slot merges the entry.
     await first.put('b', 'B')
     await first.close()
-    // As after a crash: without a digest of the data file.
+    // Simulate a crash, which leaves no digest of the data file.
     rmSync(join(directory, 'compacted.tmp'), { recursive: true })
     const root = open<Uint8Array, Uint8Array>({ path: directory, noSubdir: false, ...BINARY })
     await root.openDB<Uint8Array, Uint8Array>('entries', BINARY).put(Buffer.from('a'), Buffer.from('garbage'))

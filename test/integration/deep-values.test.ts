@@ -9,7 +9,7 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { limits } from '../../lang/limits.ts'
 import { base64, type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 
-// Whatever Decree accepts as a value can be read and written in every way.
+// Any value that Decree accepts can be read and written through every interface.
 
 vi.mock('../../client/console/cluster/feed.ts', async () => ({
   outage: (await import('@preact/signals')).signal(null),

@@ -38,7 +38,7 @@ afterAll(() => stop?.())
 
 beforeEach(() => db.run('delete scan "";'))
 
-/** Asks as clients do that speak JSON, with keys and values as text. */
+/** Sends a request as a JSON client would, with keys and values as text. */
 async function ask(path: string, request: object): Promise<{ readonly status: number; readonly body: unknown }> {
   const response = await fetch(`http://${address}${path}`, { method: 'POST', body: JSON.stringify(request) })
   return { status: response.status, body: await response.json() }
@@ -105,7 +105,7 @@ it('a client that breaks its calls off does no harm', async () => {
     const stream = session.request(headers)
     stream.on('error', () => undefined)
     stream.end(message)
-    // Some after the answer has begun.
+    // Some streams are cancelled after the response has started.
     setImmediate(() => stream.close(8))
   }
   await etcd.put('a').value('1')

@@ -80,7 +80,7 @@ describe('web pages', () => {
       'access-control-allow-origin': PAGE,
       'access-control-expose-headers': expect.stringContaining('etag'),
     })
-    // A page can also read why it was refused.
+    // A page can also read why its request was rejected.
     const refused = await ask({ origin: PAGE, authorization: 'Basic eA==' })
     expect([refused.statusCode, refused.headers['www-authenticate']]).toEqual([401, 'Bearer'])
     expect(refused.headers['access-control-allow-origin']).toBe(PAGE)
@@ -154,7 +154,7 @@ describe('connections', () => {
       const accepted = once(app.server, 'connection') as Promise<[Socket]>
       const socket = connect(Number(own), '127.0.0.1')
       socket.on('error', () => undefined)
-      // More than the buffers of the system hold.
+      // More data than the kernel's buffers can hold.
       socket.write(`GET /v1/kv HTTP/1.1\r\n${HEAD}\r\n`.repeat(10))
       const [served] = await accepted
       await waitFor('unread data', () => served.writableLength > 0)

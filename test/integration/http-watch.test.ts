@@ -50,7 +50,7 @@ class Follower {
       .filter((event) => !event.startsWith(':'))
   }
 
-  /** Waits for so many events, and returns them. */
+  /** Waits for `count` events, and returns them. */
   async have(count: number): Promise<readonly string[]> {
     await waitFor(`${count} events`, () => this.events.length >= count)
     return this.events
@@ -65,7 +65,7 @@ it('sends the changes to a prefix, from now on', async () => {
   const before = await put('w/a', 'old')
   const follower = await Follower.begin('?prefix=w/')
   expect(follower.response.headers).toMatchObject({ 'content-type': 'text/event-stream', 'cache-control': 'no-store' })
-  // Where the watch has begun, which is no event for a browser.
+  // The watch's starting revision. A browser does not dispatch this as an event.
   expect(await follower.have(1)).toEqual([`id: ${before}`])
   await put('other', 'x')
   const revision = await put('w/a', 'new')
@@ -89,7 +89,7 @@ it('continues where a client was', async () => {
   expect(await ids('?prefix=c/&after=0')).toEqual(['c/a', 'c/b', 'c/c'])
   expect(await ids(`?prefix=c/&after=${first}`)).toEqual(['c/b', 'c/c'])
   expect(await ids(`?prefix=c/&after=${first}`, second)).toEqual(['c/c'])
-  // As polyfills of EventSource continue, which can send access tokens.
+  // This is how EventSource polyfills, which can send access tokens, resume a stream.
   expect(await ids(`?prefix=c/&after=${first}&lastEventId=${second}`)).toEqual(['c/c'])
   expect(third).toBe(second + 1)
 })
@@ -107,7 +107,7 @@ it('sends comments while there is nothing to tell, and stays open', async () => 
   }
 })
 
-/** Writes four values of 512 KiB, which take no time to send. */
+/** Writes four values of 512 KiB. The program generates them, so the request is quick to send. */
 const WRITE_MUCH = `
 text = "0123456789abcdef";
 for each in split("123456789abcdef", "") { text = text + text; }

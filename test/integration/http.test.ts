@@ -36,7 +36,7 @@ async function ask(
 
 const put = (url: string, json: string, headers = {}) => ask('PUT', url, { json, headers })
 
-/** The status, the code and the sentence of a problem. */
+/** Returns the status, code and message of a problem response. */
 async function problem(answer: ReturnType<typeof ask>) {
   const { status, text, headers } = await answer
   expect(headers['content-type']).toBe('application/problem+json; charset=utf-8')
@@ -204,7 +204,7 @@ describe('keys over HTTP', () => {
     expect(gunzipSync(rawPayload).toString()).toContain(value)
     expect((await send(Buffer.from(value), compressed)).json()).toMatchObject({ status: 400 })
     expect((await send(Buffer.from(value), { ...compressed, 'content-encoding': 'x' })).statusCode).toBe(415)
-    // A small body can become larger than any that is allowed.
+    // A small compressed body can expand beyond the size limit.
     expect((await send(gzipSync(Buffer.alloc(64 * 2 ** 20, 32)), compressed)).statusCode).toBe(413)
   })
 
@@ -233,11 +233,11 @@ describe('keys over HTTP', () => {
       fc.array(part).map((parts) => parts.join('')),
     )
     const keys = text.filter((key) => key !== '' && !key.includes('\0') && Buffer.byteLength(key) <= 1_024)
-    // Clients shorten paths with such parts, as browsers do.
+    // Clients normalize away dot segments, as browsers do.
     const isShortened = (path: string) => /(^|\/)\.\.?(\/|$)/.test(path)
     await fc.assert(
       fc.asyncProperty(keys, async (key) => {
-        // Either way of writing a slash.
+        // Try slashes both escaped and unescaped.
         for (const path of [encodeURIComponent(key), encodeURIComponent(key).replaceAll('%2F', '/')]) {
           if (isShortened(path)) continue
           expect((await put(`/v1/kv/${path}`, '1')).status).toBeLessThan(300)
@@ -358,7 +358,7 @@ describe('preconditions', () => {
         expect.stringContaining('such as "17"'),
       ])
     }
-    // As a proxy has marked it that compresses responses.
+    // The ETag as modified by a compressing proxy.
     const next = await given('PUT', 'a', `"0", ${etag.replace(/"$/, '-br"')}`)
     expect(next.status).toBe(200)
     expect(await given('PUT', 'a', '*')).toMatchObject({ status: 200 })
@@ -431,7 +431,7 @@ describe('a request with an Idempotency-Key', () => {
     const first = await increment({ 'idempotency-key': 'k1' })
     expect(first.text).toContain('"value":1')
     expect(await increment({ 'idempotency-key': 'k1' })).toMatchObject({ status: 200, text: first.text })
-    // With quotes, as the draft of the header has it.
+    // Quoted, as the header's draft specification requires.
     expect(await increment({ 'idempotency-key': '"k1"' })).toMatchObject({ status: 200, text: first.text })
     expect((await increment({ 'idempotency-key': 'k2' })).text).toContain('"value":2')
     const writes = await Promise.all(Array.from({ length: 5 }, () => put('/v1/kv/b', '1', { 'idempotency-key': 'k3' })))
@@ -476,7 +476,7 @@ describe('lists', () => {
     return { keys: page.entries.map(({ key }) => key), prefixes: page.prefixes, next: page.next, text }
   }
 
-  /** All pages. */
+  /** Fetches all pages. */
   const listAll = async (query: string) => {
     const all = { keys: [] as string[], prefixes: [] as string[], pages: 0 }
     for (let after: string | null = ''; after !== null; all.pages += 1) {
@@ -682,7 +682,7 @@ describe('bodies', () => {
       const [status, code] = await problem(put('/v1/kv/a', `"${'a'.repeat(9_000_000)}"`, headers))
       expect([status, code]).toEqual([413, 'limit_exceeded'])
     }
-    // Signs in strings do not count.
+    // Punctuation inside strings does not count.
     expect((await put('/v1/kv/a', JSON.stringify('[,"\\'.repeat(100)))).status).toBe(201)
     expect(await problem(put('/v1/kv/a', `"${'a'.repeat(11_000_000)}"`))).toEqual([
       413,
@@ -706,7 +706,7 @@ describe('paths and methods', () => {
     ])
     const { status, headers, text } = await ask('POST', '/v1/kv/a', { json: '1' })
     expect([status, headers.allow]).toEqual([405, 'GET, HEAD, PUT, DELETE'])
-    // Nobody would read these, and they would never end.
+    // These streams would never be read and would never finish.
     for (const url of ['/v1/top', '/v1/watch', '/v1/backup']) expect((await ask('HEAD', url)).status).toBe(405)
     expect(text).toContain('POST is not possible here')
     expect((await ask('GET', '/v1/run')).headers.allow).toBe('POST')

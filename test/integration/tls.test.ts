@@ -88,7 +88,10 @@ describe('a node with TLS', () => {
     return client
   }
 
-  /** The status with which a call ends that sends one message; null: none, and it stays open. */
+  /**
+   * Sends one message, and returns the call's final status. With a null message, sends nothing and leaves the call
+   * open.
+   */
   function call(
     client: Client,
     path: string,
@@ -108,7 +111,7 @@ describe('a node with TLS', () => {
     await serve()
     const stranger = await others.certify('stranger', ALICE)
     const old = await ours.certify('old', ALICE, 1, Date.now() - 3 * DAY_MS)
-    // Our own client would notice.
+    // Build the context directly, because our client would detect the expired certificate.
     const expired = () => createSecureContext({ ca: read(old.ca), cert: read(old.cert), key: read(old.key) })
     const cases: readonly (readonly [string, ChannelCredentials])[] = [
       ['it does not use TLS', credentialsOf({})],
@@ -130,7 +133,7 @@ describe('a node with TLS', () => {
   it('serves clients without a certificate if they need none, but no nodes', async () => {
     await serve(undefined, { certifiesClients: false })
     const client = open(credentialsOf({ tls: { ca: ours.ca } }))
-    // The call is served, and refused for what it says.
+    // The call reaches the service, which rejects its content.
     expect(await call(client, StoreService.session.path)).toMatchObject({ code: status.INVALID_ARGUMENT })
     const ofNodes = METHODS.filter((path) => /\.(Peer|Forward)\//.test(path))
     expect(ofNodes).toHaveLength(2)

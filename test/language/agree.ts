@@ -12,7 +12,7 @@ import { compareStrings } from './naive-values.ts'
 import type { LaidOut } from './print.ts'
 import { render } from './spelling.ts'
 
-/** What the interpreter under test gives. `at`: the token blamed; undefined: none. */
+/** The outcome from the interpreter under test. `at` is the offending token, if any. */
 export type Real =
   | { readonly type: 'result'; readonly result: RunResult }
   | {
@@ -22,9 +22,9 @@ export type Real =
       readonly at: number | undefined
     }
 
-/** A tree compiled as it is: no text is parsed. */
+/** Compiles a tree directly, without parsing any text. */
 export function compileTree({ program, literals, tokens }: LaidOut): Program {
-  // One token to a line: the line of an error is the number of its token.
+  // With one token per line, an error's line number identifies its token.
   return new BoundProgram(render(tokens, null), '', shapeOfTree(program), literals)
 }
 
@@ -42,12 +42,15 @@ export function runReally(program: () => Program, { state, parameters, nowMs }: 
   }
 }
 
-/** How a case ended, on both sides; or that it cost too much, of which the naive side knows nothing. */
+/**
+ * The outcome on which both interpreters agree, or `skipped` if the case exceeded the cost limit, which the naive
+ * interpreter does not model.
+ */
 export type Ending = 'committed' | 'wrote' | 'aborted' | 'skipped' | LanguageErrorCode
 
 /**
- * Throws, with everything needed to see why, if the two interpreters disagree. The real one compiles the tree, unless it
- * is given the text. `reached` collects the forms that were executed.
+ * Throws with full diagnostics if the two interpreters disagree. The real interpreter compiles the tree, unless it is
+ * given the text. `reached` collects the forms that were executed.
  */
 export function agree(
   given: Case & LaidOut,
@@ -70,7 +73,7 @@ export function agree(
   return real.code
 }
 
-/** The number of the token at a place; -1 if none begins there. */
+/** Returns the index of the token that starts at `position`, or -1. */
 function tokenAt(text: string, position: Position): number {
   const offset = offsetAt(text, position)
   let token = -1
@@ -84,7 +87,7 @@ function tokenAt(text: string, position: Position): number {
   return token
 }
 
-/** Maps as lists of entries: their order counts, but for that of the writes. */
+/** Converts maps to entry lists, so that order is compared too. The order of writes is ignored. */
 function flat({ status, value, reads, writes }: RunResult): unknown {
   const written = [...writes].sort(([a], [b]) => compareStrings(a, b))
   return { status, value: flatValue(value), reads: flatValue([...reads]), writes: flatValue(written) }

@@ -12,7 +12,7 @@ const PROGRAMS = rounds(100_000, 6_000)
 const OPERATIONS = rounds(40_000, 10_000)
 const MODULES = rounds(50_000, 4_000)
 
-/** What random programs must execute, by the names that the naive interpreter records. */
+/** The forms that the random programs must cover, named as the naive interpreter records them. */
 const FORMS = [
   ...[
     'comprehension',
@@ -33,12 +33,12 @@ const MODULE_FORMS = [
   ...TYPES.flatMap((type) => [`${type} argument`, `${type} result`]),
 ]
 
-/** How the cases ended: a test in which all failed early would prove little. */
+/** Counts the outcomes, because a run in which every case failed early would prove little. */
 function endings(cases: fc.Arbitrary<RandomCase>, count: number, seen?: (given: RandomCase) => void) {
   const counts = new Map<Ending, number>()
   const reached = new Set<string>()
   const limit = Error.stackTraceLimit
-  // Half of the programs end in an error; nobody looks where it was thrown.
+  // Half of the programs throw, and their stack traces are never used.
   Error.stackTraceLimit = 0
   try {
     fc.assert(

@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 
-/** Where a generator takes its decisions from. Zero is always the plainest. */
+/** The source of a generator's decisions. Zero is always the simplest choice. */
 export class Choices {
   readonly #next: (bound: number) => number
 
-  /** `next`: a number from 0, below `bound`. */
+  /** `next` returns a number in [0, `bound`). */
   constructor(next: (bound: number) => number) {
     this.#next = next
   }
@@ -13,7 +13,7 @@ export class Choices {
     return this.#next(bound)
   }
 
-  /** True this many times in a hundred; plainest: false. */
+  /** Returns true with the given probability in percent. Shrinks to false. */
   chance(percent: number): boolean {
     return this.#next(100) >= 100 - percent
   }
@@ -22,7 +22,7 @@ export class Choices {
     return items[this.#next(items.length)] as T
   }
 
-  /** So many things, from none to `most`, fewer rather than more. */
+  /** Generates between 0 and `most` items, biased towards fewer. */
   list<T>(most: number, one: () => T): T[] {
     const count = Math.min(this.#next(most + 1), this.#next(most + 1))
     return Array.from({ length: count }, one)
@@ -30,8 +30,8 @@ export class Choices {
 }
 
 /**
- * An arbitrary of whatever `make` makes. It is shrunk by shrinking the list of decisions: fewer and plainer ones make
- * smaller things. Far cheaper than an arbitrary for every part, and it shrinks across parts.
+ * Turns `make` into an arbitrary. Shrinking works on the list of decisions: fewer and simpler decisions produce smaller
+ * values. This is far cheaper than one arbitrary per component, and it shrinks across components.
  */
 export function chosen<T>(make: (choices: Choices) => T): fc.Arbitrary<T> {
   return new Chosen(make)
@@ -86,17 +86,17 @@ class Chosen<T> extends fc.Arbitrary<T> {
       }),
     )
     while (taken.length > 0 && taken.at(-1) === 0) taken.pop()
-    // A list of decisions that is no smaller would shrink for ever.
+    // Stop unless the decision list got smaller, or shrinking would never terminate.
     return new fc.Value(value, isSmaller(taken, before) ? ({ taken, left } satisfies Shrinkable) : undefined)
   }
 }
 
-/** Shrinking that does not end in time would keep the failing seed to itself. */
+/** Bounds shrinking, because a timeout would prevent the failing seed from being reported. */
 const SHRINKS_MAX = 3_000
 
 interface Shrinkable {
   readonly taken: readonly number[]
-  /** How many more may be tried. */
+  /** The number of shrink attempts remaining. */
   readonly left: number
 }
 
@@ -104,7 +104,7 @@ function isShrinkable(context: unknown): context is Shrinkable {
   return typeof context === 'object' && context !== null && 'taken' in context
 }
 
-/** Lists with a piece missing, the largest pieces first; then those with a number that is smaller. */
+/** Yields lists with a chunk removed, largest chunks first, and then lists with one number reduced. */
 function* smaller(taken: readonly number[]): IterableIterator<readonly number[]> {
   for (let size = taken.length; size >= 1; size = Math.floor(size / 2)) {
     for (let start = taken.length - size; start >= 0; start -= size) {

@@ -117,7 +117,7 @@ describe('a program on encoded lists and maps', () => {
   })
 
   test('has the same limit on the size of a value', () => {
-    // 100,000 small ints take 0.4 MB encoded, and 1.7 MB by the measure of the limit.
+    // 100,000 small ints take 0.4 MB encoded, but count as 1.7 MB towards the limit.
     const ints = Array.from({ length: limits.elementsMax }, () => 1n)
     expect(runOn(ints, 'put "a" [get "doc"];').outcome).toMatchObject({ status: 'committed' })
     expect(runOn(ints, 'put "a" [get "doc", get "doc"];').outcome).toContain('valueBytesMax')

@@ -5,14 +5,14 @@ import type { Case } from './naive.ts'
 import type { State } from './naive-store.ts'
 import type { LaidOut } from './print.ts'
 
-/** A program that the two interpreters once disagreed about, or that is easily got wrong. */
+/** A program on which the two interpreters once disagreed, or that is easy to get wrong. */
 export interface Example {
   readonly name: string
   readonly text: string
   readonly parameters?: Readonly<Record<string, Value>>
 }
 
-/** A failing seed leaves its program here. */
+/** When a seed fails, add its program here. */
 export const examples: readonly Example[] = [
   { name: 'an empty upper bound does not hide an excessive limit', text: 'return scan "s" to "" limit 1000000;' },
   { name: 'digits beyond the ints are the text of a float', text: 'return float("9223372036854775808");' },
@@ -83,7 +83,7 @@ const state: State = {
   ]),
 }
 
-/** Throws an Error if the text is no program. */
+/** Throws an Error if the text does not parse. */
 export function caseOf({ text, parameters }: Example): Case & LaidOut {
   const { shape, literals } = scan(text)
   const outcome = parseShape({ type: 'parse', shape })

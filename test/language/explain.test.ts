@@ -13,7 +13,7 @@ import { randomModules } from './random-module.ts'
 import { randomCases } from './random-tree.ts'
 import { render } from './spelling.ts'
 
-/** What a program gives on the case within so much cost; null: it fails. `exceeded`: by its cost. */
+/** Runs a program on the case. Returns `exceeded` if it costs more than `costMax`, and null for any other failure. */
 function run(text: string, { state, parameters, nowMs }: Case, costMax: number): RunResult | 'exceeded' | null {
   try {
     return compile(text).run(viewOf(state), parameters, { nowMs, uuid: counter(), costMax })
@@ -23,7 +23,7 @@ function run(text: string, { state, parameters, nowMs }: Case, costMax: number):
   }
 }
 
-/** Calls `judge` with programs that end well; says how many. */
+/** Calls `judge` for each program that runs without error, and returns their count. */
 function judged(
   judge: (given: Case & LaidOut, text: string, explanation: Explanation, result: RunResult) => void,
 ): number {

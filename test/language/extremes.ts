@@ -1,13 +1,13 @@
 import { limits } from '../../lang/limits.ts'
 import { scan } from '../../lang/parse/scan.ts'
 
-/** A program of nearly the largest size. */
+/** Builds a program close to the size limit. */
 export function filled(before: string, unit: string, after: string): string {
   const left = limits.programBytesMax - Buffer.byteLength(before) - Buffer.byteLength(after)
   return before + unit.repeat(Math.floor(left / Buffer.byteLength(unit))) + after
 }
 
-/** A program of nearly the largest size, or of nearly the most tokens, if that is less. */
+/** Builds a program close to the size limit or the token limit, whichever is reached first. */
 export function dense(before: string, unit: string, after: string): string {
   const left = limits.programTokensMax - scan(before).tokens - scan(after).tokens
   const most = before + unit.repeat(Math.floor(left / scan(unit).tokens)) + after
@@ -15,10 +15,10 @@ export function dense(before: string, unit: string, after: string): string {
   return most.length < filledText.length ? most : filledText
 }
 
-/** A program so many times nested. */
+/** Generates a program nested to a given depth. */
 export interface Nest {
   readonly nest: (depth: number) => string
-  /** Levels that one time counts for. */
+  /** The number of nesting levels that each repetition adds. */
   readonly levels: number
 }
 
@@ -67,7 +67,7 @@ export const nests: readonly (readonly [string, Nest])[] = [
   ['loops', nested('', 'for a in []{', '', '}', '')],
 ]
 
-/** Programs of the size that is just allowed, each of another kind. */
+/** Programs of various kinds that are just within the size limits. */
 export const sized: readonly (readonly [string, string])[] = [
   ['a sum', dense('a = "x"; b = ', 'a + ', 'a;')],
   ['a list', dense('a=[', '1,', '1];')],

@@ -11,10 +11,10 @@ import { filled, nests, sized } from './extremes.ts'
  */
 const REFERENCE_TOKENS = 1_000
 
-/** An error that needs more than a screen is no help. */
+/** An error message longer than one screen is not useful. */
 const MESSAGE_UNITS_MAX = 600
 
-/** As many tokens as are parsed at once, of kinds that the parser finds costly. */
+/** Programs with the most tokens that are still parsed synchronously, using constructs that are expensive to parse. */
 const parsedAtOnce: readonly (readonly [string, string])[] = [
   ['statements', 'a=1;'.repeat(24)],
   ['a sum that breaks off', `a=${'1+'.repeat(48)}`],
@@ -39,7 +39,7 @@ const texts: readonly (readonly [string, string])[] = [
   ['a large string in a small program', filled('put "a" "', 'é', '"; put "b" 1;')],
 ]
 
-/** What the call gives; undefined if it is refused with an error of the language, in few words. */
+/** Returns the call's result, or undefined if it throws a language error. The error message must be short. */
 function answer<T>(call: () => T): T | undefined {
   try {
     return call()
@@ -62,7 +62,7 @@ describe('no text blocks the main thread for long', () => {
     boundMs = leastCpuMs(() => parseShape({ type: 'parse', shape }))
   })
 
-  /** Checks the time of a call on an empty cache, and returns its result. */
+  /** Checks how long a call takes on an empty cache, and returns its result. */
   function quickly<T>(call: (cache: ProgramCache) => T): T | undefined {
     const act = () => answer(() => call(new ProgramCache(8_000_000)))
     const result = act()

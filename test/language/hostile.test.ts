@@ -10,10 +10,10 @@ import { changes, mutated } from './mutate.ts'
 import { randomModule } from './random-module.ts'
 import { randomCase } from './random-tree.ts'
 
-/** An error that needs more than a screen is no help. */
+/** An error message longer than one screen is not useful. */
 const MESSAGE_UNITS_MAX = 600
 
-/** True if the text runs, or is refused with an error of the language; throws whatever else is thrown. */
+/** Returns true if the text runs or fails with a language error. Rethrows any other error. */
 function runs(text: string, stack = 0): boolean {
   if (stack > 0) return runs(text, stack - 1)
   try {
@@ -35,7 +35,7 @@ describe('a text too deeply nested', () => {
       const error = errorOf(() => compile(nest(depth)))
       expect(error).toMatchObject({ code: 'limit_exceeded', limit: { name: 'nestingMax' } })
     }
-    // By its nesting or by its size.
+    // Exceeds either the nesting limit or the size limit.
     expect(errorOf(() => compile(nest(10_000))).code).toBe('limit_exceeded')
   })
 

@@ -7,7 +7,7 @@ import { anyValue, call } from '../../lang/testing/builtins.ts'
 import { visible } from '../../lang/tools/visible.ts'
 import { encodeValue } from '../../node/codec/testing/wire-value.ts'
 
-/** What a client would send, as a program's value. */
+/** Converts a client's input to the value that a program would see. */
 function fromInput(input: Input): Value {
   if (input instanceof Float) return input.value + 0
   if (Array.isArray(input)) return input.map(fromInput)

@@ -22,10 +22,10 @@ const RULES: Readonly<Record<TokenKind, readonly string[]>> = {
   ],
 }
 
-/** Signs that the grammar writes where it uses them. */
+/** Punctuation that appears inline in the grammar. */
 const PUNCTUATION: ReadonlySet<string> = new Set(['(', ')', '[', ']', '{', '}', ',', ';', ':', '.'])
 
-/** Signs that are no part of the language: the parser refuses them wherever they are. */
+/** Symbols that are not part of the language. The parser rejects them in any position. */
 const STRAY: ReadonlySet<string> = new Set(['&', '|', '$'])
 
 /** Start rules for the texts of a template. Those after the first are tokens only inside a template. */
@@ -43,7 +43,7 @@ function isOf(token: string, kind: TokenKind): boolean {
   return RULES[kind].some((rule) => grammar.match(token, rule).succeeded())
 }
 
-/** The kind of the only token that a text is; undefined if it is none or several. */
+/** Returns the token's kind if the text is exactly one token, otherwise undefined. */
 function scanned(text: string): TokenKind | undefined {
   const kinds: TokenKind[] = []
   try {
@@ -55,16 +55,16 @@ function scanned(text: string): TokenKind | undefined {
   return kinds.length === 1 ? kinds[0] : undefined
 }
 
-/** What the grammar allows and the scanner refuses: values that there are not. */
+/** Whether a literal's value is unrepresentable. The grammar accepts such literals, but the scanner rejects them. */
 function isBeyond(text: string): boolean {
   if (/^\$?["']/.test(text)) return isHalfOfPair(text)
-  // In these tests, no time is beyond the range.
+  // No duration in these tests is out of range.
   if (/^\d+[a-z]+$/.test(text)) return false
   if (/^\d+$/.test(text)) return BigInt(text) > 2n ** 63n
   return /^\d/.test(text) && !Number.isFinite(Number(text))
 }
 
-/** Whether an escape in a string stands for one half of a surrogate pair alone. */
+/** Whether an escape in the string denotes a lone surrogate. */
 function isHalfOfPair(text: string): boolean {
   const unescaped = text.replace(/\\(?:u([0-9a-fA-F]{4})|.)/gs, (_, code = '20') =>
     String.fromCharCode(Number.parseInt(code, 16)),

@@ -5,7 +5,7 @@ import { parseShape } from '../../lang/parse/parse.ts'
 import { scan } from '../../lang/parse/scan.ts'
 import { randomTexts } from './random-text.ts'
 
-/** Whether a statement that writes stands anywhere in the program. */
+/** Whether the program contains a write statement anywhere. */
 function writes(text: string): boolean {
   const outcome = parseShape({ type: 'parse', shape: scan(text).shape })
   if (outcome.type === 'fault') throw new Error(`${text}\n${outcome.sentence}`)

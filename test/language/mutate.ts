@@ -2,7 +2,7 @@ import type { Choices } from './choices.ts'
 import { randomFloat, randomInt, randomString } from './random-value.ts'
 import { spellFloat, spellString, spellTemplateText } from './spelling.ts'
 
-/** What differs between two programs of nearly one text. */
+/** The kind of difference between two nearly identical programs. */
 export type Change =
   | 'literal'
   | 'kind'
@@ -21,7 +21,7 @@ export const changes: readonly Change[] = [
   ...(['split', 'deleted', 'doubled', 'swapped', 'replaced'] as const),
 ]
 
-/** Tokens that mean something else beside others. */
+/** Tokens whose meaning depends on their neighbours. */
 const SIGNS: readonly string[] = [
   '- ! = == != < <= + * / % && & || | ?? ? . , ; : $ ( ) [ ] { }',
   '?. $" $\' $"{ }{ }" }\' {{ }} for continue return module export program int',
@@ -29,7 +29,7 @@ const SIGNS: readonly string[] = [
   '" \\ // /* */ 1 0 .5 1. 01 1e 1e5 9223372036854775808 1e999 \' ` \u0001',
 ].flatMap((line) => line.split(' '))
 
-/** The tokens as a text, with one change somewhere. */
+/** Renders the tokens with one change at a random position. */
 export function mutated(choices: Choices, tokens: readonly string[], change: Change): string {
   if (tokens.length === 0) return choices.pick(SIGNS)
   const isPlace = PLACES[change]

@@ -59,7 +59,7 @@ function number(value: Value | undefined, at: number): bigint | number {
   return value
 }
 
-/** The int that a whole number is. */
+/** Converts an integral number to an int. */
 function whole(value: number, at: number): bigint {
   return int(BigInt(value), at)
 }
@@ -121,7 +121,7 @@ function rounding(round: (value: number) => number): NaiveBuiltin {
   }
 }
 
-/** Half away from zero; what is beyond 2^52 is whole. */
+/** Rounds half away from zero. Values beyond 2^52 are already integral. */
 function halfAway(value: number): number {
   const size = Math.abs(value)
   const below = Math.floor(size)
@@ -167,7 +167,7 @@ function extreme(sign: 1 | -1): NaiveBuiltin {
   }
 }
 
-/** As far as it consists of ints it is exact, however large it grows on the way. */
+/** The sum stays exact until the first float, however large the intermediate totals become. */
 function sum(items: List, at: number): Value {
   let total: bigint | number = 0n
   for (const item of items) {
@@ -181,7 +181,7 @@ function ofString(change: (text: string) => string): NaiveBuiltin {
   return { least: 1, most: 1, call: ([x], at) => change(string(x, at)) }
 }
 
-/** How often `part` occurs is what `split` and `replace` agree on: from the left, not overlapping. */
+/** Splits at non-overlapping occurrences of `part`, from left to right. `split` and `replace` both follow this rule. */
 function pieces(text: string, part: string): string[] {
   const found: string[] = []
   let rest = text
@@ -212,7 +212,7 @@ function within(items: List, index: Value | undefined, at: number): number {
   return found
 }
 
-/** By what `by` gives, for which an element cannot be null. */
+/** Sorts by the key that `by` returns, which must not be null. */
 function sort(items: List, at: number, by: (item: Value) => Value = (item) => item): List {
   const sorted: Value[] = []
   for (const item of items) {
@@ -224,7 +224,7 @@ function sort(items: List, at: number, by: (item: Value) => Value = (item) => it
   return sorted
 }
 
-/** What the elements of a list are sorted by. */
+/** Returns the sort key of a list element. */
 function under(item: Value, key: Value, at: number): Value {
   if (typeof key === 'bigint') return list(item, at)[within(list(item, at), key, at)] as Value
   const isPair = kindOf(item) === 'list' && (item as List).length === 2
@@ -315,7 +315,7 @@ function two(call: (x: Value, y: Value, at: number, world: World) => Value): Nai
   return { least: 2, most: 2, call: ([x, y], at, world) => call(x as Value, y as Value, at, world) }
 }
 
-/** As language.md lists them. */
+/** The built-in functions, as listed in language.md. */
 export const naiveBuiltins: ReadonlyMap<string, NaiveBuiltin> = new Map<string, NaiveBuiltin>([
   [
     'len',

@@ -16,18 +16,18 @@ import { naiveBuiltins } from './naive-builtins.ts'
 import { NaiveFault } from './naive-fault.ts'
 import { isKey, isPrefix } from './naive-values.ts'
 
-/** What a program tells about itself before it runs. */
+/** The results of statically analysing a program. */
 export interface NaiveFacts {
-  /** Everything that is wrong; the first is to be reported, but the text does not say which is first. */
+  /** All errors. Only the first is reported, but their order is unspecified. */
   readonly faults: readonly NaiveFault[]
-  /** Keys of every `get` of a literal, also in branches that are not taken. */
+  /** The keys of every `get` with a literal key, including those in branches that are not taken. */
   readonly literalReads: ReadonlySet<string>
   readonly parameters: ReadonlySet<string>
-  /** Parameters that are a key of a `get`, then those that are any key, then those that a scan begins with. */
+  /** The next three sets hold the parameters used as the key of a `get`, as any key, and as a scan prefix. */
   readonly parameterReads: ReadonlySet<string>
   readonly parameterKeys: ReadonlySet<string>
   readonly parameterPrefixes: ReadonlySet<string>
-  /** Whether a time to live is the word `keep`, and no variable. */
+  /** Whether a TTL is the keyword `keep` rather than a variable. */
   isKeep(ttl: Expression): boolean
 }
 
@@ -269,7 +269,7 @@ class Checker implements NaiveFacts {
     this.#expression(node)
   }
 
-  /** What stands in the text must be right, also where the program never comes. */
+  /** Literals must be valid even in code that is never reached. */
   #known(node: Expression, isRight: (value: Value) => boolean): void {
     const isWrong = node.type === 'literal' ? !isRight(this.#literals[node.slot] as Value) : node.type === 'constant'
     if (isWrong) this.faults.push(new NaiveFault('invalid_key', node.at))

@@ -1,9 +1,9 @@
 import type { LanguageErrorCode } from '../../lang/errors.ts'
 
-/** What the naive interpreter throws: a program's error, without words. */
+/** A program error thrown by the naive interpreter. It has no descriptive message. */
 export class NaiveFault extends Error {
   readonly code: LanguageErrorCode
-  /** The token to blame; null: no place in the text. */
+  /** The offending token, or null if the error has no source position. */
   readonly at: number | null
 
   constructor(code: LanguageErrorCode, at: number | null) {

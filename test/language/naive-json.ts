@@ -31,7 +31,7 @@ function mapToJson(map: Mapping): string {
   return map.size === 1 && text.startsWith('{"$bytes":"') ? text.replace('$', '\\u0024') : text
 }
 
-/** Throws `invalid_argument` on what is no JSON, `overflow` on numbers beyond the language's. */
+/** Throws `invalid_argument` for invalid JSON, and `overflow` for numbers outside the language's range. */
 export function fromJson(text: string, at: number): Value {
   const reader = new Reader(text, at)
   const value = reader.value()
@@ -79,7 +79,7 @@ class Reader {
       const at = 'bfnrt'.indexOf(letter as string)
       return at === -1 ? (letter as string) : ('\b\f\n\r\t'[at] as string)
     })
-    // A lone surrogate is a code point of its own here.
+    // String iteration yields a lone surrogate as a separate code point.
     for (const character of value) if (/^[\ud800-\udfff]$/.test(character)) throw this.#bad()
     return value
   }

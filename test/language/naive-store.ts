@@ -10,13 +10,13 @@ export interface State {
   readonly entries: ReadonlyMap<string, ViewEntry>
 }
 
-/** A state as the real interpreter sees one. */
+/** Adapts a state to the view that the real interpreter expects. */
 export function viewOf({ revision, entries }: State): ProgramView {
   const owned = (owner: string, from?: string) => ownedBy(entries, owner, from)
   return { revision, get: (key) => entries.get(key), scan: (...range) => scanned(entries, ...range), owned }
 }
 
-/** When an entry expires, or with which one it ends; neither: never. */
+/** An entry's expiry time or owner. With neither, the entry never expires. */
 export type End = Pick<ViewEntry, 'expiresMs' | 'owner'>
 
 /** The state as a running program sees it: everything is copied, then changed in place. */
@@ -59,7 +59,7 @@ export class NaiveStore {
     return ownedBy(this.#now, owner).toSorted(compareStrings)
   }
 
-  /** What `entry(key)` gives. */
+  /** The result of `entry(key)`. */
   describe(key: string): Value {
     const entry = this.#now.get(key)
     if (entry === undefined) return null
@@ -71,7 +71,7 @@ export class NaiveStore {
     return mapOf([...ints, ['value', value], ...(owner === undefined ? [] : [['owner', owner] as const])])
   }
 
-  /** Everything, in key order. */
+  /** All entries, in key order. */
   all(): [string, Value][] {
     return [...this.#now].sort(([a], [b]) => compareStrings(a, b)).map(([key, { value }]) => [key, value])
   }
@@ -93,7 +93,7 @@ export class NaiveStore {
   }
 }
 
-/** Undefined: not known, because older software does not write it down. */
+/** Returns undefined if the creation revision is unknown, because older versions did not record it. */
 function createdOf({ created, version, revision }: ViewEntry): number | undefined {
   return created ?? (version === 0 ? revision : undefined)
 }

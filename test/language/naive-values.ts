@@ -23,7 +23,7 @@ export function codePoints(text: string): number[] {
   return [...text].map((character) => character.codePointAt(0) as number)
 }
 
-/** By number, one after the other; the shorter first. Negative, zero or positive. */
+/** Compares lexicographically; a prefix sorts first. The result is negative, zero or positive. */
 export function compareSequences(a: ArrayLike<number>, b: ArrayLike<number>): number {
   for (let index = 0; index < a.length && index < b.length; index += 1) {
     const difference = (a[index] as number) - (b[index] as number)
@@ -36,7 +36,7 @@ export function compareStrings(a: string, b: string): number {
   return compareSequences(codePoints(a), codePoints(b))
 }
 
-/** Negative, zero or positive. Throws `type_error` where there is no order. */
+/** The result is negative, zero or positive. Throws `type_error` if the values are not comparable. */
 export function compare(a: Value, b: Value, at: number): number {
   // JavaScript compares a bigint with a number exactly.
   if (isNumber(a) && isNumber(b)) return a < b ? -1 : a > b ? 1 : 0
@@ -72,19 +72,19 @@ function areMapsEqual(a: Mapping, b: Mapping, isStrict: boolean): boolean {
   )
 }
 
-/** A map in key order; of two entries with one key the later counts. */
+/** Builds a map in key order. For duplicate keys, the last entry wins. */
 export function mapOf(entries: Iterable<readonly [string, Value]>): Mapping {
   const last = new Map(entries)
   return new Map([...last].sort(([a], [b]) => compareStrings(a, b)))
 }
 
-/** A number as the language holds it. Throws `overflow`. */
+/** Returns the number in the language's representation. Throws `overflow` if it is out of range. */
 export function int(value: bigint, at: number): bigint {
   if (value < -(2n ** 63n) || value >= 2n ** 63n) throw new NaiveFault('overflow', at)
   return value
 }
 
-/** As `int`. */
+/** Like `int`, for floats. */
 export function float(value: number, at: number): number {
   if (Number.isNaN(value) || value === Number.POSITIVE_INFINITY || value === Number.NEGATIVE_INFINITY) {
     throw new NaiveFault('overflow', at)

@@ -27,7 +27,7 @@ import { type End, NaiveStore, type State } from './naive-store.ts'
 import { asType } from './naive-types.ts'
 import { areEqual, compare, compareStrings, isKey, isPrefix, kindOf, mapOf } from './naive-values.ts'
 
-/** A program with its literals, and what it runs on. */
+/** A program with its literals and inputs. */
 export interface Case {
   readonly program: Tree
   /** The program of a module to run. Default: the first exported one. */
@@ -38,15 +38,18 @@ export interface Case {
   readonly nowMs: number
 }
 
-/** `faults`: what may be reported; several when the program is wrong in several ways before it runs. */
+/**
+ * `faults` lists the acceptable errors. There are several if the program has more than one error that is detected
+ * before execution.
+ */
 export type Outcome =
   | { readonly type: 'result'; readonly result: RunResult }
   | { readonly type: 'error'; readonly faults: readonly NaiveFault[] }
 
 /**
- * The language once more, as plainly as possible: it walks the tree at every step, copies whole states and remembers
- * nothing. Written from the language's description alone, to be compared with the interpreter that is used. It knows
- * no costs and no sizes. The forms and rules that it executes are added to `reached`.
+ * A reference interpreter, kept as simple as possible: it walks the tree at every step, copies whole states and caches
+ * nothing. It was written from the language specification alone, for comparison with the production interpreter. It
+ * does not model costs or sizes. The forms and rules that it executes are added to `reached`.
  */
 export function runNaively(given: Case, reached = new Set<string>()): Outcome {
   const facts = check(given.program, given.literals)
@@ -128,7 +131,7 @@ class Run {
   readonly #world: World
   /** Counts how often null was added to a string, or a variable that depends on such a sum was read. */
   #nullsAdded = 0
-  /** These variables. */
+  /** Tracks which variables depend on such a sum. */
   #withNull = new Map<string, boolean>()
   #variables = new Map<string, Value>()
   readonly #read: Set<string>
@@ -271,7 +274,7 @@ class Run {
     }
   }
 
-  /** The value with another part at the end of the indexes that are left. */
+  /** Returns a copy of `old` with the element at the remaining index path replaced. */
   #changed(old: Value, left: readonly Value[], right: Value, statement: Assignment): Value {
     const [index, ...rest] = left
     if (index === undefined) {
@@ -557,7 +560,7 @@ function asBool(value: Value, at: number): boolean {
   return value
 }
 
-/** What stands for `uuid()` on both sides: the same ones in the same order. */
+/** A deterministic replacement for `uuid()`, so that both interpreters see the same sequence. */
 export function counter(): () => string {
   let count = 0
   return () => {

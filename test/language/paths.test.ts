@@ -22,23 +22,23 @@ const DIRECT = rounds(500, 60)
 const MODULES = rounds(500, 40)
 const PAIRS_EACH = rounds(150, 12)
 
-/** Of programs in pairs: the grammar of record takes some 100 µs for each token of a wrong text. */
+/** The size of programs tested in pairs. The reference grammar takes about 100 µs per token on invalid input. */
 const SMALL = 18
 
-/** What leaves many a program one. */
+/** Mutations that often leave a program valid. */
 const HARMLESS: ReadonlySet<Change> = new Set(['literal', 'kind', 'sign', 'space', 'comment', 'joined'])
 
-/** By way of the shape, as programs are parsed in earnest. */
+/** Parses via the shape, as in production. */
 function parse(text: string): ParseOutcome | 'refused' {
   return refusing(() => parseShape({ type: 'parse', shape: scan(text).shape }))
 }
 
-/** By the grammar of record, on the text itself. */
+/** Parses the text directly with the reference grammar. */
 function parseByRecord(text: string): ParseOutcome | 'refused' {
   return refusing(() => parseDirectly(text))
 }
 
-/** `refused`: by the scanner, before there is anything to parse. */
+/** Returns `refused` if the scanner rejects the text before parsing. */
 function refusing(act: () => ParseOutcome): ParseOutcome | 'refused' {
   try {
     return act()
@@ -48,7 +48,7 @@ function refusing(act: () => ParseOutcome): ParseOutcome | 'refused' {
   }
 }
 
-/** Everything that a user sees of it. */
+/** Everything that a user can observe from running the program. */
 function seen(program: () => Program, { state, parameters, nowMs }: RandomCase): unknown {
   try {
     return program().run(viewOf(state), parameters, { nowMs, uuid: counter() })
@@ -144,7 +144,7 @@ describe('of two programs that differ a little, the shape cache confuses nothing
           expectSame(other, parseStatements(scan(other).shape), tree)
         }
         accepted[outcome === 'refused' ? 'refused' : outcome.type === 'tree' ? 'parsed' : 'failed'] += 1
-        // Each may be the first of its shape, and each comes again when its shape is known.
+        // Run each text twice: its shape may be new the first time, and is cached the second time.
         for (const each of [text, other, text, other]) {
           expectSame(
             each,

@@ -25,24 +25,24 @@ import type { Value } from '../../lang/value.ts'
 import type { Choices } from './choices.ts'
 import { pickQuote, spellFloat, spellInt, spellString, spellTemplateText } from './spelling.ts'
 
-/** A program written down: parsing its tokens, however spaced, gives its tree. */
+/** A printed program. Parsing its tokens yields its tree, regardless of spacing. */
 export interface LaidOut {
-  /** With the places and the numbers of literals that its tokens give it. */
+  /** The tree, with positions and literal slots that match `tokens`. */
   readonly program: Tree
   readonly literals: readonly Value[]
   readonly tokens: readonly string[]
 }
 
 /**
- * Writes a tree down, whose places and numbers of literals do not matter: the slots of its literals are into
- * `literals`. `style`: takes liberties, such as more parentheses than needed; null: plainly, without line breaks.
+ * Prints a tree, reassigning its positions and literal slots. The input's slots index into `literals`. `style` adds
+ * variations such as redundant parentheses. If it is null, the output is plain and has no line breaks.
  */
 export function layOut(program: Tree, literals: readonly Value[], style: Choices | null): LaidOut {
   const layout = new Layout(literals, style)
   return { program: layout.tree(program), literals: layout.literals, tokens: layout.tokens }
 }
 
-/** How tight expressions bind; what is looser than its place asks for needs parentheses. */
+/** Precedence levels. An expression needs parentheses if its precedence is lower than its context requires. */
 const LEVEL = {
   anything: -1,
   conditional: -1,
@@ -135,7 +135,7 @@ class Layout {
     return block.map((statement) => this.#statement(statement))
   }
 
-  /** Returns the number of the first token. */
+  /** Returns the index of the first appended token. */
   #put(...tokens: readonly string[]): number {
     return this.tokens.push(...tokens) - tokens.length
   }
@@ -230,7 +230,7 @@ class Layout {
     return statement
   }
 
-  /** Nothing needs to stand between the last statement and the end of the program or a block. */
+  /** The semicolon is optional after the last statement of a program or block. */
   #dropLast(): void {
     if (this.tokens.at(-1) === ';' && this.#takes(50)) this.tokens.pop()
   }
@@ -240,7 +240,7 @@ class Layout {
   }
 
   #expression(node: Expression, least: number): Expression {
-    // The int 2^63 is a number behind a minus sign only, and a bracket is none.
+    // The literal 2^63 is valid only directly after a minus sign, so it cannot be parenthesized.
     const mayBracket = !(node.type === 'literal' && this.#values[node.slot] === 2n ** 63n)
     if (levelOf(node) < least || (mayBracket && this.#takes(5))) return this.#parenthesized(node)
     return this.#bare(node)
@@ -424,7 +424,10 @@ class Layout {
     return { type: 'scan', prefix, from, to, after, isReverse: node.isReverse, limit, at }
   }
 
-  /** A scan in a clause would take the clauses that follow, and `expires` would take their word for a key. */
+  /**
+   * Without parentheses, a nested scan would consume the following clauses, and `expires` would parse the next clause's
+   * keyword as a key.
+   */
   #clause(word: string, node: Expression | null): Expression | null {
     if (node === null) return null
     this.#put(word)

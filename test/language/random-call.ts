@@ -2,7 +2,7 @@ import type { Expression } from '../../lang/ast.ts'
 import type { Choices } from './choices.ts'
 import type { Kind } from './naive-values.ts'
 
-/** What a built-in function gives, and what it mostly takes; `null` stands for anything. */
+/** The result kind and usual argument kinds of a built-in function. `null` means any kind. */
 type Signature = readonly [gives: Kind, name: string, ...takes: Kind[]]
 
 export const SIGNATURES: readonly Signature[] = [
@@ -94,13 +94,16 @@ const BY_KIND: ReadonlyMap<Kind, readonly Signature[]> = new Map(
   SIGNATURES.map(([kind]) => [kind, SIGNATURES.filter(([gives]) => gives === kind)]),
 )
 
-/** What makes arguments. */
+/** Generates arguments. */
 export interface Arguments {
   expression(kind: Kind): Expression
   literal(value: string): Expression
 }
 
-/** A call that mostly gives the kind; now and then of an unknown function, or with an argument too many or few. */
+/**
+ * Generates a call that usually returns `kind`. Occasionally the function is unknown, or the argument count is off by
+ * one.
+ */
 export function callOf(choices: Choices, kind: Kind, make: Arguments): Expression {
   const [, name, ...takes] = choices.pick(BY_KIND.get(kind) ?? SIGNATURES)
   const args = takes.map((each) => argument(choices, name, each, make))
@@ -119,7 +122,7 @@ function argument(choices: Choices, name: string, kind: Kind, make: Arguments): 
   return { type: 'list', items: choices.list(4, () => make.expression(element)), at: 0 }
 }
 
-/** Functions of lists whose elements have to be of one kind. */
+/** Functions that require all elements of a list to have the same kind. */
 const ELEMENTS: ReadonlyMap<string, readonly Kind[]> = new Map([
   ['sort', ['string', 'int', 'float', 'bytes', 'map', 'list']],
   ['max', ['string', 'int', 'float', 'bytes']],
@@ -143,7 +146,7 @@ const DECIMALS: readonly string[] = [
   '-9223372036854775808',
 ]
 
-/** Functions that read texts, with some that they can read. */
+/** Functions that interpret strings, with sample inputs that they accept. */
 export const TEXTS: ReadonlyMap<string, readonly string[]> = new Map([
   ['int', DECIMALS],
   ['float', [...DECIMALS, '9223372036854775808', '1e22', '5e-324']],

@@ -11,10 +11,10 @@ import { render } from './spelling.ts'
 
 const KINDS: readonly Kind[] = ['null', 'bool', 'int', 'float', 'string', 'bytes', 'list', 'map']
 
-/** `texts`: some that the function can read. */
+/** `texts` are sample inputs that the function accepts. */
 type Parameter = (kind: Kind, texts?: readonly string[]) => Expression
 
-/** One operation, on values that are parameters: many more values than programs make themselves. */
+/** Generates a single operation on parameters, which covers far more values than programs compute themselves. */
 export function randomOperation(choices: Choices): RandomCase {
   const parameters = new Map<string, Value>()
   const parameter: Parameter = (kind, texts) => {
@@ -33,7 +33,10 @@ export function randomOperation(choices: Choices): RandomCase {
 
 export const randomOperations = chosen(randomOperation)
 
-/** Of the kinds that it takes, or, one time in four, of any, as many as it takes. */
+/**
+ * Generates a call with a valid number of arguments. One time in four their kinds are random; otherwise they match the
+ * signature.
+ */
 function call(choices: Choices, parameter: Parameter): Expression {
   const [, name, ...takes] = choices.pick(SIGNATURES)
   if (!choices.chance(25))

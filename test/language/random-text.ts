@@ -4,7 +4,7 @@ import { layOut } from './print.ts'
 import { TreeMaker } from './random-tree.ts'
 import { render } from './spelling.ts'
 
-/** A program's text in some style, comments everywhere included. */
+/** Program texts in random styles, with comments in any position. */
 export const randomTexts = chosen((choices: Choices) => {
   const maker = new TreeMaker(choices)
   const { tokens } = layOut(maker.program(), maker.literals, choices)

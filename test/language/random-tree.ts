@@ -32,15 +32,15 @@ import {
 } from './random-value.ts'
 import { render } from './spelling.ts'
 
-/** A program, its text in some style, and what it runs on. */
+/** A program, its text in a random style, and its inputs. */
 export interface RandomCase extends Case, LaidOut {
   readonly text: string
 }
 
-/** How many nodes a program has, more or less. */
+/** The approximate number of nodes in a program. */
 const SIZE = 90
 
-/** `styled`: texts in all styles; otherwise plain ones, which costs less. */
+/** With `styled`, texts use random styles. Otherwise they are plain, which is cheaper. */
 export function randomCases(styled: boolean, size: number = SIZE): fc.Arbitrary<RandomCase> {
   return chosen((choices) => randomCase(choices, styled, size))
 }
@@ -66,7 +66,7 @@ function parametersFor(choices: Choices, named: ReadonlyMap<string, Kind>): Map<
   return parameters
 }
 
-/** Variables by the kind that they mostly hold; names that are words of the language elsewhere are among them. */
+/** Variable names and the kind that each usually holds. Some of the names are contextual keywords. */
 const VARIABLES: readonly (readonly [string, Kind])[] = [
   ['i', 'int'],
   ['limit', 'int'],
@@ -112,14 +112,14 @@ interface ModuleContext {
   readonly callees: readonly Signature[]
 }
 
-/** Makes trees without places (`at` is 0): `layOut` gives them theirs, and numbers the literals. */
+/** Generates trees without positions (`at` is 0). `layOut` assigns positions and numbers the literals. */
 export class TreeMaker {
   readonly literals: Value[]
-  /** Those that the program names, with the kind that it expects. */
+  /** The parameters that the program uses, and their expected kinds. */
   readonly parameters = new Map<string, Kind>()
   readonly #choices: Choices
   readonly #assigned: (readonly [string, Kind])[] = []
-  /** Nodes that may still be made: bounds programs whatever their depth. */
+  /** The remaining node budget, which bounds a program's size regardless of its depth. */
   #left: number
   #loops = 0
   readonly #module: ModuleContext | undefined
@@ -305,7 +305,7 @@ export class TreeMaker {
     return this.#choices.pick(KINDS)
   }
 
-  /** Something that is mostly of the kind; `null`: anything, such as an unknown variable. */
+  /** Generates an expression that usually has the given kind. `null` allows anything, including an unknown variable. */
   expression(kind: Kind, depth: number): Expression {
     this.#left -= 1
     const wanted = this.#choices.chance(2) ? this.#anyKind() : kind
@@ -427,7 +427,7 @@ export class TreeMaker {
     return { type: 'path', target, steps, at: 0 }
   }
 
-  /** `kind`: that of most indexes. */
+  /** Most of the generated indexes have the given kind. */
   #steps(kind: 'int' | 'string', depth: number): Step[] {
     return this.#some(1, 2, (): Step => {
       if (this.#choices.chance(40)) return { type: 'member', name: this.#choices.pick(MEMBERS), at: 0 }
@@ -445,7 +445,7 @@ export class TreeMaker {
     return { type, key: this.#key(depth)[0], at: 0 }
   }
 
-  /** A key, with the kind of the value that it mostly holds. */
+  /** Returns a key and the kind of value that it usually holds. */
   #key(depth: number): readonly [Expression, Kind] {
     const [key, kind] = this.#choices.pick(keyKinds)
     const choice = this.#choices.below(100)

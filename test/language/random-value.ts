@@ -4,7 +4,10 @@ import type { Choices } from './choices.ts'
 import type { State } from './naive-store.ts'
 import { type Kind, mapOf } from './naive-values.ts'
 
-/** What is hard to keep apart, to order or to cut: names of objects' own things, letters that are two, the far planes. */
+/**
+ * Strings that are hard to distinguish, order or slice: built-in object property names, composite characters, and
+ * characters from the supplementary planes.
+ */
 export const hostileStrings: readonly string[] = [
   ...[
     '',
@@ -64,7 +67,7 @@ export const hostileStrings: readonly string[] = [
   ...["'", '{', '}', '{{a}}', '%2F', '00000000000000000007', '-00000000000000000007:5'],
 ]
 
-/** Few keys, so that programs meet their own writes. Each has a kind of value that it mostly holds. */
+/** Keys and the kind of value that each usually holds. There are few, so that programs read their own writes. */
 export const keyKinds: readonly (readonly [string, Kind])[] = [
   ['n', 'int'],
   ['s', 'string'],
@@ -134,7 +137,7 @@ export function randomString(choices: Choices): string {
   return choices.list(3, () => choices.pick(['a', 'b', '/', 'B', ' ', '😀', '\u0301', '1'])).join('')
 }
 
-/** Of the kind, negative numbers too. */
+/** Generates a value of the given kind. Numbers may be negative. */
 export function randomValue(choices: Choices, kind: Kind, depth: number): Value {
   switch (kind) {
     case 'null':

@@ -15,8 +15,8 @@ import { changes, mutated } from './mutate.ts'
 import { randomCase, randomCases } from './random-tree.ts'
 
 /**
- * The grammars of earlier releases, in which words that are newer are nothing but names. Every program that one of them
- * accepts must keep its tree, and so its meaning.
+ * The grammars of earlier releases, in which newer keywords are ordinary identifiers. Every program that one of them
+ * accepts must keep its tree, and therefore its meaning.
  */
 const RELEASES = [
   { file: '1.ohm', newer: ['ttl', 'expires'], words: ['after', 'limit'] },
@@ -39,7 +39,7 @@ function isTransparent(node: ohm.Node): boolean {
   return node.isIteration() || node.ctorName === 'Key' || node.ctorName === 'PlainKey'
 }
 
-/** What the grammar makes of a text: the rules that match, down to the words. Null: the text is no program. */
+/** Returns a parser that yields the matched rules down to the tokens, or null if the text does not parse. */
 function reader(of: ohm.Grammar): (text: string) => Tree | null {
   const semantics = of.createSemantics()
   const trees = (nodes: readonly ohm.Node[]): readonly Tree[] =>
@@ -49,9 +49,9 @@ function reader(of: ohm.Grammar): (text: string) => Tree | null {
       return this.sourceString
     },
     _nonterminal(...children) {
-      // It was a semicolon without a rule of its own.
+      // Older grammars have an inline semicolon instead of this rule.
       if (this.ctorName === 'Stop') return this.sourceString
-      // The names of lexical rules begin with a small letter.
+      // The names of lexical rules start with a lowercase letter.
       if (/^[a-z]/.test(this.ctorName)) return [this.ctorName, this.sourceString]
       // Rules may have optional parts that older ones do not have, as long as these are absent.
       return [this.ctorName, ...trees(children).filter((child) => child.length > 0)]
@@ -67,7 +67,10 @@ const readToday = reader(grammar)
 /** Texts without names are the same for every release, so each text is parsed only once. */
 const treesToday = new Map<string, Tree | null>()
 
-/** Whether the text was a program, with the same tree. Calls of `expires` never ran, because no such function exists. */
+/**
+ * Whether the text parsed in that release and still has the same tree. Calls to `expires` are excluded: they never ran,
+ * because no such function exists.
+ */
 function keepsItsTree({ read }: Release, text: string): boolean {
   const tree = read(text)
   if (tree === null || JSON.stringify(tree).includes('["Call",["name","expires"]')) return false
@@ -80,7 +83,7 @@ function keepsItsTree({ read }: Release, text: string): boolean {
 
 const KEYED: ReadonlySet<string> = new Set(['get', 'put', 'delete', 'exists', 'version', 'revision', 'scan'])
 
-/** The text with these words, in turn, in place of its variables, members and labels. */
+/** Replaces the text's variables, members and labels with `names`, round-robin. */
 function renamed({ words }: Release, text: string, names: readonly string[]): string {
   const tokens = tokensOf(text)
   return tokens

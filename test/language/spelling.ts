@@ -1,6 +1,6 @@
 import type { Choices } from './choices.ts'
 
-/** Literals in one of the ways to write them; plainly without `style`, and then without line breaks. */
+/** Spells a literal in a random style. Without `style`, the spelling is plain and has no line breaks. */
 export function spellString(value: string, style: Choices | null): string {
   const quote = pickQuote(style)
   if (style?.chance(10)) return `$${quote}${spellTemplateText(value, quote, style)}${quote}`
@@ -88,7 +88,7 @@ const SPACES: readonly string[] = [
   '',
 ]
 
-/** The tokens as a text, spaced in some style; plainly, one to a line, without `style`. */
+/** Joins the tokens with random spacing, or one per line if `style` is null. */
 export function render(tokens: readonly string[], style: Choices | null): string {
   if (style === null) return tokens.join('\n')
   const dense = style.chance(30)
@@ -101,7 +101,7 @@ export function render(tokens: readonly string[], style: Choices | null): string
   return dense ? text : text + style.pick(SPACES)
 }
 
-/** Whether what follows would be read as a part of the token before. */
+/** Whether `next` would otherwise be scanned as part of the preceding token. */
 function needsSpace(before: string, next: string): boolean {
   if (/\w$/.test(before) && /^\w/.test(next)) return true
   if (/^\d/.test(before) && next.startsWith('.')) return true

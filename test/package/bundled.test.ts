@@ -10,7 +10,7 @@ import { run } from '../support/commands.ts'
 
 const LIBRARY = fileURLToPath(new URL('../../dist/package/', import.meta.url))
 
-/** An application that uses what needs the grammar, the parser's thread (the program is large and new) and lmdb. */
+/** An application that exercises the grammar, lmdb, and the parser thread (by running a large, uncached program). */
 const APPLICATION = `
 import { explain, format } from ${JSON.stringify(`${LIBRARY}index.js`)}
 import { openLocal } from ${JSON.stringify(`${LIBRARY}local.js`)}

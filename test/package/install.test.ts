@@ -15,7 +15,7 @@ const directory = mkdtempSync(join(tmpdir(), 'decree-install-'))
 const project = join(directory, 'project')
 const installed = join(project, 'node_modules', 'decree')
 
-/** What `npm pack` says of what it has packed, by the paths of files. */
+/** The file paths that `npm pack` reports. */
 let packed: readonly string[]
 
 /** Packs the tree in `clone`. Returns the path of the package. */
@@ -28,7 +28,7 @@ async function pack(clone: string, ...options: readonly string[]): Promise<strin
   return join(directory, filename)
 }
 
-/** Packs a copy of the tree that is not built. */
+/** Packs an unbuilt copy of the tree. */
 async function packCopy(): Promise<string> {
   const clone = join(directory, 'packed')
   copyTree(clone)
@@ -36,7 +36,7 @@ async function packCopy(): Promise<string> {
   return pack(clone)
 }
 
-/** Makes a copy of the tree, not built either, what can be installed by git. */
+/** Commits an unbuilt copy of the tree, so that it can be installed as a git dependency. */
 async function commit(): Promise<string> {
   const clone = join(directory, 'committed')
   copyTree(clone)
@@ -57,9 +57,9 @@ beforeAll(async () => {
     succeed(project, ['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', source])
   // Building a clone takes minutes, so the short form installs the build of this tree.
   if (IS_SHORT) return void (await install(await pack(ROOT, '--ignore-scripts')))
-  // Without git nobody can install by it.
+  // Installing a git dependency requires git.
   const hasGit = spawnSync('git', ['--version']).status === 0
-  // An install by git packs in the same way as `npm pack`, so this tree, which is built, need not be built again for the list.
+  // A git install packs the same way as `npm pack`, so the file list can come from this tree without rebuilding it.
   if (hasGit) await Promise.all([pack(ROOT, '--dry-run', '--ignore-scripts'), commit().then(install)])
   else await install(await packCopy())
 }, 180_000)
@@ -108,7 +108,7 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
     const told = 'no node can be reached\ntrue unreachable\n'
     writeFileSync(join(project, file), use)
     expect(await succeed(project, [process.execPath, file])).toBe(`false 1\n${told}`)
-    // As Jest and older loaders have it.
+    // Disable `require` of ES modules, as in Jest and older loaders.
     expect(await succeed(project, [process.execPath, '--no-experimental-require-module', file])).toBe(
       `false 2\n${told}`,
     )
@@ -186,7 +186,7 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
       }`
     for (const file of ['use.mts', 'use.cts', 'use.ts']) writeFileSync(join(project, file), use)
     const compiler = join(process.cwd(), 'node_modules/typescript/lib/tsc.js')
-    // .ci/run names the newest compiler. It cannot be among the packages here, because its command has the same name.
+    // .ci/run supplies the newest compiler. It cannot be a dependency here, because its command has the same name.
     const newest = process.env.NEWEST_TSC || compiler
     const check = (tsc: string, ...args: string[]) =>
       succeed(project, [process.execPath, tsc, '--noEmit', '--strict', '--target', 'es2022', ...args])

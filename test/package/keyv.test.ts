@@ -8,7 +8,7 @@ const directory = mkdtempSync(join(tmpdir(), 'decree-keyv-'))
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
-/** Keyv 6 needs a newer Node.js than this package does, so it is not among the packages of this one. */
+/** Keyv 6 requires a newer Node.js than this package does, so it is not one of our dependencies. */
 const SCRIPT = `
 import { Keyv } from 'keyv'
 import { KeyvDecree } from '${ROOT}/dist/package/keyv.js'

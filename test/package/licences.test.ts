@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 const LICENCES = readFileSync(join(ROOT, 'dist/package/THIRD-PARTY-LICENCES.txt'), 'utf8')
 
-/** The packages whose modules a text names by their paths: their names and versions. */
+/** Returns the name and version of each package whose module paths appear in the text. */
 function packagesIn(text: string): ReadonlySet<string> {
   const directories = text.match(/node_modules\/(?:\S+\/node_modules\/)?(?:@[^/\s]+\/)?[^/\s]+(?=\/)/g) ?? []
   const packages = [...new Set(directories)].map((directory) => {

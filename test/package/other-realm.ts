@@ -3,7 +3,10 @@ import { createRequire, isBuiltin } from 'node:module'
 import { dirname } from 'node:path'
 import { createContext, Script } from 'node:vm'
 
-/** What Jest's environment for Node has of this realm. The rest, `Object` and `Error` first of all, is of a realm of its own. */
+/**
+ * The globals that Jest's Node environment shares with this realm. All others, notably `Object` and `Error`, belong to
+ * a separate realm.
+ */
 const SHARED = {
   Buffer,
   ArrayBuffer,
@@ -17,8 +20,8 @@ const SHARED = {
 const TIMERS = { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate, clearImmediate, queueMicrotask }
 
 /**
- * A `require` that runs modules as Jest does by default: as scripts of another realm, which know neither `import` nor
- * `import()`. Node's own modules stay those of this realm.
+ * A `require` that runs modules as Jest does by default: as scripts in another realm, without `import` or `import()`.
+ * Node's built-in modules still come from this realm.
  */
 export function requireInOtherRealm(): ((file: string) => unknown) & { readonly stopTime: () => void } {
   const ownProcess = Object.create(process, { nextTick: { value: process.nextTick, writable: true } })
@@ -43,7 +46,7 @@ export function requireInOtherRealm(): ((file: string) => unknown) & { readonly 
     return module.exports
   }
   load.native = createRequire(import.meta.url)
-  /** As Jest's fake timers do: nothing that is planned from now on happens, and the clock stands. */
+  /** Mimics Jest's fake timers: nothing scheduled from now on runs, and the clock is frozen. */
   const stopTime = () => {
     const never = () => ({ ref: () => {}, unref: () => {} })
     const stopped = Object.fromEntries(Object.keys(TIMERS).map((name) => [name, never]))

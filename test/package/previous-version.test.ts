@@ -23,7 +23,7 @@ test('a program that uses every export of version 0.1.0 runs', async () => {
 })
 
 test('every option of the commands of version 0.1.0 is understood', async () => {
-  // All settings at once; the value of each is the default or harmless.
+  // Pass every setting, each with a default or harmless value.
   const settings = ['--rotate', 'off', '--leader', 'any', '--heartbeat', '50ms', '--suspect', '150ms', '--forward']
   const output = ['--log-level', 'info', '--log-format', 'json', '--exit-with-stdin']
   await withCluster([...settings, ...output], async ({ addresses }) => {
@@ -67,7 +67,7 @@ test('every option of the commands of version 0.1.0 is understood', async () => 
   const [address = ''] = await freeAddresses(1)
   const alone = ['--my-ip', address, '--listen', address, '--node-ips', address, '--memory', '--exit-with-stdin']
   expect((await run(SERVER, alone)).status).toBe(0)
-  // These two together are refused, so that nothing is started or deleted here.
+  // `--memory` and `--fresh` are rejected in combination, so nothing is started or deleted here.
   const start = await run(CLIENT.replace('main.js', 'start.js'), ['--memory', '--fresh', '--yes', '--port', '50999'])
   expect(start.stderr).toMatch(/^--memory and --fresh exclude each other/)
 })

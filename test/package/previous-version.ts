@@ -1,4 +1,4 @@
-// Programs written for version 0.1.0 must compile and run. This one uses everything that version exported.
+// Applications written for version 0.1.0 must still compile and run. This one uses everything that version exported.
 import {
   type CallOptions,
   type Change,
@@ -42,7 +42,7 @@ import {
   startCluster,
 } from '../../client/local.ts'
 
-/** Uses the library on a running cluster, and returns what each part gave. */
+/** Exercises the library against a running cluster, and returns the result of each step. */
 export async function useLibrary(servers: readonly string[]): Promise<readonly unknown[]> {
   const options: ConnectOptions = { servers, timeoutMs: 30_000, signal: new AbortController().signal }
   await using db: Database = await connect(options)
@@ -103,7 +103,7 @@ export async function useTools(): Promise<readonly unknown[]> {
   return [reads.keys, writes.keys, sets.scans.keys, reasons, tokens.is, await format('put "a"   1;')]
 }
 
-/** Uses the cluster and the store inside the process. */
+/** Exercises the in-process cluster and store. */
 export async function useLocal(directory: string): Promise<readonly unknown[]> {
   const log: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   const options: ClusterOptions = { nodes: 3, rotateMs: 0, timeoutMs: 30_000, log }

@@ -5,16 +5,19 @@ import { runCommand } from '../support/commands.ts'
 
 export const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 
-/** What a clone does not have: what is made by an install, by the build and by users. */
+/** Paths that are absent from a fresh clone, because they are created by an install, the build or users. */
 const MADE = new Set(['dist', 'dist.next', 'data', join('proto', 'gen')])
 
-/** What npm tells scripts that it runs, and would itself take for its options. */
+/** Environment variables that npm sets for scripts. A nested npm would interpret them as options. */
 const FROM_NPM = /^npm_(?!config_(registry|cache|userconfig|cafile)$)/
 
-/** No part of the package, unlike those of the examples, and half of what is to be compiled. */
+/** Tests are not packaged (except those of the examples), and they account for half of the code to compile. */
 const TESTS = /^(test|bench)\/.*\.ts$|^(?!docs\/).*\.test\.ts$/
 
-/** Copies the tree as it stands to `directory`, as a clone would have it, without the tests: not built, nothing installed. */
+/**
+ * Copies the working tree to `directory`, without the tests. Like a fresh clone, the copy has no build output or
+ * installed packages.
+ */
 export function copyTree(directory: string): void {
   const isCopied = (file: string) => {
     const path = relative(ROOT, file)
@@ -23,7 +26,7 @@ export function copyTree(directory: string): void {
   cpSync(ROOT, directory, { recursive: true, filter: isCopied })
 }
 
-/** Lends a copy of the tree the packages that are installed here. */
+/** Symlinks this tree's `node_modules` into a copy. */
 export function lendPackages(directory: string): void {
   symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'))
 }
@@ -33,8 +36,8 @@ interface Lock {
 }
 
 /**
- * Makes an empty project in `directory`, which knows of the packages that Decree runs with what Decree's own lock file knows: then
- * npm finds them where the install of this tree has left them, and asks nobody.
+ * Creates an empty project in `directory`, with Decree's runtime dependencies pinned as in Decree's lock file. npm then
+ * finds them in the cache from this tree's install, without contacting the registry.
  */
 export function makeProject(directory: string): void {
   mkdirSync(directory)
@@ -49,7 +52,7 @@ export function makeProject(directory: string): void {
   writeFileSync(join(directory, 'package-lock.json'), JSON.stringify({ ...lock, ...root, packages }))
 }
 
-/** Runs a command to its end, as if npm had not started this test, and gives what it prints. Throws unless it succeeds. */
+/** Runs a command without the variables inherited from npm, and returns its output. Throws if it fails. */
 export async function succeed(cwd: string, command: readonly string[], input = ''): Promise<string> {
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !FROM_NPM.test(name)))
   const { status, stdout, stderr } = await runCommand(command, { cwd, input, env: { ...env, NODE_ENV: '' } })

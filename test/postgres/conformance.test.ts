@@ -40,7 +40,7 @@ beforeAll(async () => {
 })
 afterAll(() => server?.stop())
 
-/** Runs a statement on a connection of its own. */
+/** Runs a statement on a separate connection. */
 async function query(sql: string): Promise<void> {
   const client = new Client(url)
   await client.connect()
@@ -72,7 +72,7 @@ describe.each(TARGETS)('on %s,', (_, options) => {
     let session: Session
     beforeAll(async () => {
       session = await connectSession('postgres', undefined, dialEngine(await open()))
-      // Opens the session, which takes a revision, before anybody counts them.
+      // Opening the session consumes a revision, so do it before the cases start counting.
       await session.execute(encodeProgram('if false { put "k" 1; }'), true)
       return () => session.close()
     })

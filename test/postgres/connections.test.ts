@@ -73,7 +73,7 @@ test('when a database moves, everybody reads and watches it at its new place', a
       if (seen.has('new')) return
     }
   })()
-  // The old server has numbered more transactions than the data shows, and the watch has been told of them.
+  // The old server has assigned more transaction ids than its data shows, and the watch has seen them.
   const { revision } = await db.put('old', true)
   await waitFor('the watch', () => seen.has('old'))
   server.query('DO $$ BEGIN FOR n IN 1..2000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$')
@@ -84,7 +84,7 @@ test('when a database moves, everybody reads and watches it at its new place', a
 
   server.query('ALTER SYSTEM SET default_transaction_read_only = on')
   server.query('SELECT pg_reload_conf()')
-  // The server's processes read the setting one after the other.
+  // The server's processes do not all reload the setting at the same time.
   await waitFor('a refused write', async () => {
     const error = await db.put('stock', 100).then(
       () => null,
@@ -97,7 +97,7 @@ test('when a database moves, everybody reads and watches it at its new place', a
   target.query(server.dump())
   await using other = await connectPostgres(target.url())
   await other.put('stock', 7)
-  // The old server goes on answering.
+  // The old server keeps responding.
   relay.follow({ host: '127.0.0.1', port: target.port })
   expect(await db.get('stock')).toBe(7)
   await waitFor('the watch', () => seen.get('stock') === 7)

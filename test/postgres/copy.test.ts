@@ -21,7 +21,9 @@ function copy(from = '', to = ''): void {
   })
 }
 
-/** What a watch tells that goes on after a revision of another store, until there are as many entries as are copied. */
+/**
+ * Resumes a watch from another store's revision, and collects its state until the number of entries matches the copy.
+ */
 async function watched(db: Database, after: bigint): Promise<readonly unknown[]> {
   const state = new Map<string, unknown>([['lost', 'written after the copy']])
   for await (const { changes, reset } of db.watch('', { after })) {
@@ -71,7 +73,7 @@ test('all data moves from a cluster to PostgreSQL, on to another database, and b
       )
       await db.run('put "lease" 1 ttl 3600000; put "key 7" 7;')
       await using connected = await connect({ servers: one, timeoutMs: 15_000 })
-      // The cluster goes on after the copy.
+      // The source cluster keeps advancing after the copy.
       const known = 1_000_000_000n
       const before = watched(connected, known)
       await expectOwnersRejected(db, cluster.addresses[0] ?? '', one, server.url())
@@ -86,7 +88,7 @@ test('all data moves from a cluster to PostgreSQL, on to another database, and b
     },
     1,
   )
-  // Without its server.
+  // Copy directly to the database, without a gateway.
   copy(one, server.url('other'))
   await withCluster(
     [],

@@ -40,7 +40,7 @@ test('histories are strictly serializable and each call runs once, whatever is k
   const clients = new JudgedClients(gateways.addresses, workloads, manners, random, join(directory, 'history'))
   const { record } = clients
   await clients.connect()
-  /** Resolves when so many more calls have succeeded. */
+  /** Resolves after the given number of further calls have succeeded. */
   const progress = (calls: number) => {
     const goal = record.counts.committed + calls
     return waitFor(`${calls} calls`, () => record.counts.committed >= goal)
@@ -60,6 +60,6 @@ test('histories are strictly serializable and each call runs once, whatever is k
   await progress(150)
   await clients.finish()
   clients.end([])
-  // Revisions order the writes of a key only, so the programs cannot be replayed in their order.
+  // Revisions only order the writes to each key, so the programs cannot be replayed in revision order.
   expect(clients.problems({ checkers: ['append', 'register', 'end'] })).toEqual([])
 }, 180_000)

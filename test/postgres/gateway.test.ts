@@ -50,7 +50,7 @@ test('a server on PostgreSQL serves HTTP, metrics and access tokens, and has no 
   await waitFor('HTTP', async () => (await fetch(url, put)).ok)
   expect(await (await fetch(url)).json()).toMatchObject({ value: 'hello' })
   expect((await fetch(`http://${metrics}/readyz`)).status).toBe(200)
-  // The number of keys is that of a moment ago.
+  // The reported key count lags slightly.
   await waitFor('the status', () => {
     const { status, said } = client(address, 'status')
     return status === 0 && / keys .*\n\S+ \S+ +leader +0 +1 /.test(said)
@@ -63,7 +63,7 @@ test('a server on PostgreSQL serves HTTP, metrics and access tokens, and has no 
   const { said } = client(address, 'token', 'add', 'ops', '--admin')
   const [token = ''] = /decree_\S+/.exec(said) ?? []
   expect(token).not.toBe('')
-  // Another server learns of the token, and one that starts knows it from the beginning.
+  // Another running server learns of the token, and a new server knows it from startup.
   await using others = ProcessCluster.gateways(await freeAddresses(1), server.url())
   for (const servers of [other, ...others.addresses]) {
     await using db = await connect({ servers, token, timeoutMs: 15_000 })
@@ -87,7 +87,7 @@ test('a program can start such a server, and stops it without a rest', async () 
   await db.close()
   await started.stop()
   expect(await started.ended).toEqual({ reason: 'stopped', message: '' })
-  // PostgreSQL ends the processes of closed connections a moment later.
+  // PostgreSQL's backend processes exit shortly after their connections close.
   const connections = `SELECT count(*) FROM pg_stat_activity WHERE datname = 'embedded'`
   await waitFor('the end of its connections', () => server.query(connections) === '0')
   await expect(startServer({ ...options, store: server.url('nowhere') })).rejects.toMatchObject({

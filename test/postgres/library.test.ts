@@ -107,7 +107,7 @@ describe('a store in PostgreSQL', () => {
 
   test('is strictly serializable where snapshots are not enough', async () => {
     const all = await connections(2)
-    // Each takes from its own account what both have together.
+    // Each transaction withdraws the combined balance from its own account.
     const take = 'if (get "a" ?? 50) + (get "b" ?? 50) >= 100 { put $mine -50; return 1; } return 0;'
     for (let round = 0; round < 50; round += 1) {
       const ended = await Promise.all([all[0]!.run(take, { mine: 'a' }), all[1]!.run(take, { mine: 'b' })])
@@ -172,7 +172,7 @@ describe('a store in PostgreSQL', () => {
       await stranger.query('BEGIN ISOLATION LEVEL SERIALIZABLE')
       await stranger.query('SELECT pg_current_xact_id()')
       const { revision } = await db!.put('k', 0)
-      // It does not count for what is known to have ended, so a watch that begins repeats nothing.
+      // The unrelated transaction does not hold back the read revision, so a new watch repeats no changes.
       await waitFor('the revision', async () => {
         const read = await other!.run('return 1;')
         return read.status === 'committed' && read.revision > revision
@@ -200,14 +200,14 @@ describe('a store in PostgreSQL', () => {
   })
 
   describe('while an older transaction of the store is open, transact', () => {
-    /** Creates a store with the accounts `a` and `c`, whose read revisions no longer advance. */
+    /** Creates a store with the accounts `a` and `c`, in which read revisions no longer advance. */
     async function stalled(): Promise<Database> {
       const [db] = await connections(1)
       const older = new Client(server.url())
       await older.connect()
       onTestFinished(() => older.end())
       await db!.run('put "a" 100; put "c" 0;')
-      // With a lock on `meta`, the transaction counts as one of the store.
+      // Holding a lock on `meta` makes this count as one of the store's transactions.
       await older.query(`BEGIN; SELECT pg_current_xact_id() FROM "store ${schemas}".meta`)
       return db!
     }
@@ -304,7 +304,7 @@ test.each(['postgres', 'cockroach', 'yugabyte'] as const)(
     }
     const first = await restore(1_000_000_000_000)
     for (let page = 0; page < 2; page += 1) await db.run('for k, v in scan "" limit 1000 { delete k; }')
-    // The store that this one comes from has given out fewer revisions.
+    // The source store has issued fewer revisions than this one.
     expect(await restore(5_000)).toBeGreaterThan(first)
   },
 )
@@ -319,7 +319,7 @@ test('where transactions have no common order, watches and locks are refused', a
   await expect(db.lock('free')).rejects.toMatchObject(refusal)
 })
 
-/** Opens a store whose statements are those for `kind`. */
+/** Opens a store that uses the SQL statements for `kind`. */
 async function openAs(kind: Engine, schema: string, more: Partial<EngineOptions> = {}): Promise<Database> {
   const engine = await PostgresEngine.open({ url: server.url(), schema, engine: kind, ...more })
   const db = await openOwned({ servers: 'postgres' }, dialEngine(engine), () => engine.stop())
@@ -350,7 +350,7 @@ test.each(['postgres', 'cockroach'] as const)('on %s, the name of a schema may c
 })
 
 describe('with the statements for distributed databases', () => {
-  /** A URL at which the objects in `definitions` hide those of PostgreSQL. */
+  /** Returns a URL with which the objects in `definitions` shadow PostgreSQL's built-ins. */
   const imitating = (schema: string, definitions: string): string => {
     server.query(`CREATE SCHEMA ${schema}; SET search_path = ${schema}; ${definitions}`)
     return `${server.url()}?options=-c%20search_path%3D${schema},pg_catalog`

@@ -31,7 +31,7 @@ async function withPooler(mode: string, use: (url: string) => Promise<void>): Pr
     unix_socket_dir: '',
     auth_type: 'any',
     pool_mode: mode,
-    // It refuses to run as root.
+    // PgBouncer refuses to run as root.
     user: process.getuid?.() === 0 ? 'postgres' : '',
   }
   const lines = Object.entries(settings).map(([name, value]) => `${name} = ${value}`)

@@ -49,7 +49,7 @@ describe('connectPostgres refuses', () => {
         message: 'The URL of PostgreSQL must name one host: a proxy, or an address that follows the primary server.',
       })
     }
-    // Not in a password, or in other parameters.
+    // Commas are allowed in the password and in other parameters.
     const { code } = await refusal('postgres://u:a,b@127.0.0.1:1/db?options=-c%20search_path=a,b')
     expect(code).toBe('unreachable')
   })
@@ -167,7 +167,7 @@ test('revisions go on rising when the data comes from a server that was further'
   const before = await again.run('return revision "k";')
   const { revision } = await again.put('k', 2)
   expect(revision).toBeGreaterThan(BigInt(before.value as number))
-  // Also if that happens to a store that is in use.
+  // The same applies to a store that is already in use.
   server.query('UPDATE decree.entries SET revision = revision + 1000000000', 'copy')
   expect((await again.put('k', 3)).revision).toBeGreaterThan(revision + 1_000_000_000n)
 })
@@ -180,7 +180,7 @@ test('data that vanishes is not mistaken for an empty store', async () => {
   await Promise.all(
     [db.get('k'), db.put('k', 2)].map((call) => expect(call).rejects.toMatchObject({ code: 'internal' })),
   )
-  // Somebody else has made a new store in the meantime.
+  // Another client has created a new store in the meantime.
   await using other = await connectPostgres(server.url('lost'))
   expect(await other.get('k')).toBe(null)
   await expect(db.get('k')).rejects.toMatchObject({

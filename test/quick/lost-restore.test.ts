@@ -10,7 +10,7 @@ import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { Relay } from '../support/relay.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** More than one request of a restore has. */
+/** More entries than fit in one restore request. */
 const COUNT = 1_500
 
 it('a restore whose last response is lost says what has probably happened, and the same command with a token makes sure', async () => {
@@ -30,7 +30,7 @@ it('a restore whose last response is lost says what has probably happened, and t
     let cutting: Promise<void> | undefined
     const cut = async () => {
       relay.isMuted = true
-      // Without a token, the status shows nobody.
+      // Without a token, the status shows no nodes as up.
       await waitFor('the end of the restore', async () => (await administer(to!.address).status()).up === 0)
       relay.isMuted = false
       relay.lead(target)

@@ -28,10 +28,10 @@ it('calls, locks and watches go on while the token of their connection is replac
   const load = new Load(db)
   for (let n = 1; n <= rounds(10, 4); n += 1) {
     secret = (await admin.tokens.add({ name: `app-${n}`, ...rights })).secret
-    // A refusal makes the client ask for the token. Otherwise it does so every few seconds.
+    // A rejection makes the client refresh its token. Otherwise it does so every few seconds.
     await expect(db.get('secret/key')).rejects.toMatchObject({ code: 'not_allowed' })
     await admin.tokens.revoke(`app-${n - 1}`)
-    // The watches still use the call of the token before.
+    // The watches still use the call that was opened with the previous token.
     for await (const { changes } of db.watch('caller 1')) if (changes.length > 0) break
     await load.progress(rounds(200, 50))
   }

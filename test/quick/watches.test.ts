@@ -9,7 +9,7 @@ const SEEDS = 8
 const STEPS = 150
 const KEYS = ['a1', 'a2', 'b1', 'b2']
 const PREFIXES = ['', '', '', 'a', 'a', 'b1', 'c']
-/** A value of which a few fill the buffer of a slow reader. */
+/** Large enough that a few such values fill a slow reader's buffer. */
 const LARGE = 'v'.repeat(LIMITS.watchBytesMax / 3)
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }))
@@ -22,17 +22,17 @@ type Change = ReturnType<typeof changed>
 /** What a server has sent to one watch. */
 interface Sent {
   readonly prefix: string
-  /** All changes up to this revision. */
+  /** All changes up to this revision have been sent. */
   revision: number
   isNew: boolean
-  /** The changes of the present batch that are not sent yet; null between batches. */
+  /** The unsent changes of the current batch, or null between batches. */
   rest: Change[] | null
-  /** The revision after the present batch. */
+  /** The revision after the current batch. */
   next: number
   marks: { readonly merged: boolean; readonly reset: boolean }
 }
 
-/** A store with its history, whose nodes serve watches as the protocol allows, in every way that it allows. */
+/** A store with its history. Its nodes serve watches in every way that the protocol allows. */
 class Server {
   readonly #random: Random
   readonly #history: Change[] = []
@@ -58,7 +58,7 @@ class Server {
     }
   }
 
-  /** Reads the new requests of the client's present call. */
+  /** Reads new requests from the client's current call. */
   read(call: FakeCall): void {
     if (call !== this.#call) this.#sent = new Map()
     this.#call = call
@@ -71,7 +71,10 @@ class Server {
     }
   }
 
-  /** Sends a part of a batch to one watch and perhaps to others in the same state, if it lacks something, and perhaps how far the others are. */
+  /**
+   * If a random watch is behind, sends part of a batch to it, and possibly to other watches in the same state. May also
+   * report the progress of the remaining watches.
+   */
   send(): void {
     const [watch, sent] = this.#random.pick([...this.#sent]) ?? []
     if (watch === undefined || sent === undefined) return
@@ -107,7 +110,10 @@ class Server {
     } else sent.rest = missed.filter(({ revision }) => revision <= sent.next)
   }
 
-  /** True for each watch that has had its first batch, and is not within another one. */
+  /**
+   * The progress report must hold for every watch that has received its first batch and is not in the middle of
+   * another.
+   */
   #progress(): void {
     for (const sent of this.#sent.values()) {
       if (!sent.isNew && sent.rest === null && this.#lacks(sent)) return
@@ -124,7 +130,7 @@ function latest(changes: readonly Change[]): Map<string, Change> {
   return new Map(changes.map((change) => [change.key, change]))
 }
 
-/** Reads a watch step by step, and keeps what it tells: the revision of each key. */
+/** Reads a watch step by step, and records the revision of each key. */
 class Reader {
   readonly prefix: string
   readonly #steps: AsyncIterator<WatchBatch>
@@ -137,7 +143,7 @@ class Reader {
     this.#steps = watch[Symbol.asyncIterator]()
   }
 
-  /** Begins to read the next batch, unless the reader waits for one already. */
+  /** Starts reading the next batch, unless a read is already pending. */
   read(): void {
     this.#reading ??= this.#steps.next().then(({ done, value }) => {
       if (done) return
@@ -156,7 +162,7 @@ class Reader {
     expect(revision).toBeGreaterThanOrEqual(this.#revision)
     if (reset) this.entries.clear()
     for (const change of changes) {
-      // Nothing comes twice, and a transaction comes as a whole.
+      // No change is delivered twice, and transactions are never split.
       if (!reset) expect(change.revision).toBeGreaterThan(this.#revision)
       if (!reset && !merged) expect(change.revision).toBe(revision)
       if (change.value === null) this.entries.delete(change.key)
@@ -166,7 +172,7 @@ class Reader {
   }
 }
 
-/** Watches a store while everything happens at random. */
+/** Watches a store through a random sequence of events. */
 async function run(seed: number): Promise<void> {
   const random = new Random(seed)
   const server = new Server(random)

@@ -113,7 +113,7 @@ it(
         await returned(victim)
         await load.progress(50)
 
-        // What is damaged is replaced, too.
+        // Corrupted data is replaced too.
         await nodes.kill(victim, 'SIGTERM')
         await redis?.command('DEL', 'decree:entries')
         const args = ['--my-ip', victim, '--node-ips', ...nodes.addresses, '--store', redis?.url ?? '']

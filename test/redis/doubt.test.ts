@@ -5,7 +5,8 @@ import { RedisServer } from '../support/redis-server.ts'
 import { Relay } from '../support/relay.ts'
 import { waitFor } from '../support/wait.ts'
 
-// What a node believes after Redis was restarted without its append-only file, or after a write whose fate is unknown.
+// Tests which data a node trusts after Redis restarts without its append-only file, or after a write with an unknown
+// outcome.
 
 const OLDER = 'Redis has gone back to older data while a node used it.'
 const put = (store: Store, slot: number) => store.write([merge(slot, { entries: { [`k${slot}`]: 'x' } })])
@@ -37,7 +38,7 @@ const hasFile = () =>
 const scripts = async () =>
   Number(/cmdstat_eval:calls=(\d+)/.exec(String(await server.command('INFO', 'commandstats')))?.[1])
 
-/** A Redis that has a snapshot with one write, and in its append-only file a second one, of a later start. */
+/** Leaves Redis with one write in its snapshot, and a second write, from a later start, in its append-only file. */
 async function writeTwice(): Promise<Store> {
   const first = await openRedisStore(server.url)
   await put(first, 1)
@@ -132,7 +133,7 @@ describe('a write', () => {
     await server.command('CONFIG', 'SET', 'appendonly', 'no')
     expect(await why(put(store, 2))).toContain('its appendonly is no')
     await store.close()
-    // The file has everything that was confirmed.
+    // The file contains every acknowledged write.
     await server.kill()
     await server.restart()
     const again = await openRedisStore(server.url)

@@ -10,10 +10,10 @@ describe('on three nodes with Redis,', () => {
   let cluster: RedisCluster
   let session: Session
   beforeAll(async () => {
-    // The leader stays, because a new one may begin with a transaction, and the cases count revisions.
+    // Keep the leader fixed, because a new leader may start with a transaction, and the cases count revisions.
     cluster = await startRedisCluster(['--rotate', 'off', '--suspect', '5s'])
     session = await connectSession(cluster.nodes.addresses[0] ?? '')
-    // Opens the session, which takes a revision.
+    // Open the session, which consumes a revision.
     await session.execute(encodeProgram('if false { put "k" 1; }'), true)
   })
   afterAll(async () => {

@@ -179,7 +179,7 @@ describe('a replica that was promoted', () => {
     )
   }
 
-  /** Waits until the replica has written its append-only file anew. */
+  /** Waits until the replica has rewritten its append-only file. */
   async function hasFile(): Promise<void> {
     await waitFor('the file of the replica', async () =>
       /aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/.test(String(await replica.command('INFO', 'persistence'))),
@@ -198,7 +198,7 @@ describe('a replica that was promoted', () => {
     expect(await why(openRedisStore(replica.url))).toBe(sentence())
     await store.close()
 
-    // Then Redis has forgotten that it was a replica.
+    // After a restart, Redis no longer knows that it was a replica.
     await hasFile()
     await replica.kill()
     await replica.restart()
@@ -219,7 +219,7 @@ describe('a replica that was promoted', () => {
     await replica.kill()
     await replica.restart()
     expect(await why(openRedisStore(replica.url))).toBe(sentence())
-    // The original has no mark, neither in its memory nor in its file.
+    // The original server has no mark, either in memory or in its file.
     await put(store, 2)
     await store.close()
     await server.kill()

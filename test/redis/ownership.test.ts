@@ -9,7 +9,7 @@ import { RedisServer } from '../support/redis-server.ts'
 import { Relay } from '../support/relay.ts'
 import { waitFor } from '../support/wait.ts'
 
-// A node may confirm reads only while no other process has its data (`isHeld`).
+// A node may confirm reads only while no other process owns its data (`isHeld`).
 
 let server: RedisServer
 let relay: Relay
@@ -24,7 +24,7 @@ afterEach(async () => {
   await server.remove()
 })
 
-/** Opens the data with frequent checks. `end`: resolves when the node has to end, to the reason. */
+/** Opens the data with frequent ownership checks. `end` resolves with the reason when the node must exit. */
 async function open(url: string, checkMs = 20) {
   let failed: (failure: unknown) => void = () => undefined
   const end = new Promise((resolve) => {
@@ -34,7 +34,7 @@ async function open(url: string, checkMs = 20) {
   return { storage, end, isHeld: () => storage.isHeld?.() === true }
 }
 
-/** Whether the node holds the data at any moment until it ends, because another one has taken over. */
+/** Whether the node claims to hold the data at any point before a takeover forces it to exit. */
 async function isHeldUntilTheEnd({ end, isHeld }: Awaited<ReturnType<typeof open>>): Promise<boolean> {
   let hasEnded = false
   let wasHeld = false
@@ -65,7 +65,7 @@ describe('a node whose data another one has taken over does not hold it again', 
   it('when it was frozen, and Redis answers its first check', async () => {
     const node = await open(server.url)
     await server.command('HSET', 'decree:head', 'owner', 'successor')
-    // Whatever was asked before that is out of date now.
+    // Advance the clock, so that all earlier checks are stale.
     const now = performance.now.bind(performance)
     vi.spyOn(performance, 'now').mockImplementation(() => now() + 30_000)
     expect(await isHeldUntilTheEnd(node)).toBe(false)
@@ -92,7 +92,7 @@ it('a node holds its data only as long as Redis answers it', async () => {
 it('a node does not hold its data after its machine was suspended, until Redis has answered again', async () => {
   const node = await open(server.url, 1_000_000)
   expect(node.isHeld()).toBe(true)
-  // Only this clock shows the time of the suspension.
+  // Only the wall clock advances during a suspension.
   const now = Date.now.bind(Date)
   vi.spyOn(Date, 'now').mockImplementation(() => now() + 30_000)
   expect(node.isHeld()).toBe(false)

@@ -5,7 +5,7 @@ import { merge } from '../../node/store/testing/conformance.ts'
 import { DURABLE, RedisServer } from '../support/redis-server.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** Why the store cannot be opened; an empty text if it can. */
+/** Returns the reason why the store cannot be opened, or an empty string if it can. */
 async function refusal(url: string): Promise<string> {
   try {
     await (await openRedisStore(url)).close()
@@ -136,7 +136,7 @@ describe('a Redis that is not for this node', () => {
 
   it('is refused if the password is wrong, which is not repeated', async () => {
     vi.stubEnv('REDISCLI_AUTH', 'right')
-    // Without a password there, the variable is meant for another Redis.
+    // If this Redis has no password, the variable must be meant for another one.
     expect(await refusal(server.url)).toBe('')
     await server.command('CONFIG', 'SET', 'requirepass', 'right')
     expect(await refusal(server.url)).toBe('')

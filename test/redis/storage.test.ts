@@ -9,7 +9,8 @@ beforeAll(async () => {
 })
 afterAll(() => server.remove())
 
-// Crashes are in loss.test.ts: a node whose Redis is restarted goes on, so it would have to end, too.
+// Crashes are tested in loss.test.ts: a node survives a restart of its Redis, so a crash would have to stop the node
+// too.
 async function create() {
   await server.command('FLUSHALL')
   return { storage: redisStorage(server.url) }

@@ -20,7 +20,9 @@ async function emptyRedis(options: Parameters<typeof openRedisStore>[1] = {}): P
   return { open: () => openRedisStore(server.url, options), remove: () => undefined }
 }
 
-/** Runs the tests that all stores must pass. They are loaded under a name of their own, since they may be loaded already. */
+/**
+ * Runs the tests that all stores must pass. They are imported under a unique name, because they may already be loaded.
+ */
 async function loadTests(name: string): Promise<void> {
   for (const file of readdirSync(STORE).filter((file) => /^store-.*\.test\.ts$/.test(file))) {
     await import(/* @vite-ignore */ `${new URL(file, STORE).pathname}?${name}`)

@@ -12,7 +12,7 @@ export const RELEASED = ['0.1.0', '0.2.0-dev'] as const
 export function unpackServer(version: (typeof RELEASED)[number], directory: string): string {
   const script = join(directory, 'server.mjs')
   writeFileSync(script, brotliDecompressSync(readFileSync(new URL(`${version}.mjs.br`, import.meta.url))))
-  // It looks for both above itself.
+  // The server looks for both in its ancestor directories.
   for (const name of ['node_modules', 'proto']) symlinkSync(join(ROOT, name), join(directory, name))
   return script
 }

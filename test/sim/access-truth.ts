@@ -6,8 +6,8 @@ import { Failure } from './failure.ts'
 export const TENANT_PREFIX = 'tenant/'
 
 /**
- * Checks the chosen decrees: nobody has written beyond the rights of a token that was valid at that moment, and nothing is
- * recorded for those who may not write anything.
+ * Checks the chosen decrees: every write was permitted by a token that was valid at the time, and nothing is recorded
+ * for callers without write access.
  */
 export class AccessTruth {
   #tokens: readonly Token[] = []

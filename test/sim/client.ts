@@ -14,13 +14,13 @@ export interface ClientManners {
   thinkMs: number
   /** Time without a response after which a call is sent again, to another node, in ms. */
   patienceMs: number
-  /** A call is sent to two nodes at once. */
+  /** A call is sent to two nodes concurrently. */
   twice: number
-  /** A call is abandoned after `patienceMs` instead of being repeated. */
+  /** A call is abandoned after `patienceMs` instead of being retried. */
   givesUp: number
   /** After abandoning a call, the client asks for its outcome. */
   asksOutcome: number
-  /** A call is sent in a session of its own, as by LattiStore's contract. */
+  /** A call is sent in a dedicated session, as in LattiStore's contract. */
   oneShot: number
   /**
    * A call is sent to a random node first, regardless of the known leader. That node may be a deposed leader that does
@@ -37,18 +37,18 @@ interface Open {
   readonly process: string
   readonly canWrite: boolean
   /**
-   * The session used only for this call, or the substitute for a session in a read without one; null: the client's
+   * The session used only for this call, or a placeholder for a sessionless read. Null if the call uses the client's
    * session.
    */
   readonly oneShot: string | null
   readonly givesUp: boolean
   /** Number of copies sent, including possible duplicates in the network. */
   copies: number
-  /** Whether a node has refused a copy as `overloaded`. */
+  /** Whether a node has rejected a copy as `overloaded`. */
   isRefused: boolean
   /** The session in which its copies were sent. */
   session: string
-  /** Whether the client asks for the outcome instead of repeating the call. */
+  /** Whether the client asks for the outcome instead of retrying the call. */
   asks: boolean
   attempts: number
   /** Number of attempts. The timers of earlier attempts do nothing. */
@@ -57,8 +57,8 @@ interface Open {
 }
 
 /**
- * A simulated client. It follows the rules for sessions (numbers, `acked`); how often it repeats or abandons calls
- * depends on `ClientManners`. It records its calls and their results in the world's history.
+ * A simulated client. It follows the session rules (request numbers, `acked`). `ClientManners` determines how often it
+ * retries or abandons calls. It records its calls and their results in the world's history.
  */
 export class Client {
   readonly name: string
@@ -81,7 +81,7 @@ export class Client {
   #processes = 0
   #shots = 0
   #target: string
-  /** During the storm, calls may be abandoned. Afterwards they are repeated until they are answered. */
+  /** During the storm, calls may be abandoned. Afterwards they are retried until they are answered. */
   #isCalm = false
 
   constructor(name: string, world: World, manners: ClientManners, random: Random) {
@@ -102,7 +102,7 @@ export class Client {
     this.#isCalm = true
   }
 
-  /** Makes calls one after the other, in up to `lanes` concurrent sequences, until `next` returns null. */
+  /** Runs up to `lanes` concurrent sequences of calls, until `next` returns null. */
   begin(next: () => Call | null): void {
     for (let lane = 0; lane < this.#manners.lanes; lane += 1) {
       const process = { name: this.#newProcess() }
@@ -227,7 +227,7 @@ export class Client {
     return lowest
   }
 
-  /** Repeats the call soon, on another node. */
+  /** Retries the call soon, on another node. */
   #again(number: number): void {
     const open = this.#open.get(number)
     if (open === undefined) return
@@ -235,7 +235,10 @@ export class Client {
     this.#repeat(open, this.#random.between(5, 50))
   }
 
-  /** Repeats the call after a pause. Only the last response begins an attempt, because each attempt sends several copies. */
+  /**
+   * Retries the call after a pause. Only the last response starts a new attempt, because each attempt sends several
+   * copies.
+   */
   #repeat(open: Open, delayMs: number): void {
     open.turn += 1
     const { turn } = open
@@ -281,11 +284,11 @@ export class Client {
     if (response.message.includes('restore of a backup')) this.#world.witness.saw('program refused during a restore')
     if (response.message.includes(' is full: ')) this.#world.witness.saw('growing write refused')
     switch (response.code) {
-      // This refuses only this copy; another copy may have been executed.
+      // Only this copy was rejected; another copy may have been executed.
       case 'overloaded':
         open.isRefused = true
         if (response.message.includes('too many results')) this.#isFull = true
-        // This was the only copy, so without another one the call is certainly not executed.
+        // This was the only copy, so the call will definitely not execute unless it is resent.
         if (open.givesUp && !this.#isCalm && open.copies === 1) {
           this.#world.witness.saw('overloaded request given up')
           return this.#end(open, { type: 'none', code: response.code })
@@ -358,8 +361,8 @@ export class Client {
   }
 
   /**
-   * The number stays in use for a while. A batch that executes a request and settles it at the same time records no
-   * result, so that its outcome could not be determined.
+   * Keeps the request number in use for a while. A batch that both executes and settles a request records no result,
+   * which would make the outcome impossible to determine.
    */
   #abandon(number: number): void {
     this.#abandoned.add(number)

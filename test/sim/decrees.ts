@@ -27,7 +27,7 @@ interface Written {
   readonly isDelete: boolean
 }
 
-/** What happens to keys that end by themselves. */
+/** Events that concern automatically deleted keys. */
 type Event = Extract<
   WitnessName,
   | 'expired key deleted'
@@ -57,11 +57,11 @@ export class Decrees {
   /** The highest revision in a response so far. */
   #answered = 0
   readonly #answeredWhenForwarded = new WeakMap<Request, number>()
-  /** When the keys that expire do so. */
+  /** The expiry time of each expiring key. */
   readonly #expiries = new Map<string, number>()
-  /** The same for the owners of the workload `owners`, which programs delete too. */
+  /** The expiry times of the owner keys in the `owners` workload. Programs can also delete these keys. */
   readonly #ownerExpiries = new Map<string, number>()
-  /** The keys that have an owner, with it. */
+  /** Maps each owned key to its owner. */
   readonly #owned = new Map<string, string>()
   readonly #acked = new Map<string, number>()
   /** Requests whose result was settled by the same batch that may have executed them. */
@@ -71,7 +71,7 @@ export class Decrees {
   #revision = 0
   #timeMs = 0
 
-  /** `saw` is called with the names of events that concern keys that expire. */
+  /** `saw` is called with the name of each expiry-related event. */
   constructor(bounds: DecreeBounds, saw: (what: Event) => void) {
     this.#bounds = bounds
     this.#saw = saw
@@ -103,7 +103,10 @@ export class Decrees {
     this.#revision = revision
   }
 
-  /** The outcome of a numbered request, from its record in a decree; null: it was not executed; undefined: unknown. */
+  /**
+   * Returns the outcome of a numbered request from its record in a decree, null if it was not executed, or undefined if
+   * that is unknown.
+   */
   resultOf(session: string, number: number): Response | null | undefined {
     const request = `${session}/${number}`
     return this.#results.get(request) ?? (this.#untold.has(request) ? undefined : null)
@@ -118,8 +121,8 @@ export class Decrees {
   }
 
   /**
-   * To be called when a node gets the request. Returns the check of its response, which must depend on chosen decrees only. A
-   * read must have seen everything that was answered before it arrived.
+   * Call this when a node receives the request. Returns a function that checks the response, which must depend only on
+   * chosen decrees. A read must reflect everything that was answered before it arrived.
    */
   expectAnswer(node: string, request: Request): (response: Response) => void {
     const { kind } = request
@@ -144,7 +147,7 @@ export class Decrees {
     }
   }
 
-  /** Checks that a process knows after its start of every key that expires. */
+  /** Checks that a newly started process knows about every expiring key. */
   checkTimes(node: string, view: ReadView): void {
     const known = new Set(view.expiring(Number.POSITIVE_INFINITY))
     for (const [key, { expiresMs }] of view.scan('', '')) {
@@ -153,8 +156,8 @@ export class Decrees {
   }
 
   /**
-   * Checks the entries of a node that has merged every slot up to `complete`. None may be older than the last write by
-   * then, and none may be missing or present against that write, unless the node knows of a later delete.
+   * Checks the entries of a node that has merged every slot up to `complete`. No entry may be older than the key's last
+   * write in those slots. Its presence or absence must match that write, unless the node knows of a later delete.
    */
   checkComplete(node: string, complete: number, view: ReadView): void {
     for (const [key, written] of this.#written) {
@@ -182,7 +185,7 @@ export class Decrees {
     }
   }
 
-  /** Programs never delete keys of leases, so a key that is deleted has expired. */
+  /** Programs never delete lease keys, so a deleted one must have expired. */
   #checkExpired(slot: number, { timeMs, entries }: Patch): void {
     for (const [key, { value, expiresMs }] of entries) {
       if (!key.startsWith('lease ')) continue
@@ -198,7 +201,7 @@ export class Decrees {
     if ([...this.#expiries.values()].some((dueMs) => dueMs <= timeMs)) this.#saw('expired key kept after an outage')
   }
 
-  /** Checks that no key is left whose owner is gone. */
+  /** Checks that no key outlives its owner. */
   #checkOwned(slot: number, { entries }: Patch): void {
     for (const [key, { value, owner }] of entries) {
       const before = this.#owned.get(key)
@@ -233,7 +236,7 @@ export class Decrees {
     if (revision <= this.#revision || revision > last) fail(`slot ${slot} writes ${key} at revision ${revision}`)
     const before = this.#versions.get(key) ?? -1
     const isNext = version > before && version - before <= last - this.#revision
-    // The version of a deleted key starts again; only some workloads delete keys. Modules always have version 0.
+    // Deleting a key resets its version; only some workloads delete keys. Modules always have version 0.
     const mayBeginAnew = key.startsWith('mixed') || key.startsWith('team') || isModuleKey(key)
     if (value !== null && !isNext && !mayBeginAnew) fail(`version ${version} of ${key} follows ${before}`)
     if (value !== null) this.#versions.set(key, version)

@@ -16,9 +16,9 @@ import type { Witness } from './witness.ts'
 
 /** The current behaviour of a disk. */
 export interface DiskManners {
-  /** Duration of a write in ms. The actual one is between half of it and one and a half times it. */
+  /** Mean duration of a write in ms. The actual duration varies by up to 50%. */
   commitMs: number
-  /** How the next write fails; null: it succeeds. */
+  /** How the next write fails, or null if it succeeds. */
   failure: DiskFailure | null
   /** Whether other data fills the disk, so that there is hardly any space left. */
   isFull: boolean
@@ -41,12 +41,15 @@ export class SimDisk {
   #files: SimFiles
   /** Unfinished commits. */
   #commits = new Set<() => void>()
-  /** Counts the processes that have used the disk. What an earlier one does has no effect. */
+  /** Counts the processes that have used the disk. Operations from earlier processes have no effect. */
   #life = 0
   #isDeleted = false
   /** How often the files were deleted. */
   #deletions = 0
-  /** Whether the process has saved deleted files. It ends then, and keeps them until the next one has them open. */
+  /**
+   * Whether the process has saved deleted files. The process then exits, and the files are kept until the next process
+   * has opened them.
+   */
   #isSaved = false
   /** Whether the last process found records in its log. */
   #hasReplayed = false
@@ -105,7 +108,7 @@ export class SimDisk {
     }
   }
 
-  /** A log that tells what is found in it. */
+  /** Wraps a log to report what is found in it. */
   #watched(log: SegmentLogPlace): LogPlace {
     return {
       hasRecords: () => log.hasRecords(),
@@ -132,7 +135,7 @@ export class SimDisk {
     if (hasRemains) this.#witness.saw('crash between checkpoint and truncation')
   }
 
-  /** Whether the files that the process uses were deleted. It can go on with them, but nothing is left when it ends. */
+  /** Whether the process's files were deleted. It can keep using them, but they are lost when it exits. */
   get isDeleted(): boolean {
     return this.#isDeleted
   }
@@ -151,7 +154,7 @@ export class SimDisk {
     checkpoint: <T>(act: () => T) => Promise<T>,
   ): Promise<void> {
     this.#files.close()
-    // At the end of a checkpoint, the next one begins at once. So it is certain what that one has.
+    // The second checkpoint starts immediately after the first, so its contents are known exactly.
     const { tables, log, saved } = await checkpoint(() => {
       const saved = user.saving()
       return checkpoint(() => ({ ...this.#copy(), saved }))

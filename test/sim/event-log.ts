@@ -8,7 +8,7 @@ export class EventLog {
   #low = 0x811c9dc5
   #high = 0x050c5d1f
 
-  /** `tell` receives every line; null: no trace. */
+  /** `tell` receives every line. Pass null to disable tracing. */
   constructor(tell: ((line: string) => void) | null) {
     this.#tell = tell
   }

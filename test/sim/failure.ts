@@ -14,7 +14,7 @@ export type Checker =
   | 'access'
   | 'modules'
 
-/** Something that must never happen has happened, or something that must happen has not. */
+/** A safety or liveness violation. */
 export class Failure extends Error {
   readonly checker: Checker
 

@@ -7,13 +7,13 @@ import type { World } from './world.ts'
 export interface Fault {
   readonly name: string
   /**
-   * Causes the fault now; returns false if that is impossible at present. The fault repairs itself later, unless `heal`
+   * Injects the fault, or returns false if that is currently impossible. The fault clears itself later, unless `heal`
    * is called first.
    */
   strike(world: World, random: Random): boolean
 }
 
-/** A random running machine; with a probability of one half, the leader. */
+/** Picks the leader half of the time, and otherwise a random running machine. */
 function victim(world: World, random: Random): Machine | undefined {
   const running = world.machines.filter(({ isRunning }) => isRunning)
   const leaders = running.filter(({ leads }) => leads)
@@ -51,7 +51,7 @@ function partition(
   }
 }
 
-/** The next commit fails, which ends the process. After a while the disk works again. */
+/** Fails the next commit, which makes the process exit. The disk recovers after a while. */
 function failingDisk(failure: 'fsync' | 'full'): Fault['strike'] {
   return onVictim((machine, world, random) => {
     machine.disk.manners.failure = failure
@@ -70,8 +70,8 @@ function bothWays(a: Machine, b: Machine): [string, string][] {
 }
 
 /**
- * The leader is lost while a member that was away for long votes again, but has not caught up. It must complete itself
- * from others that lack the latest decrees, and no longer have the tombstones that it needs.
+ * The leader is lost when a long-absent member is voting again but has not caught up. That member must catch up from
+ * peers that are missing the latest decrees and have dropped the tombstones that it needs.
  */
 export const LEADER_LOST_TO_RETURNED: Fault = {
   name: 'leader lost to a returned member',
@@ -85,7 +85,7 @@ export const LEADER_LOST_TO_RETURNED: Fault = {
       const leader = machines.find(({ leads, isPaused }) => leads && !isPaused)
       if (leader === undefined) return
       const running = machines.filter((machine) => machine.isRunning && machine !== leader && machine !== returned)
-      // With the returned member and these, the leader still has a majority.
+      // The leader still has a majority with these members and the returned one.
       const lost = [leader, ...running.splice(0, Math.ceil((running.length + 2) / 2) - 2)]
       for (const late of running) {
         late.pause()
@@ -152,8 +152,8 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // Long enough for every node to notice that there was no leader, and for keys to expire meanwhile. It strikes once,
-    // because a cluster that is always down does nothing.
+    // Long enough for every node to notice that there was no leader, and for keys to expire during the outage. Injected
+    // only once, because a cluster that is always down makes no progress.
     name: 'outage',
     strike: (world, random) => {
       if (!world.isSetUp || world.hasHadOutage) return false
@@ -184,7 +184,7 @@ export const FAULTS: readonly Fault[] = [
     }),
   },
   {
-    // Long enough for the other members to forget what it has missed.
+    // Long enough for the other members to discard what the absent member has missed.
     name: 'long absence',
     strike: (world, random) => {
       const running = world.machines.filter(({ isRunning, leads }) => isRunning && !leads)
@@ -289,8 +289,8 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // The leader is paused and deposed, and then continues. It receives new reads before the older messages from the
-    // other members. Of five nodes, one follower is treated likewise, and still backs it.
+    // The leader is paused, deposed and resumed. It receives new reads before the older messages from the other
+    // members. In a five-node cluster, the same happens to one follower, which still supports the old leader.
     name: 'leader hears late',
     strike: (world, random) => {
       const leader = world.machines.find(({ leads, isPaused }) => leads && !isPaused)
@@ -327,7 +327,7 @@ export const FAULTS: readonly Fault[] = [
   { name: 'fsync error', strike: failingDisk('fsync') },
   { name: 'disk full', strike: failingDisk('full') },
   {
-    // The node notices the lack of space in time, so the cluster refuses writes that grow until there is space again.
+    // The node detects low disk space in time, so the cluster rejects writes that grow the data until space is freed.
     name: 'nearly full',
     strike: (world, random) => {
       if (!world.isSetUp) return false
@@ -350,7 +350,7 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // Of one machine or of all. Each node notices it within a second, and saves its data.
+    // Affects one machine or all of them. Each node notices within a second, and saves its data.
     name: 'files deleted',
     strike: (world, random) => {
       const running = world.machines.filter(({ engine }) => engine !== null)
@@ -362,7 +362,8 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // A second process is started on the disk while the first one cannot reach it. Each can reach one half of the others.
+    // A second process starts on the disk while the first is cut off from it. Each process can reach half of the other
+    // nodes.
     name: 'disk taken over',
     strike: (world, random) => {
       const { machines, network, schedule } = world
@@ -387,8 +388,8 @@ export const FAULTS: readonly Fault[] = [
     }),
   },
   {
-    // The clock jumps back and forth, also between two transactions of a batch, and between the last transaction and
-    // the sending of the batch.
+    // The clock jumps back and forth, including between two transactions of a batch, and between the last transaction
+    // and sending the batch.
     name: 'clock trembles',
     strike: onVictim((machine, world, random) => {
       let times = 50 + random.below(300)

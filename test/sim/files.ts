@@ -4,33 +4,28 @@ import type { Random } from '../support/random.ts'
 export type DiskFailure = 'fsync' | 'full'
 
 /**
- * - `kill`: the process ends, but the operating system keeps running. The next process reads everything that was
+ * - `kill`: the process dies, but the operating system keeps running. The next process reads everything that was
  *   written, synced or not.
- * - `power`: of the data that was not synced, any part may survive.
+ * - `power`: any subset of the unsynced data may survive.
  */
 export type CrashKind = 'kill' | 'power'
 
 /** The process that uses a disk. */
 export interface DiskUser {
-  /** Runs a function in the process: now, later (if it is paused) or never (if it has ended). */
+  /** Runs a function in the process: now, later (if it is paused) or never (if it has exited). */
   act(run: () => void): void
-  /** Runs it there in a later event. */
+  /** Runs a function in the process in a later event. */
   soon(run: () => void): void
-  /**
-   * These bytes were written to the log. The returned function is called when they are certain to survive a power cut.
-   */
+  /** Reports bytes written to the log. The returned function is called when they are certain to survive a power cut. */
   wrote(bytes: Uint8Array): () => void
   /**
-   * A checkpoint begins with everything that the process has written. The returned function is called when it is in new files,
-   * because the old ones were deleted.
+   * Reports the start of a checkpoint that covers all of the process's writes. The returned function is called once the
+   * checkpoint is in the new files that replace the deleted ones.
    */
   saving(): () => void
 }
 
-/**
- * Size of the unit that is written completely or not at all. It is smaller than real sectors, so that even a small
- * write spans several of them and can be written in part.
- */
+/** The atomic write unit. It is smaller than a real sector, so that even small writes span several and can be torn. */
 const SECTOR_BYTES = 64
 
 /** A write that is not known to be on the disk. */
@@ -40,13 +35,13 @@ interface Write {
   readonly bytes: Uint8Array
   readonly landed: () => void
   /**
-   * Whether the next sync writes it. After a failed sync the operating system takes it for written, so the next sync
-   * skips it.
+   * Whether the next sync flushes this write. After a failed sync, the operating system marks it clean, so the next
+   * sync skips it.
    */
   isDirty: boolean
 }
 
-/** Waits for a share of the disk's usual time, then reports whether the disk fails. */
+/** Waits for a fraction of the disk's usual latency, then reports whether the operation fails. */
 export type Take = (run: (failure: DiskFailure | null) => void, share: number) => void
 
 /** The files of a log on a simulated disk, and the operating system's cache of writes that are not yet on it. */
@@ -101,7 +96,7 @@ export class SimFiles {
     }
   }
 
-  /** Ends the log of a process that goes on without it. Writes in progress do not reach the disk. */
+  /** Closes the log while its process keeps running. Writes in progress do not reach the disk. */
   close(): void {
     this.#isClosed = true
   }
@@ -160,9 +155,7 @@ export class SimFiles {
     this.#tell(writes)
   }
 
-  /**
-   * Calls `landed` for those writes that are on the disk, written by themselves or by a later write of the same bytes.
-   */
+  /** Calls `landed` for each write whose bytes are on the disk, even if a later identical write put them there. */
   #tell(writes: readonly Write[]): void {
     for (const { segment, offset, bytes, landed } of writes) {
       const there = this.#files.get(segment)?.subarray(offset, offset + bytes.length)

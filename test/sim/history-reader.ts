@@ -64,7 +64,7 @@ export class HistoryReader {
     const machine = this.#random.pick(machines)
     const revisionMin = query.revision || truth.watches.revision
     machine.readRows(query, revisionMin, TIMEOUT_MS, (result) => {
-      // The node would catch a failure of the check.
+      // Defer the check, or the node would catch its exceptions.
       schedule.after(0, () => {
         if ('code' in result) return this.#refused(result)
         this.#check(machine, query, revisionMin, result)

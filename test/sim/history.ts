@@ -29,7 +29,7 @@ export class History {
   ok(process: string, call: Call, response: Extract<Response, { type: 'committed' }>): void {
     this.committed += 1
     const { revision, complete } = response
-    // The recorded result was too large to be kept for the repetition, so only the commit itself is known.
+    // The result was too large to be retained for the retry, so only the commit itself is known.
     if (!complete) return this.#add({ process, type: 'ok', status: 'committed', revision })
     const reads = new Map([...response.reads].map(([key, value]) => [key, toJson(value)]))
     const value = toJson(response.value)
@@ -60,8 +60,8 @@ export class History {
   }
 
   /**
-   * To be called at the end of a run: adds the outcomes that are unknown to the clients, from the chosen decrees. A
-   * request without a record was not executed, or only read.
+   * Call this at the end of a run to fill in the outcomes that clients never learned, using the chosen decrees. A
+   * request without a record was either not executed or read-only.
    */
   settle(decrees: Decrees): void {
     for (const [process, { session, number }] of this.#unknown) {

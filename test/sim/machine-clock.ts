@@ -1,13 +1,13 @@
-/** The other members use a response with a clock for 5 s, and it may have been on its way before. */
+/** Other members use a reported clock reading for 5 s, and it may have spent additional time in transit. */
 const REMEMBERED_MS = 6_000
 
-/** By how much the wall clock of a machine is wrong. */
+/** The skew of a machine's wall clock. */
 export class MachineClock {
   readonly #nowMs: () => number
-  /** Called before each change, because the clock's present value may already have been used. */
+  /** Called before each change, because the clock's current value may already have been used. */
   readonly #changes: () => void
   #aheadMs = 0
-  /** Earlier deviations, and until when each lasted. */
+  /** Earlier skews and their end times. */
   readonly #before: { readonly aheadMs: number; readonly untilMs: number }[] = []
 
   constructor(nowMs: () => number, changes: () => void) {
@@ -25,7 +25,7 @@ export class MachineClock {
     this.#aheadMs = ms
   }
 
-  /** The largest deviation that other members may still take into account. */
+  /** The largest skew that other members may still take into account. */
   get rememberedMs(): number {
     const sinceMs = this.#nowMs() - REMEMBERED_MS
     const remembered = this.#before.filter(({ untilMs }) => untilMs >= sinceMs)

@@ -45,9 +45,9 @@ export interface MachineOptions {
   /** The probability that a process keeps a history. Between 0 and 1, the cluster is mixed as in a rolling upgrade. */
   readonly historyShare: number
   readonly store: RecorderOptions & SegmentLogOptions
-  /** Size of one piece of a snapshot, encoded. */
+  /** The encoded size of a snapshot chunk. */
   readonly chunkBytes: number
-  /** Ticks between two pieces of data that the node compares with another one. */
+  /** Ticks between successive chunks when the node compares its data with a peer's. */
   readonly comparisonTicks: number
   /** Speed of the machine's monotonic clock relative to simulated time. */
   readonly clockRate: number
@@ -61,11 +61,11 @@ export interface MachineOptions {
   readonly parserDies: number
   /** Whether requests are forwarded to the leader instead of redirected. */
   readonly isForwarding: boolean
-  /** Whether ticks that nobody waits for are put off. */
+  /** Whether ticks are deferred when nothing depends on them. */
   readonly isResting: boolean
 }
 
-/** Usual time to read a piece of a snapshot, ms. */
+/** Typical time to read a snapshot chunk, in ms. */
 export const SERVE_MS = 0.2
 
 /** One computer: a permanent disk, and a server process that can be stopped and restarted. */
@@ -80,7 +80,7 @@ export class Machine {
   joins = false
   /** If false, `start` does nothing. */
   mayStart = true
-  /** How long it takes to read a piece of a snapshot for another member. */
+  /** The time to read a snapshot chunk for another member. */
   serveMs = SERVE_MS
   readonly #world: World
   readonly #options: MachineOptions
@@ -89,7 +89,7 @@ export class Machine {
   readonly #uuids: Random
   readonly #histories: Random
   #engine: Engine | null = null
-  /** Null if every tick comes on time. */
+  /** Null if ticks are never deferred. */
   #resting: RestingTicks | null = null
   /** Null until it is open. */
   #store: DurableStore | null = null
@@ -99,17 +99,17 @@ export class Machine {
   readonly #unsynced = new Set<readonly Writes[]>()
   #isStopping = false
   #identity: string | null = null
-  /** Counts the server processes. Actions planned for an earlier one do not happen. */
+  /** Counts the server processes. Actions scheduled for an earlier process are dropped. */
   #life = 0
   #isRunning = false
-  /** Actions that wait while the process is paused; null: it is not paused. */
+  /** Actions queued while the process is paused, or null if it is not paused. */
   #held: (() => void)[] | null = null
-  /** The process crashes after this number of actions; infinity: it does not. */
+  /** The process crashes after this many actions. Infinity means never. */
   #actionsLeft = Number.POSITIVE_INFINITY
   #losesPower = false
   /** When the node had last compared all its data, by its clock. */
   #comparedMs = 0
-  /** The process that has lost the disk to the present one; null: there is none. */
+  /** The previous process, if it has lost the disk to the current one. */
   #shadow: Shadow | null = null
   /** Number of unanswered requests. */
   #waiting = 0
@@ -189,7 +189,7 @@ export class Machine {
     write([{ type: 'identity', id }], () => this.#boot(store, id))
   }
 
-  /** Ends the process at once. Unfinished writes may survive in part. */
+  /** Kills the process immediately. Unfinished writes may partially survive. */
   crash(kind: CrashKind = this.#random.chance(0.5) ? 'kill' : 'power'): void {
     // A power cut also affects data that a killed process has left in the operating system's cache.
     if (!this.#isRunning && kind === 'kill') return
@@ -215,7 +215,7 @@ export class Machine {
     this.#losesPower = true
   }
 
-  /** Stops the server as SIGTERM does: it hands over, writes a checkpoint and ends. */
+  /** Stops the server as SIGTERM does: it hands off leadership, writes a checkpoint and exits. */
   stop(withinMs: number): void {
     if (this.disk.isDeleted) return
     const life = this.#life
@@ -232,13 +232,13 @@ export class Machine {
         this.#ended()
       }
       this.#isStopping = true
-      // A server that has not opened its store yet can end at once.
+      // A server that has not opened its store yet can exit immediately.
       if (this.#engine === null) end()
       else this.#store?.close().then(() => this.#ifAlive(life, end))
     })
   }
 
-  /** If the server leads, makes it hand over to the given machine. */
+  /** If this server is the leader, makes it hand off to the given machine. */
   handTo(other: Machine): void {
     this.#act(() => {
       const to = other.#identity
@@ -249,7 +249,7 @@ export class Machine {
     })
   }
 
-  /** Starts another process on the disk, while the present one keeps its connections to these machines. */
+  /** Starts another process on the disk, while the current one stays connected to `peers`. */
   takeOver(peers: readonly Machine[]): void {
     if (this.#engine === null || this.#shadow !== null || this.#held !== null || this.disk.isDeleted) return
     this.#note(`is taken over, but not for ${peers.map(({ name }) => name).join(' ')}`)
@@ -261,7 +261,7 @@ export class Machine {
     this.start()
   }
 
-  /** Ends the process that has lost its disk to another one. */
+  /** Terminates the process that has lost its disk to another one. */
   endShadow(): void {
     this.#shadow?.end()
     this.#shadow = null
@@ -286,7 +286,7 @@ export class Machine {
     return this.#identity
   }
 
-  /** Loses the disk and ends the process. The next one joins the cluster as a new member. */
+  /** Wipes the disk and kills the process. The next process joins the cluster as a new member. */
   wipe(): void {
     this.#crash('power')
     this.endShadow()
@@ -304,7 +304,7 @@ export class Machine {
     this.disk.deleteFiles()
   }
 
-  /** The data of a process whose files were deleted are in new ones, with exactly these writes. */
+  /** Called when a process has replaced its deleted files. The new files contain exactly these writes. */
   #saved(writes: readonly Writes[]): void {
     const { truth, witness } = this.#world
     this.#note('has saved its data')
@@ -337,8 +337,8 @@ export class Machine {
   }
 
   /**
-   * `refused` is called if nothing listens there. `mayPassOn`: whether the request may be forwarded; false for requests
-   * from other nodes.
+   * `refused` is called if the server is not listening. `mayPassOn` allows forwarding, and is false for requests from
+   * other nodes.
    */
   submit(
     request: Request,
@@ -398,8 +398,8 @@ export class Machine {
   }
 
   /**
-   * Begins a call with one watch. Returns the function that ends it for the client; null: nothing listens there. The
-   * `written` functions that `call` gets do nothing when the process has ended.
+   * Opens a call with one watch. Returns a function that closes it from the client's side, or null if the server is not
+   * listening. The `written` callbacks passed to `call` do nothing after the process has exited.
    */
   watch(prefix: string, after: number | null, call: WatchCall, detail: WatchDetail): (() => void) | null {
     if (!this.#isRunning || this.#engine === null) return null
@@ -419,12 +419,12 @@ export class Machine {
     return () => this.#ifAlive(life, () => end())
   }
 
-  /** Reads from the node's history. There is no response if it keeps none, or if its process ends. */
+  /** Reads from the node's history. There is no response if it keeps none, or if its process exits. */
   readRows(query: RowsRead['query'], revisionMin: number, timeoutMs: number, respond: RowsRead['respond']): void {
     this.#act(() => this.#engine?.history?.read({ query, revisionMin, deadlineMs: this.#nowMs() + timeoutMs, respond }))
   }
 
-  /** Restores a piece of a backup. A node that does not run gives no response. */
+  /** Restores a chunk of a backup. A stopped node does not respond. */
   restore(piece: RestorePiece, respond: (response: Response) => void): void {
     const life = this.#life
     this.#act(() => {
@@ -434,7 +434,7 @@ export class Machine {
     })
   }
 
-  /** Lists or changes the access tokens. A node that does not run gives no response. */
+  /** Lists or changes the access tokens. A stopped node does not respond. */
   changeTokens(request: TokenRequest, caller: Caller, respond: (response: Response) => void): void {
     const life = this.#life
     this.#act(() => {
@@ -444,7 +444,7 @@ export class Machine {
     })
   }
 
-  /** Likewise for stored modules. */
+  /** Like `changeTokens`, for stored modules. */
   manageModules(request: ModuleRequest, caller: Caller, respond: (response: Response) => void): void {
     const life = this.#life
     this.#act(() => {
@@ -458,7 +458,7 @@ export class Machine {
   get hasOverdueKeys(): boolean {
     const view = this.#store?.view
     if (view === undefined) return false
-    // Not by the index of times, which could lack a key.
+    // Avoid the expiry index, which could be missing a key.
     return [...view.scan('lease ', '')].some(([, { expiresMs = 0 }]) => expiresMs <= view.timeMs)
   }
 
@@ -528,7 +528,7 @@ export class Machine {
     return { soon, later, nowMs: () => this.#nowMs(), workClock: this.#workClock }
   }
 
-  /** What the engine of the present process needs from the disk. */
+  /** The storage interface for the current process's engine. */
   #storageOf(store: DurableStore, id: string): ReturnType<typeof storageOf> {
     const life = this.#life
     const { chunkBytes } = this.#options
@@ -560,7 +560,7 @@ export class Machine {
     }
   }
 
-  /** The process ends, because its disk has failed or its deleted files are saved. Anything else is a mistake in it. */
+  /** The process exits because its disk has failed or its deleted files have been saved. Any other cause is a bug. */
   #diskFailed(error: unknown): void {
     const isSaved = error instanceof RewrittenError
     if (!isSaved && !(error instanceof WriteError && typeof error.cause === 'string')) {
@@ -682,7 +682,7 @@ export class Machine {
     schedule.after((this.#random.fraction() * TICK_MS) / clockRate, tick)
   }
 
-  /** Nodes may differ only by what they have not merged yet, so every difference that is reported is an error. */
+  /** Nodes may differ only in data that they have not merged yet, so every reported difference is an error. */
   #checkComparison(): void {
     const comparison = this.#engine?.comparison
     if (comparison === undefined) return
@@ -693,7 +693,7 @@ export class Machine {
     throw new Failure('comparison', `${this.name} and ${fault.other?.address ?? 'nobody'} differ at ${fault.at}`)
   }
 
-  /** What `--node-ips` names. The initial members may all be gone when a node without data starts. */
+  /** The value of `--node-ips`. The initial members may all be gone by the time an empty node starts. */
   #addresses(isNew: boolean): readonly string[] {
     const { addresses, truth } = this.#world
     const present = truth.config?.members.map(({ address }) => address) ?? addresses
@@ -704,7 +704,7 @@ export class Machine {
     const { body } = message
     if (body.type === 'heartbeat' && this.#heartbeats.has(message)) this.#world.witness.saw('heartbeat repeated')
     if (body.type === 'heartbeat') this.#heartbeats.add(message)
-    // Other nodes learn by it that the cluster is served, even if this one ends at once.
+    // This heartbeat shows other nodes that the cluster is available, even if the sender exits immediately.
     if (body.type === 'heartbeat' && body.chosen > 0) {
       this.#world.truth.decrees.uptime.led(this.#world.schedule.now)
     }
@@ -771,7 +771,7 @@ const SAVE_AGAIN_MS = 200
 /** Probability, per write to the log, of checking that a new process would restore exactly what was written. */
 const RESTORED_CHECKED = 0.05
 
-/** The slot that the node proposes as an established leader; null: none. */
+/** The slot that the node is proposing as an established leader, or null. */
 function slotInFlight({ core }: Engine): number | null {
   const phase = core?.state.phase
   return phase?.type === 'leading' && phase.stage === 'established' ? (phase.inFlight?.slot ?? null) : null

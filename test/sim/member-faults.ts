@@ -28,13 +28,13 @@ function newcomer(world: World, random: Random): Machine | undefined {
   return world.machines.length < MACHINES_MAX ? world.addMachine() : undefined
 }
 
-/** Long enough for the leader to ask every other member in vain. */
+/** Long enough for the leader to attempt a failed handoff to every other member. */
 const HAND_OVERS_LOST_MS = 1_000
 
-/** A request that a leader has not carried out before it handed over is lost, so operators repeat it. */
+/** A request is lost if the leader hands off before executing it, so operators retry. */
 const REPEAT_MS = 1_000
 
-/** Removes the leader, whose first hand-overs fail. Returns the leader; null if that is impossible. */
+/** Removes the leader, and makes its first handoffs fail. Returns the leader, or null if it cannot be removed. */
 export function removeLeader(world: World): Machine | null {
   const leader = leaderOf(world)
   if (leader?.engine == null || (world.truth.config?.members.length ?? 0) <= 2) return null
@@ -53,8 +53,8 @@ export function removeLeader(world: World): Machine | null {
 }
 
 /**
- * A new node crashes before it learns that it has become a member, and is removed. It returns when new nodes have the addresses of all
- * members that it knows. It strikes once.
+ * A new node crashes before it learns that it has become a member, and is removed. It returns after new nodes have
+ * taken over the addresses of all the members that it knows. Injected only once.
  */
 export const LOST_ON_JOINING: Fault = {
   name: 'member lost on joining',
@@ -96,7 +96,7 @@ export const LOST_ON_JOINING: Fault = {
   },
 }
 
-/** Changes of members, which happen to a cluster in trouble, too. */
+/** Membership changes, which are also applied while the cluster is degraded. */
 export const MEMBER_FAULTS: readonly Fault[] = [
   {
     name: 'member joins',
@@ -108,7 +108,7 @@ export const MEMBER_FAULTS: readonly Fault[] = [
     },
   },
   {
-    // A node that does not join by itself takes the place of a member that works.
+    // A node that does not join automatically replaces a healthy member.
     name: 'member replaced',
     strike: (world, random) => {
       const leader = leaderOf(world)

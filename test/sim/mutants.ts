@@ -13,11 +13,11 @@ export interface Mutant {
   readonly changes: readonly Edit[]
   /** The cluster size that the bug needs to cause harm. Default 3. */
   readonly nodes?: 5
-  /** The first seed, for a bug that one run in several hundred meets. Default 1. */
+  /** The first seed to try, for a bug that only one run in several hundred triggers. Default 1. */
   readonly from?: number
 }
 
-/** Leaves it to the background comparison of the nodes to notice that their states differ. */
+/** Disables the final hash check, so that only the nodes' background comparison can detect divergence. */
 const ONLY_COMPARED: Edit = {
   file: 'test/sim/run.ts',
   from: 'if (machine.hash() !== first?.hash())',
@@ -182,7 +182,7 @@ export const MUTANTS: readonly Mutant[] = [
     'Math.floor(config.members.length / 2)',
   ),
   {
-    // With three nodes, at most one lacks the chosen decree, so two can never lack the same one.
+    // With three nodes, at most one is missing a chosen decree, so two can never be missing the same one.
     nodes: 5,
     ...mutant(
       'sync ends at applied',
@@ -856,7 +856,7 @@ export const MUTANTS: readonly Mutant[] = [
         'RENEW = `if !exists $place { return null; }\nput $place get $place ttl $ms;',
         'RENEW = `put $place "renewed" ttl $ms;',
       ),
-      // Leaves it to the callers to notice that a place exists again.
+      // Relax the version check, so that the callers must detect the recreated lock key.
       change('test/sim/decrees.ts', "key.startsWith('mixed')", "key.startsWith('lock/') || key.startsWith('mixed')"),
     ],
   },

@@ -5,8 +5,8 @@ import ts from 'typescript'
 import type { Mutant } from './mutants.ts'
 
 /**
- * Creates a copy of the build of the project in `project`, with the mutant's changes. The caller must call `remove` in
- * the end. Throws an Error if a change does not fit the source.
+ * Copies the build in `project` and applies the mutant's changes. The caller must call `remove` afterwards. Throws an
+ * Error if a change does not match the source.
  */
 export function build(project: string, mutant: Mutant): { readonly directory: string; readonly remove: () => void } {
   const directory = mkdtempSync(join(tmpdir(), 'decree-mutant-'))

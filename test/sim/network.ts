@@ -5,10 +5,7 @@ import type { Schedule } from './schedule.ts'
 export interface NetworkManners {
   loss: number
   duplication: number
-  /**
-   * Usual delay in ms. The actual one is between half of it and one and a half times it, so that messages can overtake
-   * each other.
-   */
+  /** Typical delay in ms. The actual delay varies by up to 50%, so that messages can be reordered. */
   delayMs: number
   /** Probability of a much longer delay: up to `tailMs`, but usually far less. */
   tail: number
@@ -42,7 +39,7 @@ export class SimNetwork {
     this.#random = random
   }
 
-  /** Calls `deliver` later: once, never or twice. Cutting a direction also loses the messages that are on their way. */
+  /** Calls `deliver` later: once, twice or never. Cutting a direction also drops the messages in flight. */
   send(from: string, to: string, deliver: () => void): void {
     const { manners, counts } = this
     const random = this.#random

@@ -13,7 +13,7 @@ export interface Passed {
   readonly respond: (response: Response) => void
 }
 
-/** Whether a node that gets this response passes the request on to the leader. */
+/** Whether this response makes a node forward the request to the leader. */
 export function isPassable(
   response: Response,
 ): response is Response & { readonly leader: { readonly address: string } } {

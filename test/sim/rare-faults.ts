@@ -1,11 +1,11 @@
-// Faults that lead to the situations of past bugs (see regressions.ts). Random faults reach these only once in thousands of
-// runs, so each has runs of its own.
+// Faults that reproduce the conditions of past bugs (see regressions.ts). Random faults reach those conditions only
+// once in thousands of runs, so each of these faults gets dedicated runs.
 import type { Fault } from './faults.ts'
 import type { Machine } from './machine.ts'
 import { isMember, leaderOf } from './member-faults.ts'
 import type { World } from './world.ts'
 
-/** A leader loses a request to change the members when it hands off, so the request is repeated at this interval. */
+/** A leader loses a pending membership change when it hands off, so the request is retried at this interval. */
 const REPEAT_MS = 250
 /** Long enough for an idle session to expire, and for its tombstone to be dropped. */
 const ABSENCE_MS = 3_000

@@ -13,16 +13,16 @@ interface Server {
   act(run: () => void): void
 }
 
-/** Gives ticks as a real node does, which puts off some of them, and checks that nobody has waited for those. */
+/** Delivers ticks as a real node does, deferring some, and checks that nothing was waiting for a deferred tick. */
 export class RestingTicks {
   readonly ticker: Ticker
   readonly #world: World
   readonly #server: Server
   /** When the alarm is due, in simulated time. */
   #ringsAt = Number.POSITIVE_INFINITY
-  /** When the latest tick was given. */
+  /** When the latest tick was delivered. */
   #tickedAt = Number.NEGATIVE_INFINITY
-  /** A message that the latest tick has sent, and that others wait for. */
+  /** A message sent by the latest tick that other nodes are waiting for. */
   #urgent: string | null = null
   #isTicking = false
 
@@ -47,11 +47,11 @@ export class RestingTicks {
   sent({ body }: Message): void {
     if (!this.#isTicking || !URGENT.has(body.type)) return
     this.#urgent = body.type
-    // Only another event has brought this tick.
+    // This tick only happened because another event triggered it.
     if (this.#restMs > ROUNDING_MS) this.#fail(`had set no alarm for its ${body.type}`)
   }
 
-  /** A request waits, and its deadline is checked at ticks. */
+  /** Called while a request is pending. Its deadline is checked on ticks. */
   awaited(): void {
     if (this.#restMs > TICK_MS + ROUNDING_MS)
       this.#fail(`rests for ${Math.round(this.#restMs)} ms while a request waits`)
@@ -83,7 +83,10 @@ export class RestingTicks {
   }
 }
 
-/** Not `accept` and `handoff`: a decree that only drops idle sessions may be late, and so may the check of the leader's clock. */
+/**
+ * Excludes `accept` and `handoff`: a decree that only drops idle sessions may be late, and so may the check of the
+ * leader's clock.
+ */
 const URGENT: ReadonlySet<Message['body']['type']> = new Set(['heartbeat', 'preVote', 'prepare'])
 
 /** A tick may come a millisecond early, and the alarm for the next one is rounded up. */

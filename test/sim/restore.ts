@@ -4,15 +4,15 @@ import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
 import type { World } from './world.ts'
 
-/** The last revision of the backup. A new cluster has given out fewer. */
+/** The backup's last revision, which is higher than any that a new cluster has issued. */
 const REVISION = 5_000
-/** The last revision that the lost cluster has given out. */
+/** The last revision that the lost cluster issued. */
 export const LOST_REVISION = 6_000
-/** After this time without a response, the client sends the piece to another node, in ms. */
+/** Timeout in ms after which the client resends the chunk to another node. */
 const PATIENCE_MS = 400
 const NAME = 'c restore'
 
-/** A backup that is restored while faults strike. Its keys are not those of any workload. */
+/** A backup that is restored during fault injection. Its keys do not overlap with any workload's. */
 export class SimBackup {
   readonly entries: ReadonlyMap<string, PatchEntry>
   readonly #keys: readonly string[]
@@ -35,8 +35,8 @@ export class SimBackup {
 }
 
 /**
- * Sends the pieces of a backup, each to some node, until all are restored. `begun` is called when the first ones are, so
- * that programs can be tried meanwhile.
+ * Sends the chunks of a backup to arbitrary nodes until all are restored. `begun` is called after the first entries are
+ * restored, so that programs can be attempted concurrently.
  */
 export function restoreInSim(world: World, backup: SimBackup, random: Random, begun: () => void): void {
   let restored = 0
@@ -61,7 +61,8 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
         return again(0)
       }
       if (response.type === 'failed' && response.code !== 'overloaded') {
-        // If a clock is far ahead, the record of a finished restore expires before this client learns of the end.
+        // If a clock is far ahead, the record of a finished restore expires before this client learns that it has
+        // finished.
         if (world.truth.decrees.restore?.isFinished === true) {
           if (restored === 0) begun()
           restored = backup.entries.size
@@ -87,7 +88,7 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
   attempt()
 }
 
-/** Checks the chosen decrees of a restore: they write each entry of the backup once, and meanwhile nothing else is written. */
+/** Checks that the chosen decrees write each backup entry exactly once, and nothing else during the restore. */
 export class RestoreTruth {
   readonly #backup: SimBackup
   readonly #restored = new Set<string>()
@@ -104,7 +105,10 @@ export class RestoreTruth {
     return this.#restored.size === this.#backup.entries.size
   }
 
-  /** Returns the restored keys in the decree. Programs may run in the decree that completes the restore, behind them. */
+  /**
+   * Returns the restored keys in the decree. The decree that completes the restore may also run programs after those
+   * keys.
+   */
   add(slot: number, { entries }: Patch): ReadonlySet<string> {
     const keys = new Set<string>()
     const wasUnderWay = this.isUnderWay

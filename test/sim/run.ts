@@ -31,7 +31,7 @@ export interface RunResult {
   readonly slots: number
   /** Whether a checker could not decide if the history is valid. */
   readonly isUndecided: boolean
-  /** How often each kind of fault struck. Kinds that the seed has drawn are included even if the number is 0. */
+  /** How often each kind of fault was injected. Kinds selected by the seed are included even if their count is 0. */
   readonly faults: ReadonlyMap<string, number>
   readonly witnesses: ReadonlyMap<WitnessName, number>
 }
@@ -91,7 +91,7 @@ class Run {
     this.#workloads = WORKLOADS.filter(() => this.#random.chance(0.5)).map((make) => make())
     if (this.#workloads.length === 0) this.#workloads = [this.#random.pick(WORKLOADS)()]
     if (bounds.ownedMax === 1 && random.stream('owner deletion').chance(0.3)) {
-      // Calls meet a half-deleted owner only if there are many of them, so this workload gets half of all calls.
+      // It takes many calls to hit a partially deleted owner, so this workload gets half of all calls.
       this.#workloads = [...this.#workloads.slice(0, 1), ownersWorkload()]
     }
     this.#clients = Array.from(
@@ -173,8 +173,8 @@ class Run {
 
   #nextCall(): Call {
     const workload = this.#random.pick(this.#workloads)
-    // With few writes, a deposed leader that does not know it has nothing to wait for, and would respond to a read at
-    // once.
+    // With few writes, a leader that is unaware of being deposed has nothing to wait for, and would answer a read
+    // immediately.
     return this.#random.chance(this.#swarm.readShare) ? this.#random.pick(workload.final) : workload.next(this.#random)
   }
 
@@ -200,8 +200,7 @@ class Run {
   }
 
   /**
-   * Makes the calls one after the other, without abandoning any. They must be safe to repeat. `then` receives their
-   * results.
+   * Makes the calls sequentially, without abandoning any. They must be safe to retry. `then` receives their results.
    */
   #inTurn(calls: readonly Call[], then: (seen: readonly Seen[]) => void): void {
     const seen: Seen[] = []
@@ -217,7 +216,7 @@ class Run {
       }
       this.#processes += 1
       this.#judgeClient.run(noting, `c0.${this.#processes}`, (isKnown) => {
-        // The session expired, so the outcome is unknown. These calls are safe to repeat.
+        // The session expired, so the outcome is unknown. These calls are safe to retry.
         if (!isKnown) return next(index)
         if (seen.length <= index)
           throw new Failure('client', `a patient client's call was not executed: ${call.program}`)
@@ -246,7 +245,7 @@ class Run {
       machine.endShadow()
       machine.resume()
     }
-    // Nodes that wait to be added would wait for ever.
+    // Nodes that are waiting to be added would otherwise wait forever.
     const isMember = ({ identity }: Machine) => truth.config?.members.some(({ id }) => id === identity) !== false
     for (const machine of machines) {
       if (machine.joins || !truth.isFormedEverywhere || isMember(machine)) continue
@@ -254,7 +253,7 @@ class Run {
       machine.joins = true
     }
     this.#keepRunning(machines.filter((machine) => !late.includes(machine)))
-    // The restore of a backup may have kept the setup from beginning during the storm.
+    // A restore may have prevented the setup from starting during the storm.
     const areIdle = () => [...this.#clients, this.#judgeClient].every(({ underWay }) => underWay === 0)
     const isIdle = () => this.#world.isSetUp && areIdle()
     await this.#await('all calls are answered', isIdle)
@@ -267,7 +266,7 @@ class Run {
     await this.#readAll()
     await this.#await('every copy of a request is answered', () => machines.every(({ waiting }) => waiting === 0))
     await this.#await('expired keys are deleted', () => !machines.some(({ hasOverdueKeys }) => hasOverdueKeys))
-    // Together, because a session or a key may still expire.
+    // Check nodes and watchers together, because a session or a key may still expire.
     const knowAll = () => this.#watchers.every(({ isComplete }) => isComplete)
     const areAllComplete = () => areComplete(machines, truth) && knowAll()
     await this.#await('exactly the members run, and all are complete, as are the clients that watch', areAllComplete)
@@ -297,13 +296,15 @@ class Run {
     return this.#readAll()
   }
 
-  /** Members without which the cluster must work. Until it is formed, and while members change, all are needed. */
+  /**
+   * Members whose loss the cluster must tolerate. There are none before it has formed or during a membership change.
+   */
   #spareMachines(): readonly Machine[] {
     const { truth, machines } = this.#world
     const { config } = truth
     if (config === null || !truth.isFormedEverywhere || !truth.areMembersSettled) return []
     const members = machines.filter(({ identity }) => config.members.some(({ id }) => id === identity))
-    // Deleted files are lost if a late fault ends the process before it has saved them.
+    // Deleted files are lost if a late fault kills the process before it has saved them.
     const lost = truth.lostMembers.length + members.filter(({ disk }) => disk.isDeleted).length
     const spare = Math.floor((config.members.length - 1) / 2) - lost
     return members.slice(0, Math.max(0, spare))
@@ -319,7 +320,7 @@ class Run {
     return seen ?? []
   }
 
-  /** Starts the machines again and again, because faults that strike late may still end their processes. */
+  /** Keeps restarting the machines, because late faults may still kill their processes. */
   #keepRunning(machines: readonly Machine[]): void {
     const { schedule } = this.#world
     const again = (): void => {
@@ -392,8 +393,8 @@ function areComplete(machines: readonly Machine[], truth: Truth): boolean {
 }
 
 /**
- * The machines that have not been removed from the cluster. A node that was down while it was removed may know no present
- * member. Then nobody can tell it, and it asks for votes in vain.
+ * The machines that have not been removed from the cluster. A node that was removed while it was down may not know any
+ * current member. It then never learns of its removal, and keeps requesting votes unsuccessfully.
  */
 function presentOf(machines: readonly Machine[], truth: Truth): readonly Machine[] {
   const { config } = truth
@@ -402,7 +403,7 @@ function presentOf(machines: readonly Machine[], truth: Truth): readonly Machine
     if (isRemoved) return false
     const known = engine?.core?.state.config.members
     if (known === undefined || config === null || config.members.some(({ id }) => id === identity)) return true
-    // The members remember where the last removed ones are, and cannot answer earlier ones.
+    // Members remember only the addresses of recently removed nodes, and cannot reply to those removed earlier.
     const wasMember = known.some(({ id }) => id === identity)
     if (wasMember && config.removed?.some(({ id }) => id === identity) !== true) return false
     return knowsMember(machine, truth)

@@ -4,9 +4,7 @@ import { Failure } from './failure.ts'
 /** More than any run needs. It stops a run in which nodes keep creating events forever. */
 const EVENTS_MAX = 5_000_000
 
-/**
- * Planned events in the order of their time. Events with the same time happen in the order in which they were planned.
- */
+/** A queue of events ordered by time. Simultaneous events run in the order in which they were scheduled. */
 export class Schedule {
   /** Simulated milliseconds since the beginning. */
   now = 0
@@ -16,7 +14,7 @@ export class Schedule {
   /** A binary heap. */
   readonly #heap: Planned[] = []
 
-  /** Plans `run` for `delayMs` from the current time. */
+  /** Schedules `run` for `delayMs` from now. */
   after(delayMs: number, run: () => void): void {
     const planned = { at: this.now + Math.max(0, delayMs), sequence: this.#sequence++, run }
     const heap = this.#heap
@@ -32,7 +30,7 @@ export class Schedule {
     heap[index] = planned
   }
 
-  /** Calls `then` as soon as `isSo`, and looks every millisecond; after `msMax` in any case. */
+  /** Polls `isSo` every millisecond, and calls `then` once it returns true or `msMax` has passed. */
   onceSo(isSo: () => boolean, msMax: number, then: () => void): void {
     const endMs = this.now + msMax
     const look = (): void => {
@@ -43,8 +41,8 @@ export class Schedule {
   }
 
   /**
-   * Processes all events up to `untilMs`, or until `isDone` returns true. What was settled before is handled before each
-   * event, so that code that awaits promises takes no simulated time, and the order is always the same.
+   * Processes all events up to `untilMs`, or until `isDone` returns true. Pending promise callbacks run before each
+   * event, so awaiting a promise takes no simulated time and the order is deterministic.
    */
   async run(untilMs: number, isDone: () => boolean = () => false): Promise<void> {
     await settled()
@@ -80,7 +78,7 @@ export class Schedule {
   }
 }
 
-/** Resolves when everything that waited only for promises has gone on. */
+/** Resolves once the microtask queue has drained. */
 function settled(): Promise<void> {
   return new Promise(nextTick)
 }

@@ -9,7 +9,7 @@ export interface SeriesOptions {
   readonly seeds: number
   readonly size: 3 | 5
   readonly workers: number
-  /** No further seed is started after this many ms; infinity: no limit. */
+  /** No new seed is started after this many ms. Infinity means no limit. */
   readonly msMax: number
   /** The series ends after this number of failures. */
   readonly failuresMax: number
@@ -21,7 +21,7 @@ export type RunFailure = Extract<Report, { type: 'failed' }>
 /** The accumulated results of a series of runs. */
 export class Series {
   readonly failures: RunFailure[] = []
-  /** How often each kind of fault struck, including kinds that no seed has drawn. */
+  /** How often each kind of fault was injected, including kinds that no seed selected. */
   readonly faults = new Map<string, number>(FAULTS.map(({ name }) => [name, 0]))
   readonly witnesses = new Map<string, number>()
   /** The seeds that reached each rare situation. */
@@ -41,9 +41,7 @@ export class Series {
     else this.#addResult(report.result)
   }
 
-  /**
-   * Reasons why the series proves too little: things that should have happened but did not. Empty if there are none.
-   */
+  /** Coverage gaps: things that should have happened during the series but did not. Empty if there are none. */
   get gaps(): readonly string[] {
     const gaps: string[] = []
     for (const [name, times] of this.faults) if (times === 0) gaps.push(`the fault "${name}" never struck`)

@@ -4,7 +4,7 @@ import type { PeerMessage } from '../../node/peer/index.ts'
 import { TICK_MS } from '../../node/shared/tick.ts'
 import type { Schedule } from './schedule.ts'
 
-/** A process that goes on although another one has taken over its disk. Nothing that it writes becomes durable. */
+/** A process that keeps running after another has taken over its disk. None of its writes become durable. */
 export class Shadow {
   /** The number of the process. */
   readonly life: number
@@ -12,7 +12,7 @@ export class Shadow {
   readonly #peers: ReadonlySet<string>
   #isOver = false
 
-  /** `peers`: the names of the machines that are still connected to it, and not to the other process. */
+  /** `peers` names the machines that are still connected to this process rather than to its successor. */
   constructor(engine: Engine, life: number, peers: ReadonlySet<string>, schedule: Schedule) {
     this.engine = engine
     this.life = life

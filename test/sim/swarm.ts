@@ -11,7 +11,7 @@ import { HANDOFF_TO_RESTARTED, MINORITY_ABSENT, NEEDED_AFTER_ABSENCE, REMOVED_WH
 import { LONG_TICKS, type TruthBounds } from './truth.ts'
 import type { WatcherManners } from './watcher.ts'
 
-/** The parameters that a seed draws. Each run has some kinds of faults often, and others not at all. */
+/** The parameters derived from a seed. Each run injects some kinds of faults often, and others not at all. */
 export interface Swarm {
   readonly stormMs: number
   readonly network: NetworkManners
@@ -50,7 +50,7 @@ export function drawSwarm(random: Random, hasModules: boolean): Swarm {
   return drawn < 0.17 ? withEarlyLeaders(swarm) : swarm
 }
 
-/** A busy cluster without faults, in which one thing can happen that faults rarely let come so far. */
+/** A busy cluster without faults: the base for scenarios that random faults would usually interrupt. */
 function undisturbed(swarm: Swarm): Swarm {
   return {
     ...swarm,
@@ -66,7 +66,7 @@ function undisturbed(swarm: Swarm): Swarm {
   }
 }
 
-/** Leaders must complete themselves below the floor of the others. */
+/** New leaders must catch up from below the other members' floor. */
 function withReturns(swarm: Swarm): Swarm {
   // After this time, the others drop tombstones that the returned member needs.
   const absentTicks = 5
@@ -128,7 +128,7 @@ function withStaleLeaders(swarm: Swarm): Swarm {
   }
 }
 
-/** Watches get all entries in small pieces, while the next decrees are chosen. */
+/** Watches receive all entries in small chunks while new decrees are being chosen. */
 function withNewWatchers(swarm: Swarm): Swarm {
   const watcher = { prefix: '', patienceMs: 3_000, readMs: 20, leaves: 0.02, awayMs: 500, forgets: 1 }
   const watches = { nearSlots: 64, responseBytes: 50, unreadBytesMax: 1 }
@@ -212,7 +212,7 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
     ['outage', hasOutage],
     ['disk taken over', random.stream('taken').chance(0.1)],
     ['files deleted', random.stream('deleted').chance(0.1)],
-    // It has runs of its own.
+    // This fault has dedicated runs.
     [LEADER_LOST_TO_RETURNED.name, false],
   ])
   // With these short timeouts, leaders are suspected after about the time that a message or a write takes, so the
@@ -238,8 +238,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
       twice: random.pick([0, 0.05, 0.4]),
       givesUp: random.pick([0, 0.05, 0.4]),
       asksOutcome: random.pick([0, 0.5]),
-      // If a clock is far ahead, the session of a single request expires too early, and a repetition is executed again.
-      // That is intended behaviour.
+      // If a clock is far ahead, a single-request session expires early, and a retry is executed again. That is
+      // intended behaviour.
       oneShot: farAhead ? 0 : random.pick([0, 0, 0.3]),
       lanes: 1 + random.below(3),
     },

@@ -8,7 +8,7 @@ import type { World } from './world.ts'
 
 const NAME = 'c tenants'
 
-/** What a tenant asks for, and in which states of its token it may do that. */
+/** A tenant's requests, and the token states in which each is allowed. */
 const REQUESTS = [
   { allowed: ['valid'], text: (own: string) => `put "${own}" $who;` },
   { allowed: ['valid', 'reader'], text: (own: string) => `return scan "${own}";` },
@@ -19,7 +19,10 @@ const REQUESTS = [
   { allowed: [], text: () => `return scan "${TENANT_PREFIX}";` },
 ] as const
 
-/** `asked`: the operator has asked for a change, which may have happened or not. `reader`: it may not write any more. */
+/**
+ * `asked`: the operator has requested a change, which may or may not have taken effect. `reader`: the token is now
+ * read-only.
+ */
 type State = 'valid' | 'reader' | 'asked' | 'revoked'
 
 interface Tenant {
@@ -33,9 +36,9 @@ interface Tenant {
 type TenantRequest = Omit<Request, 'deadlineMs'>
 
 /**
- * An operator who adds, narrows and revokes tokens, and clients who use them: for their own keys, for those of others, and
- * after they were narrowed or revoked. They also repeat what was executed before. `AccessTruth` checks what they write,
- * this class what they are answered.
+ * Simulates an operator who adds, restricts and revokes tokens, and clients that use them: on their own keys, on other
+ * tenants' keys, and after restriction or revocation. The clients also resend executed requests. `AccessTruth` checks
+ * their writes, and this class checks the responses.
  */
 export class Tenants {
   readonly #world: World
@@ -46,7 +49,7 @@ export class Tenants {
   #isStorm = true
   #requests = 0
 
-  /** `mayRepeat`: the clocks are good enough for records to be held for as long as they should be. */
+  /** `mayRepeat`: the clocks are accurate enough for request records to be kept for their full retention period. */
   constructor(world: World, random: Random, mayRepeat: boolean) {
     this.#world = world
     this.#random = random
@@ -61,12 +64,12 @@ export class Tenants {
     })
   }
 
-  /** No further token and no further request follows. */
+  /** Stops creating tokens and sending requests. */
   calm(): void {
     this.#isStorm = false
   }
 
-  /** Adds a tenant, takes its rights away after a while, perhaps in two steps, and begins again. */
+  /** Adds a tenant, revokes its access after a while (possibly in two steps), and repeats. */
   #admit(): void {
     if (!this.#isStorm) return
     const name = `t${this.#tenants.length + 1}`
@@ -131,7 +134,7 @@ export class Tenants {
     })
   }
 
-  /** The tenant has sent a write again that was committed before, when it may not write any more. */
+  /** Checks the response to a committed write that the tenant resent after losing write access. */
   #checkCopy(tenant: Tenant, revision: number, response: Response): void {
     if (response.type === 'committed' && response.revision === revision) {
       return this.#world.witness.saw('recorded result of a token that may not write any more')
@@ -141,7 +144,7 @@ export class Tenants {
     fail(tenant, `has written at ${revision}, and a copy of the request was answered ${JSON.stringify(response.type)}`)
   }
 
-  /** `before`: the state of the token when the request was sent. `allowed`: those in which it may do that. */
+  /** `before` is the token's state when the request was sent. `allowed` lists the states that permit the request. */
   #check(tenant: Tenant, before: State, allowed: readonly State[], text: string, response: Response): void {
     const isRefused = response.type === 'failed' && response.code === 'not_allowed'
     const isAllowed = allowed.includes(before === 'asked' ? 'valid' : before)

@@ -1,16 +1,22 @@
 import { Failure } from './failure.ts'
 
 /**
- * Without any leader for longer than this, ms, every node must count an outage. Nodes may believe in a dead leader for a
- * while, and their clocks may be slow.
+ * Every node must treat a leaderless period longer than this (in ms) as an outage. Nodes may keep following a dead
+ * leader for a while, and their clocks may be slow.
  */
 const OUTAGE_MS = 3_000
-/** A late copy of a heartbeat looks like a leader. Nodes bridge this time from there to the next leader, ms. */
+/**
+ * A delayed duplicate heartbeat looks like a live leader. Nodes tolerate a gap of this many ms between it and the next
+ * leader.
+ */
 const TOLERANCE_MS = 1_300
-/** The fastest clock of a node. */
+/** The highest clock rate of any node. */
 const FASTEST = 1.25
 
-/** For how long the cluster has really had leaders, in simulated time. Checks that clients can renew keys after an outage. */
+/**
+ * Tracks how long the cluster has actually had a leader, in simulated time. Checks that clients can renew keys after an
+ * outage.
+ */
 export class TrueUptime {
   readonly #renewalMs: number
   #nowMs = 0
@@ -23,18 +29,18 @@ export class TrueUptime {
     this.#renewalMs = renewalMs
   }
 
-  /** `lateMs`: by how much heartbeats of a dead leader may be late. */
+  /** `lateMs` is the maximum delay of a dead leader's heartbeats. */
   look(nowMs: number, lateMs: number): void {
     this.#nowMs = nowMs
     this.#lateMs = lateMs
   }
 
-  /** The first slot is chosen. Before, there was nothing that clients could renew. */
+  /** Called when the first slot is chosen. Until then, clients had nothing to renew. */
   founded(): void {
     this.#sinceMs = Number.NEGATIVE_INFINITY
   }
 
-  /** A node leads. */
+  /** Records that the cluster has a leader at this time. */
   led(nowMs: number): void {
     if (this.#ledAtMs !== null && nowMs - this.#ledAtMs > OUTAGE_MS + this.#lateMs) this.#sinceMs = nowMs
     this.#ledAtMs = nowMs
@@ -45,7 +51,7 @@ export class TrueUptime {
     return (this.#nowMs - this.#sinceMs + TOLERANCE_MS) * FASTEST < this.#renewalMs
   }
 
-  /** Expired keys are deleted in this slot. */
+  /** Called for a slot that deletes expired keys. */
   check(slot: number): void {
     if (!this.isRenewing) return
     const ms = Math.round(this.#nowMs - this.#sinceMs)

@@ -39,7 +39,7 @@ export class Truth {
   readonly #chosen = new Map<number, string>()
   /** The configuration of the cluster as it was founded. */
   #founded: Config | null = null
-  /** The configuration that rules each slot up to the one after the highest chosen one. */
+  /** The configuration that governs each slot, up to the highest chosen slot plus one. */
   readonly #configs = new Map<number, Config>()
   /** Nodes that have joined the cluster later. */
   readonly #joined = new Set<NodeId>()
@@ -71,7 +71,7 @@ export class Truth {
     return this.#chosen.size
   }
 
-  /** The configuration that rules the next slot; null: no cluster has been formed yet. */
+  /** The configuration that governs the next slot, or null before the cluster has formed. */
   get config(): Config | null {
     return this.#configs.get(this.slots + 1) ?? null
   }
@@ -96,7 +96,7 @@ export class Truth {
     return this.#lost.has(node)
   }
 
-  /** A node ends because it was removed: a slot must be chosen without it. */
+  /** Called when a removed node exits. A slot must already have been chosen in a configuration that excludes it. */
   dismissed(node: NodeId): void {
     const latest = this.#configs.get(Math.max(1, this.slots))
     if (latest?.members.some(({ id }) => id === node) !== false) fail(`${node} left while it was still needed`)

@@ -9,11 +9,11 @@ import { Failure } from './failure.ts'
 interface Step {
   readonly revision: number
   readonly isWhole: boolean
-  /** What each changed key is from now on; null: deleted. */
+  /** The new state of each changed key, or null if it was deleted. */
   readonly changes: ReadonlyMap<string, string | null>
 }
 
-/** What clients that watch must be told, from the chosen decrees. */
+/** Derives from the chosen decrees what watching clients must receive. */
 export class WatchTruth {
   readonly #steps: Step[] = []
   /** For each key, the steps that changed it. */
@@ -33,7 +33,7 @@ export class WatchTruth {
     }
     const opened = new Set(Array.from(sessions.keys(), (name) => name.replace(/\..*/, '')))
     for (let own = before + 1; own <= revision; own += 1) {
-      // Opening a session takes a revision, too.
+      // Opening a session also consumes a revision.
       if (revisions.has(own) || opened.has(`s${own}`)) continue
       throw new Failure('watches', `a decree is said to be whole, and lacks revision ${own}`)
     }
@@ -63,7 +63,7 @@ export class WatchTruth {
     return low
   }
 
-  /** The first step from `from` on, before `to`, that changes a key with the prefix; -1 if there is none. */
+  /** The first step in [`from`, `to`) that changes a key with the prefix, or -1. */
   next(prefix: string, from: number, to = this.#steps.length): number {
     for (let index = from; index < to; index += 1) {
       for (const key of this.#steps[index]?.changes.keys() ?? []) if (key.startsWith(prefix)) return index
@@ -93,7 +93,7 @@ export class WatchTruth {
     return last === undefined ? null : (this.#steps[last]?.changes.get(key) ?? null)
   }
 
-  /** Whether one of the steps from `from` on, before `to`, changes the key. */
+  /** Whether any step in [`from`, `to`) changes the key. */
   isChanged(key: string, from: number, to: number): boolean {
     return this.#byKey.get(key)?.some((step) => from <= step && step < to) === true
   }
@@ -104,7 +104,7 @@ export function textOf({ revision, version, value, expiresMs = 0 }: PatchEntry):
   return value === null ? null : `${revision} ${version} ${expiresMs} ${canonicalText(value)}`
 }
 
-/** What a client takes from a change. It equals the text in `WatchTruth`. */
+/** Formats a received change in the same way as `WatchTruth` formats entries. */
 export function textOfChange({ revision, version, value, expiresMs }: KeyChange): string | null {
   return textOf({ revision, version, value: value === undefined ? null : trustedValue(value), expiresMs })
 }
@@ -115,7 +115,7 @@ export function textOfChange({ revision, version, value, expiresMs }: KeyChange)
  */
 function canonicalText(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value)
-  // Not by JSON, which turns infinite numbers into null.
+  // Avoid JSON, which turns infinities into null.
   if (typeof value !== 'object' || value === null) return String(value)
   if (value instanceof Encoded) return canonicalText(value.open())
   if (Array.isArray(value)) return `[${value.map(canonicalText).join()}]`

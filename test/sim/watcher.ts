@@ -10,19 +10,19 @@ import type { World } from './world.ts'
 /** How a client watches. Fields without a unit are probabilities. */
 export interface WatcherManners {
   readonly prefix: string
-  /** Time without a response after which the client turns to another node, ms. */
+  /** Time in ms without a response after which the client switches to another node. */
   readonly patienceMs: number
   /** Maximum time to read a response, ms. */
   readonly readMs: number
-  /** The client goes away after a response, */
+  /** The client disconnects after a response. */
   readonly leaves: number
-  /** for this time at most, ms. */
+  /** The maximum time that the client stays disconnected, in ms. */
   readonly awayMs: number
-  /** A client that has gone away comes back as a new process, which knows nothing. */
+  /** A disconnected client returns as a new process, without any state. */
   readonly forgets: number
 }
 
-/** A connection to a node. Its messages arrive in their order, or it breaks. */
+/** A connection to a node. It either delivers messages in order or breaks. */
 interface Connection {
   readonly machine: Machine
   /** Time at which the latest message arrives. */
@@ -34,8 +34,9 @@ interface Connection {
 }
 
 /**
- * A client that watches a prefix through all faults, on one node after the other. It checks everything that it is told
- * against the chosen decrees: each transaction once, whole and in order, or the exact state of a later moment.
+ * A client that watches a prefix through all faults, moving from node to node. It checks everything that it receives
+ * against the chosen decrees: it must get either each transaction exactly once, complete and in order, or the exact
+ * state at a later point.
  */
 export class Watcher {
   readonly #name: string
@@ -45,16 +46,16 @@ export class Watcher {
   readonly #detail: WatchDetail
   /** The client's copy of the entries, as of `#revision`. */
   #state = new Map<string, string>()
-  /** Null: no batch has arrived. */
+  /** Null until the first batch arrives. */
   #revision: number | null = null
-  /** Number of steps of the truth that the client knows. */
+  /** The number of `WatchTruth` steps that the client has seen. */
   #steps = 0
   /** The parts of a batch so far. */
   #parts: WatchBatch[] = []
   #connection: Connection | null = null
   /** Whether no batch has arrived since the client resumed. */
   #isResumed = false
-  /** Whether what the client knows comes from a lost cluster, whose backup is restored in this one. */
+  /** Whether the client's state comes from a lost cluster whose backup is restored into this one. */
   #isForeign = false
   #isCalm = false
   #isOver = false
@@ -67,7 +68,7 @@ export class Watcher {
     this.#random = random
   }
 
-  /** The client has watched the cluster of a backup, and goes on in the cluster in which it is restored. */
+  /** Simulates a client that watched the backup's source cluster and now resumes on the restored cluster. */
   comeFrom(revision: number): void {
     this.#isForeign = true
     this.#revision = revision
@@ -86,7 +87,7 @@ export class Watcher {
     look()
   }
 
-  /** From now on, the client stays and reads quickly. */
+  /** From now on, the client stays connected and reads quickly. */
   calm(): void {
     this.#isCalm = true
   }
@@ -97,7 +98,7 @@ export class Watcher {
     return this.#revision !== null && !this.#isForeign && this.#parts.length === 0 && this.#revision >= watches.revision
   }
 
-  /** Ends the watch, with a last look at what the client knows. */
+  /** Checks the client's state one last time, and closes the watch. */
   end(): void {
     if (!this.#isForeign) this.#checkState()
     this.#isOver = true
@@ -120,7 +121,7 @@ export class Watcher {
     this.#connection = connection
     this.#isResumed = this.#revision !== null
     this.#parts = []
-    /** The node's end calls it, so it must not throw. */
+    /** Called by the node, so it must not throw. */
     const arrive = (act: () => void): void => {
       connection.arrivesAt = Math.max(connection.arrivesAt, schedule.now + this.#random.between(0, 3))
       schedule.after(connection.arrivesAt - schedule.now, () => {
@@ -135,7 +136,7 @@ export class Watcher {
       if (this.#connection !== connection) return
       const call: WatchCall = {
         write: (response, written) => {
-          // The node may use the bytes for something else.
+          // Copy the bytes, because the node may reuse the buffer.
           const bytes = Uint8Array.from(response)
           arrive(() => this.#received(connection, WatchResponse.decode(bytes), written))
         },
@@ -154,7 +155,7 @@ export class Watcher {
     this.#steps = 0
   }
 
-  /** Leaves the node, and turns to another one later. */
+  /** Disconnects, and connects to another node after `ms`. */
   #leave(ms: number): void {
     this.#connection?.close()
     this.#connection = null
@@ -175,7 +176,7 @@ export class Watcher {
     }
   }
 
-  /** There was nothing for the client up to this revision. */
+  /** Handles a progress report: there were no matching changes up to this revision. */
   #progress(revision: number): void {
     if (this.#revision === null || revision <= this.#revision) return
     if (this.#isForeign) this.#fail(`was told of revision ${revision} of a restored cluster, but not of its entries`)
@@ -211,7 +212,7 @@ export class Watcher {
     this.#see(parts, before)
     this.#revision = revision
     const from = this.#steps
-    // A client that begins without the entries does not know them.
+    // A watch that starts without a reset does not receive the existing entries.
     const isBeginning = before === null && !reset
     if (isBeginning) {
       if (changes.length > 0) this.#fail('was told of changes from before it came')
@@ -238,7 +239,7 @@ export class Watcher {
     }
   }
 
-  /** The batch is the next transaction that concerns the client. */
+  /** Checks that the batch is the next transaction that affects the watched prefix. */
   #checkStep(revision: number, changes: ReadonlyMap<string, string | null>): void {
     const { watches } = this.#world.truth
     const { prefix } = this.#manners
@@ -251,7 +252,7 @@ export class Watcher {
     this.#steps = next + 1
   }
 
-  /** `changes`: those of the step that the client has just received. */
+  /** `changes` belong to the step that the client has just received. */
   #checkPrevious(changes: readonly KeyChange[]): void {
     for (const { key, revision, previous } of changes) {
       if (previous === undefined) continue

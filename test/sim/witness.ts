@@ -4,7 +4,7 @@ import type { Engine } from '../../node/engine/engine.ts'
 import { decodeChunk } from '../../node/store/chunk.ts'
 import type { ReadView } from '../../node/store/index.ts'
 
-/** Events that must occur somewhere in a series of runs. Otherwise the series proves too little. */
+/** Events that must occur somewhere in a series of runs. Otherwise its coverage is insufficient. */
 export const WITNESSES = [
   'leader lost with requests in flight',
   'decree re-proposed',
@@ -117,7 +117,7 @@ export class Witness {
     this.saw('leader lost with requests in flight')
   }
 
-  /** `state`: that of the sender. */
+  /** `state` is the sender's state. */
   sent({ body }: Message, state: State | undefined): void {
     switch (body.type) {
       case 'accept':
@@ -207,8 +207,8 @@ function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
 const SILENT_TICKS = 10
 
 /**
- * Which member delays the rotation: the leader's time is over, but it keeps leading because a member has recently
- * returned or fallen silent. Null: none.
+ * Returns why a leader is still leading after its rotation was due: a member has recently returned or fallen silent.
+ * Returns null if no member is delaying the rotation.
  */
 function whoDelaysRotation({ phase, tick }: State, rotateTicks: number): 'returned' | 'silent' | null {
   if (phase.type !== 'leading' || phase.stage !== 'established' || phase.handoff !== null) return null

@@ -18,13 +18,13 @@ export class World {
   readonly log: EventLog
   readonly network: SimNetwork
   readonly machines: Machine[]
-  /** Of the initial machines. */
+  /** The addresses of the initial machines. */
   readonly addresses: readonly string[]
-  /** The token of all clients except tenants; undefined: they need none. */
+  /** The token of all clients except tenants, or undefined if they need none. */
   caller: Caller | undefined = undefined
   /** Whether the initial data of the workloads is written. */
   isSetUp = false
-  /** Whether faults still strike. */
+  /** Whether faults are still being injected. */
   isStorm = true
   hasHadOutage = false
   /** Whether messages that ask a node to take over are lost. */
@@ -61,7 +61,7 @@ export class World {
     this.addresses = this.machines.map(({ address }) => address)
   }
 
-  /** A further machine, whose node joins the cluster. */
+  /** Adds a machine whose node joins the cluster. */
   addMachine(): Machine {
     const machine = this.#newMachine(this.machines.length + 1)
     machine.joins = true
@@ -76,7 +76,7 @@ export class World {
     return found
   }
 
-  /** Whether a majority keeps its data without this machine, also after a change of members that has begun. */
+  /** Whether a majority would still have its data without this machine, even after a pending membership change. */
   mayLoseDisk({ identity }: Machine): boolean {
     const { config, lostMembers, areMembersSettled, isFormedEverywhere } = this.truth
     if (!isFormedEverywhere || !areMembersSettled || config === null) return false
@@ -117,7 +117,7 @@ export class World {
     return found
   }
 
-  /** Connections to an ended process break. The other machines usually notice it soon. */
+  /** Breaks the connections to a dead process. The other machines usually notice soon. */
   died(machine: Machine): void {
     for (const other of this.machines) {
       if (other === machine || this.#random.chance(0.3)) continue

@@ -4,14 +4,14 @@ import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import { Client, type ClientDuplexStream, credentials, loadPackageDefinition, Metadata } from '@grpc/grpc-js'
 import { load } from '@grpc/proto-loader'
 
-/** How a call ended, and everything that the server sent before. */
+/** A call's final status, and all data that the server sent. */
 export interface Ended {
   readonly code: number
   readonly details: string
   readonly received: Buffer
 }
 
-/** The headers of a call with this access token; empty: none. */
+/** Returns call metadata with this access token, or without a token if it is empty. */
 export function bearing(secret: string): Metadata {
   const metadata = new Metadata()
   if (secret !== '') metadata.set('authorization', `Bearer ${secret}`)
@@ -19,8 +19,8 @@ export function bearing(secret: string): Metadata {
 }
 
 /**
- * Calls any method with encoded messages, and sends nothing more. On the wire, all kinds of methods are alike. A stream that the
- * server does not end is ended after `openMs`, with DEADLINE_EXCEEDED.
+ * Calls any method with encoded messages, and sends nothing more. All kinds of methods look the same on the wire. If
+ * the server leaves the stream open, it fails with DEADLINE_EXCEEDED after `openMs`.
  */
 export function callAny(
   address: string,

@@ -7,12 +7,12 @@ import { openLocal } from '../../client/local.ts'
 import type { Random } from './random.ts'
 
 const ENTRIES = 2_000
-/** Entries that one program writes; more would exceed its cost. */
+/** Entries written per program. More would exceed the cost limit. */
 const ENTRIES_AT_ONCE = 1_000
 
 /**
- * Flips `count` random bits in the files of a stopped node, one at a time, and starts the node after each. Expects that
- * it has every entry, or refuses its data with a sentence that says what to do. Returns how often it did which.
+ * Flips `count` random bits in the files of a stopped node, one at a time, and starts the node after each. The node
+ * must either have every entry, or reject its data with an actionable message. Returns the count of each outcome.
  */
 export async function flipBits(
   count: number,
@@ -49,7 +49,7 @@ async function fill(directory: string): Promise<ReadonlyMap<string, unknown>> {
   return new Map(rows)
 }
 
-/** Starts a node, which must have everything that was `written`, or refuse the directory. */
+/** Starts a node, which must either have everything in `written` or reject the directory. */
 async function startOn(
   directory: string,
   written: ReadonlyMap<string, unknown>,

@@ -9,7 +9,7 @@ import {
   type Owner,
 } from '../../client/cli/certificates/sign.ts'
 
-/** The paths of a certificate, its key, and the authority that it is from. */
+/** The paths of a certificate, its key, and the issuing CA's certificate. */
 export interface CertificateFiles {
   readonly ca: string
   readonly cert: string
@@ -35,7 +35,7 @@ export class TestAuthority {
     return new TestAuthority(directory, ca, await authorityOf(new X509Certificate(certificate), createPrivateKey(key)))
   }
 
-  /** Makes a certificate, in place of an earlier one of that name. `fromMs`: the time of its creation. */
+  /** Issues a certificate, replacing any earlier one with that name. `fromMs` is its creation time. */
   async certify(name: string, owner: Owner, days = 30, fromMs = Date.now()): Promise<CertificateFiles> {
     const { certificate, key } = await createPair(owner, this.#authority, days, fromMs)
     const files = {

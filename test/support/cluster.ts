@@ -9,8 +9,8 @@ import { orStop, SERVER } from './commands.ts'
 import { leaderOf } from './status.ts'
 
 /**
- * Options for tests that count on the leader staying the same. With the default of `--suspect`, the others replace a
- * leader that a busy machine stops for a moment.
+ * Options for tests that rely on a stable leader. With the default `--suspect`, a brief stall on a busy machine is
+ * enough to replace the leader.
  */
 export const STEADY: readonly string[] = ['--rotate', 'off', '--suspect', '3s']
 
@@ -24,7 +24,7 @@ export interface Launch {
   readonly store?: string
 }
 
-/** How a node is started that is not one of the founders, or has changed since. */
+/** Start options for a node that is not a founding member, or whose configuration has changed. */
 export interface Start {
   /** `--node-ips`. Default: the founders. */
   readonly nodeIps?: readonly string[]
@@ -34,14 +34,14 @@ export interface Start {
   readonly dataOf?: string
 }
 
-/** The processes of one system, each with an address and a directory below a temporary one. */
+/** The processes of one system, each with an address and a subdirectory of a temporary directory. */
 export class Processes implements AsyncDisposable {
   readonly addresses: readonly string[]
   /** Contains the directories of all processes. */
   readonly directory = mkdtempSync(join(tmpdir(), 'decree-test-'))
-  /** Sentences about processes that have ended without being asked to. */
+  /** Descriptions of unexpected process exits. */
   readonly strays: string[] = []
-  /** Rejects when a process ends without being asked to. */
+  /** Rejects when a process exits unexpectedly. */
   readonly died: Promise<never>
   readonly #processes = new Map<string, ChildProcess>()
   readonly #output = new Map<string, string[]>()
@@ -55,7 +55,7 @@ export class Processes implements AsyncDisposable {
     this.died = new Promise((_, reject) => {
       this.#die = reject
     })
-    // The rejection is reported to whoever waits for `died`.
+    // Callers that await `died` still see the rejection.
     this.died.catch(() => undefined)
   }
 
@@ -70,9 +70,9 @@ export class Processes implements AsyncDisposable {
         this.#onOutput(address, String(data))
       })
     this.#processes.set(address, process)
-    // Not `exit`: then the output is not complete yet.
+    // Use `close`, because the output may still be incomplete at `exit`.
     process.on('close', (status, signal) => {
-      // A process that is ended on purpose is removed from the map first.
+      // A process that is killed deliberately is removed from the map first.
       if (this.#processes.get(address) !== process) return
       this.#processes.delete(address)
       this.strays.push(`${address} ended by itself: ${signal ?? `exit status ${status}`}`)
@@ -80,12 +80,12 @@ export class Processes implements AsyncDisposable {
     })
   }
 
-  /** Id of the process; undefined: it is not running. */
+  /** The process id, or undefined if the process is not running. */
   pid(address: string): number | undefined {
     return this.#processes.get(address)?.pid
   }
 
-  /** For signals that do not end the process, such as SIGSTOP. Returns false if it is not running. */
+  /** Sends a non-terminating signal, such as SIGSTOP. Returns false if the process is not running. */
   signal(address: string, signal: NodeJS.Signals): boolean {
     return this.#processes.get(address)?.kill(signal) ?? false
   }
@@ -137,7 +137,7 @@ export class ProcessCluster extends Processes {
     this.#launch = launch
   }
 
-  /** Starts all nodes and waits until one of them leads. */
+  /** Starts all nodes and waits for a leader. */
   static async start(
     size: number,
     options: readonly string[] = [],
@@ -149,7 +149,7 @@ export class ProcessCluster extends Processes {
     return cluster
   }
 
-  /** Starts servers for a PostgreSQL database, which know nothing of each other. */
+  /** Starts independent gateways to a PostgreSQL database. */
   static gateways(addresses: readonly string[], store: string, options: readonly string[] = []): ProcessCluster {
     const cluster = new ProcessCluster(addresses, () => ({ prefix: [], options, store }))
     for (const address of addresses) cluster.start(address)
@@ -164,7 +164,7 @@ export class ProcessCluster extends Processes {
     this.run(address, [...prefix, process.execPath, SERVER, ...own, ...options, ...more])
   }
 
-  /** Deletes the data directory of a node that does not run. */
+  /** Deletes the data directory of a stopped node. */
   loseDisk(address: string): void {
     rmSync(this.dataDirectory(address), { recursive: true })
   }

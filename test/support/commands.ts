@@ -11,7 +11,7 @@ export const CLIENT = join(projectRoot(), 'dist/client/main.js')
 
 /** The result of a command. */
 export interface Ended {
-  /** Null if a signal ended the command. */
+  /** Null if the command was terminated by a signal. */
   readonly status: number | null
   readonly signal: NodeJS.Signals | null
   readonly stdout: string
@@ -27,7 +27,7 @@ interface RunOptions {
   readonly msMax?: number
 }
 
-/** Runs a command to its end. Throws an Error if it exceeds the time limit. */
+/** Runs a command to completion. Throws an Error if it exceeds the time limit. */
 export async function runCommand(
   command: readonly string[],
   { input = '', cwd, env, msMax }: RunOptions = {},
@@ -35,7 +35,7 @@ export async function runCommand(
   const [file = '', ...args] = command
   const child = spawn(file, args, { cwd, env, timeout: msMax, killSignal: 'SIGKILL' })
   const said = Promise.all([readAll(child.stdout), readAll(child.stderr)])
-  // It may end without having read everything.
+  // The child may exit without reading all of its input.
   child.stdin.on('error', () => undefined)
   child.stdin.end(input)
   const [status, signal] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null]
@@ -44,7 +44,9 @@ export async function runCommand(
   return { status, signal, stdout, stderr }
 }
 
-/** Runs a compiled script to its end, behind a command prefix. 20 s are reached only if it hangs. */
+/**
+ * Runs a compiled script to completion, with an optional command prefix. Only a hung script reaches the 20 s timeout.
+ */
 export function run(
   script: string,
   args: readonly string[],
@@ -53,7 +55,7 @@ export function run(
   return runCommand([...before, process.execPath, script, ...args], { msMax, ...options })
 }
 
-/** Uses what was just started, and stops it if that fails. */
+/** Runs `use`, and stops `started` if it throws. */
 export async function orStop<T>(started: { stop(): Promise<void> }, use: () => Promise<T>): Promise<T> {
   try {
     return await use()
@@ -63,7 +65,7 @@ export async function orStop<T>(started: { stop(): Promise<void> }, use: () => P
   }
 }
 
-/** Ends a process and waits for its end. Does nothing if it has ended already. */
+/** Kills a process and waits for it to exit. Does nothing if it has already exited. */
 export async function endProcess(child: ChildProcess | null, signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
   if (child === null || child.exitCode !== null || child.signalCode !== null) return
   const ended = once(child, 'exit')
@@ -72,8 +74,8 @@ export async function endProcess(child: ChildProcess | null, signal: NodeJS.Sign
 }
 
 /**
- * Runs a server that should end with an error, and returns the error message. Throws an Error unless the exit status is
- * 1, the message is a single sentence without a stack trace, and standard error is empty.
+ * Runs a server that should exit with an error, and returns the error message. Throws an Error unless the exit status
+ * is 1, the message is a single sentence without a stack trace, and standard error is empty.
  */
 export async function lastWords(args: readonly string[], before: readonly string[] = []): Promise<string> {
   const { status, signal, stdout, stderr } = await run(SERVER, [...args, '--log-format', 'json'], { before })

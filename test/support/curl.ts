@@ -2,13 +2,15 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { readPage } from '../docs/blocks.ts'
 
-/** A command of a page, and the output that is shown below it. */
+/** A command from a documentation page, and the output shown below it. */
 export interface Shown {
   readonly command: string
   readonly output: string
 }
 
-/** The calls of `curl` below a heading of a page, in order: lines that begin with `$ `, with their continuations. */
+/**
+ * Returns the `curl` commands under a page's heading, in order: lines that start with `$ `, with their continuations.
+ */
 export function curlsIn(path: string, heading: string): readonly Shown[] {
   const [, below = ''] = readPage(path).text.split(`\n## ${heading}\n`)
   const [section = ''] = below.split('\n## ')
@@ -17,8 +19,8 @@ export function curlsIn(path: string, heading: string): readonly Shown[] {
 }
 
 /**
- * Runs a call of `curl` as it would be typed, but for `address`, to which it connects in place of `localhost`. The server is
- * still called `localhost` in the request. Returns the body of the response.
+ * Runs a `curl` command as written, except that it connects to `address` instead of `localhost`. The request still
+ * names `localhost` as its host. Returns the response body.
  */
 export async function curl(command: string, address: (port: string) => string): Promise<string> {
   const [, port = '80'] = /\blocalhost:(\d+)/.exec(command) ?? []

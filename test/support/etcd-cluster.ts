@@ -4,19 +4,19 @@ import { ProcessCluster } from './cluster.ts'
 import { orStop } from './commands.ts'
 import { waitFor } from './wait.ts'
 
-/** Three nodes that answer etcd's clients. */
+/** Three nodes that serve the etcd API. */
 export interface EtcdCluster {
   readonly nodes: ProcessCluster
-  /** Where each node answers etcd's clients. */
+  /** Each node's etcd API address. */
   readonly addresses: readonly string[]
 }
 
-/** `optionsFor`: further options of all nodes, which may depend on the hosts of their addresses. */
+/** `optionsFor` returns additional options for all nodes, given their hosts. */
 export async function startEtcdCluster(
   optionsFor: (hosts: readonly string[]) => Promise<readonly string[]> = async () => [],
 ): Promise<EtcdCluster> {
   const own = await freeAddresses(3)
-  // Clients learn the addresses of all members from one of them, with its port.
+  // Clients discover all members through one of them, which reports its own port for each.
   const addresses = own.map((address) => `${hostOf(address)}:2379`)
   const options = await optionsFor(own.map(hostOf))
   const nodes = new ProcessCluster(own, (address) => {

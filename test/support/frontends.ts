@@ -19,7 +19,7 @@ export async function startWithFrontends(settings: { readonly historyTime?: stri
   return {
     address,
     etcdAddress,
-    /** What the etcd port takes for the node's report: see `ServingOptions`. */
+    /** Stands in for the node's report to the etcd frontend. See `ServingOptions`. */
     leaderlessMs,
     db,
     http,

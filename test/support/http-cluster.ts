@@ -5,16 +5,16 @@ import { waitFor } from './wait.ts'
 /** A cluster of processes that serve HTTP, too. */
 export interface HttpCluster {
   readonly cluster: ProcessCluster
-  /** `host:port` of HTTP, for each node. */
+  /** Each node's HTTP address, as `host:port`. */
   readonly http: readonly string[]
   /** Every host in these addresses. */
   readonly hosts: readonly string[]
 }
 
-/** Options of all nodes, which may depend on the hosts of their addresses. */
+/** Returns options for all nodes, given their hosts. */
 type OptionsFor = (hosts: readonly string[]) => Promise<readonly string[]>
 
-/** Starts nodes, given by their number or their addresses, and waits until each of them serves HTTP. */
+/** Starts nodes, specified as a count or a list of addresses, and waits until each serves HTTP. */
 export async function startHttpCluster(
   nodes: number | readonly string[],
   optionsFor: OptionsFor = async () => [],
@@ -46,7 +46,7 @@ export interface Replied {
   readonly body: Readonly<Record<string, unknown>>
 }
 
-/** Makes requests to one node with one access token; empty: none. */
+/** Makes requests to one node, with an optional access token. */
 export function caller(address: string, token = '') {
   const headers = token === '' ? {} : { authorization: `Bearer ${token}` }
   const open = (method: string, path: string, body?: object, signal?: AbortSignal): Promise<Response> =>
@@ -63,7 +63,7 @@ export function caller(address: string, token = '') {
   return { open, ask }
 }
 
-/** The events of a stream, each as its lines. Ends with the stream. */
+/** Yields the text of each event until the stream closes. */
 export async function* eventsOf({ body }: Response): AsyncGenerator<string> {
   if (body === null) return
   let rest = ''

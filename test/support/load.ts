@@ -4,7 +4,7 @@ import { waitFor } from './wait.ts'
 
 const CALLERS = 8
 
-/** Callers that each append to a key of their own, one call after the other: what is lost or doubled shows in the text. */
+/** Callers that each append sequentially to a separate key, so that lost or duplicated writes show up in its value. */
 export class Load {
   readonly #db: Database
   readonly #name: string
@@ -19,7 +19,7 @@ export class Load {
     this.#name = name
     this.#appended = Array.from({ length: CALLERS }, () => 0)
     this.#loops = this.#appended.map((_, caller) => this.#loop(caller))
-    // Heard by `progress` and `verify`; a failure before that must not be called unhandled.
+    // `progress` and `verify` report failures. Avoid an unhandled rejection until then.
     for (const loop of this.#loops) loop.catch(() => undefined)
   }
 
@@ -32,14 +32,14 @@ export class Load {
     }
   }
 
-  /** Waits for this many more acknowledged calls; throws what the first call that failed threw. */
+  /** Waits for this many more acknowledged calls. Rethrows the error of the first failed call. */
   async progress(calls: number): Promise<void> {
     const goal = this.#count + calls
     const failure = Promise.all(this.#loops)
     await Promise.race([failure, waitFor(`${calls} calls`, () => this.#count >= goal)])
   }
 
-  /** Ends the load, none of whose calls may have failed, and looks for every item that was appended. */
+  /** Stops the load, and checks that no call failed and that every appended item is present. */
   async verify(): Promise<void> {
     this.#isStopping = true
     await Promise.all(this.#loops)

@@ -8,10 +8,10 @@ import { waitFor } from './wait.ts'
 
 /** The directory in which Debian installs the versions of PostgreSQL. */
 export const VERSIONS = '/usr/lib/postgresql'
-/** Who runs PostgreSQL, and its superuser. */
+/** The system user that runs PostgreSQL, and the database superuser. */
 export const USER = 'postgres'
 
-/** A PostgreSQL server of its own for tests, on a loopback address. It can be killed and started again on its data. */
+/** A dedicated PostgreSQL server for tests, on a loopback address. It can be killed and restarted with its data. */
 export class PostgresServer implements AsyncDisposable {
   readonly port: number
   readonly #bin: string
@@ -19,7 +19,7 @@ export class PostgresServer implements AsyncDisposable {
   readonly #ids: { readonly uid: number; readonly gid: number } | Record<string, never>
   #process: ChildProcess | null = null
 
-  /** `primary`: the new server is a standby of this one. */
+  /** If `primary` is given, the new server is its standby. */
   static async start(settings = '', primary?: PostgresServer): Promise<PostgresServer> {
     const server = new PostgresServer(await freePort('127.0.0.1'), settings, primary)
     await orStop(server, () => server.start())
@@ -54,7 +54,7 @@ export class PostgresServer implements AsyncDisposable {
     )
   }
 
-  /** Id of the main process; undefined: it does not run. */
+  /** The id of the main process, or undefined if it is not running. */
   get pid(): number | undefined {
     return this.#process?.pid
   }
@@ -67,7 +67,7 @@ export class PostgresServer implements AsyncDisposable {
     return `postgres://${user}@127.0.0.1:${this.port}/${database}`
   }
 
-  /** Runs statements by `psql`, and returns what it prints. */
+  /** Runs statements with `psql`, and returns its output. */
   query(sql: string, database = 'postgres'): string {
     const options = ['--no-psqlrc', '--tuples-only', '--no-align', '--set', 'ON_ERROR_STOP=1']
     return execFileSync(join(this.#bin, 'psql'), [this.url(database), ...options], {
@@ -77,12 +77,12 @@ export class PostgresServer implements AsyncDisposable {
     }).trim()
   }
 
-  /** The statements that `query` needs to make the same database on another server. */
+  /** Returns an SQL dump that `query` can load into another server. */
   dump(): string {
     return execFileSync(join(this.#bin, 'pg_dump'), [this.url()], { encoding: 'utf8', stdio: 'pipe' })
   }
 
-  /** Offers TLS from now on, with the certificate and the key in these files. */
+  /** Enables TLS with the given certificate and key files. */
   secure(cert: string, key: string): void {
     for (const [file, name] of [
       [cert, 'server.crt'],
@@ -99,7 +99,7 @@ export class PostgresServer implements AsyncDisposable {
   /** Starts the server on its data, and resolves when it accepts connections. */
   async start(): Promise<void> {
     await waitFor('PostgreSQL to accept connections', () => {
-      // It ends at once while processes of a server that was killed still use the data.
+      // The server exits immediately if processes of a killed server are still using the data.
       if (this.#process === null || this.#process.exitCode !== null) this.#process = this.#spawn()
       return this.query('SELECT 1') === '1'
     })
@@ -110,7 +110,7 @@ export class PostgresServer implements AsyncDisposable {
     return spawn(join(this.#bin, 'postgres'), ['-D', this.data], options)
   }
 
-  /** Ends the server as a crash does. Its other processes end by themselves. */
+  /** Kills the server to simulate a crash. Its child processes exit on their own. */
   async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
     const server = this.#process
     this.#process = null

@@ -1,7 +1,7 @@
 import { connect as dial } from 'node:net'
 import { Client, credentials, Metadata } from '@grpc/grpc-js'
 
-/** The end of a call, and the frames received before it. */
+/** A call's final status, and the frames received. */
 export interface Reply {
   readonly code: number
   readonly details: string

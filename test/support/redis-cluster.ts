@@ -4,16 +4,16 @@ import { orStop } from './commands.ts'
 import { DURABLE, RedisServer } from './redis-server.ts'
 import { leaderOf } from './status.ts'
 
-/** Three server processes, each with a Redis of its own. */
+/** Three server processes, each with a dedicated Redis. */
 export interface RedisCluster {
   readonly nodes: ProcessCluster
   /** The Redis of each node, by the node's address. */
   readonly databases: ReadonlyMap<string, RedisServer>
-  /** Ends everything and deletes the data. */
+  /** Stops all processes and deletes the data. */
   stop(): Promise<void>
 }
 
-/** Starts all nodes and waits until one of them leads. `settings`: those of each Redis. */
+/** Starts all nodes and waits for a leader. `settings` apply to each Redis. */
 export async function startRedisCluster(
   options: readonly string[] = [],
   settings: Readonly<Record<string, string>> = DURABLE,

@@ -8,10 +8,10 @@ import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { endProcess } from './commands.ts'
 import { waitFor } from './wait.ts'
 
-/** Settings with which Redis is fit for the store of a node. */
+/** Settings that make Redis suitable as a node's store. */
 export const DURABLE = { appendonly: 'yes', appendfsync: 'always', save: '' } as const
 
-/** A `redis-server` process on a free loopback port, with a directory of its own. */
+/** A `redis-server` process on a free loopback port, with a dedicated directory. */
 export class RedisServer {
   readonly host: string
   readonly port: number
@@ -38,7 +38,7 @@ export class RedisServer {
     return `redis://${this.host}:${this.port}`
   }
 
-  /** Starts the process on the data that is there. `settings` are added to those of the first start. */
+  /** Starts the process with its existing data. `settings` are merged into the original settings. */
   async restart(settings: Readonly<Record<string, string>> = {}): Promise<void> {
     const place = { bind: this.host, port: `${this.port}`, dir: this.#directory, logfile: 'redis.log' }
     const all = Object.entries({ ...place, ...this.#settings, ...settings })
@@ -60,7 +60,7 @@ export class RedisServer {
     ended.catch(() => undefined)
   }
 
-  /** Sends one command over a connection of its own. */
+  /** Sends one command over a separate connection. */
   async command(...command: readonly string[]): Promise<unknown> {
     const client = createClient({ url: this.url, RESP: 2, socket: { reconnectStrategy: false } })
     client.on('error', () => undefined)
@@ -72,12 +72,12 @@ export class RedisServer {
     }
   }
 
-  /** Id of the process; undefined: it was not started. */
+  /** The process id, or undefined if the server has not been started. */
   get pid(): number | undefined {
     return this.#process?.pid
   }
 
-  /** Stops the process in good order. */
+  /** Stops the process gracefully. */
   stop(): Promise<void> {
     // Redis ignores SIGTERM while it writes its first file. So `remove` must still find the process.
     return endProcess(this.#process, 'SIGTERM')
@@ -87,12 +87,12 @@ export class RedisServer {
     return endProcess(this.#process)
   }
 
-  /** Stops the process without ending it, or lets it go on. */
+  /** Suspends or resumes the process. */
   freeze(isFrozen: boolean): void {
     this.#process?.kill(isFrozen ? 'SIGSTOP' : 'SIGCONT')
   }
 
-  /** Ends the process and deletes its data. */
+  /** Kills the process and deletes its data. */
   async remove(): Promise<void> {
     await this.kill()
     rmSync(this.#directory, { recursive: true, force: true })

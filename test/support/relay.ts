@@ -6,14 +6,14 @@ interface Target {
   readonly port: number
 }
 
-/** An address that leads to a server, and can lead to another one later. */
+/** A TCP proxy whose target can be changed. */
 export class Relay {
   readonly #server: Server
   readonly #sockets = new Set<Socket>()
-  /** The connections of clients, with those to the server. */
+  /** Maps each client connection to its upstream connection. */
   readonly #pairs = new Map<Socket, Socket>()
   #target: Target
-  /** Whether the server's answers are lost. */
+  /** Whether the server's responses are dropped. */
   isMuted = false
 
   static async open(target: Target): Promise<Relay> {
@@ -55,18 +55,18 @@ export class Relay {
     return `redis://127.0.0.1:${this.port}`
   }
 
-  /** New connections lead to this server. */
+  /** Routes new connections to this server. */
   follow(target: Target): void {
     this.#target = target
   }
 
-  /** Cuts all connections. New ones lead to this server. */
+  /** Closes all connections, and routes new ones to this server. */
   lead(target: Target): void {
     this.follow(target)
     for (const socket of this.#sockets) socket.destroy()
   }
 
-  /** Loses what is sent on the present connections, without telling anybody. */
+  /** Silently discards everything sent on the current connections. */
   forget(): void {
     for (const pair of this.#pairs) {
       for (const socket of pair) socket.removeAllListeners('close').removeAllListeners('data').resume()
@@ -75,8 +75,8 @@ export class Relay {
   }
 
   /**
-   * Cuts each present connection when its client sends something, which reaches the server only when the returned function
-   * is called.
+   * Closes each current connection when its client next sends data. That data reaches the server only when the returned
+   * function is called.
    */
   delay(): () => void {
     const late: (() => void)[] = []

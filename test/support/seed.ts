@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { IS_SHORT } from './rounds.ts'
 
-// What every change must pass is the same each time. `npm run test:all` draws new values, and names the seed of a failure.
+// The tests that every change must pass use a fixed seed. `npm run test:all` uses a random seed, and reports it on
+// failure.
 if (IS_SHORT) fc.configureGlobal({ seed: 1 })

@@ -42,7 +42,7 @@ export async function commonState(addresses: readonly string[]): Promise<{ slot:
   return { slot: first.hashSlot, hash: first.stateHash.toString('hex') }
 }
 
-/** Whether all nodes run and have just heard each other. */
+/** Whether all nodes are running and have recently received messages from each other. */
 export async function hearEachOther(addresses: readonly string[], access?: ChannelCredentials): Promise<boolean> {
   const all = await Promise.allSettled(addresses.map((address) => statusOf(address, false, access)))
   return all.every((one) => {

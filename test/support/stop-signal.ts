@@ -1,6 +1,6 @@
 /**
- * Fires when the process is asked to end, so that what it has started can be ended first. Also after `msMax`, and with
- * `endsWithInput` when standard input ends: a process in a network namespace notices by that that its parent is gone.
+ * Fires when the process is asked to terminate, so that it can clean up first. Also fires after `msMax` and, with
+ * `endsWithInput`, when stdin closes. That is how a process in a network namespace detects that its parent has exited.
  */
 export function stopSignal({
   msMax,
@@ -17,7 +17,7 @@ export function stopSignal({
   return controller.signal
 }
 
-/** The result of the work, or the reason of the signal if that fires first. */
+/** Returns the result of `work`, or rejects with the signal's reason if the signal fires first. */
 export function unlessStopped<T>(stop: AbortSignal, work: Promise<T>): Promise<T> {
   const stopped = new Promise<never>((_, reject) => stop.addEventListener('abort', () => reject(stop.reason)))
   return Promise.race([work, stopped])

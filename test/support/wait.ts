@@ -5,8 +5,8 @@ const PAUSE_MS_MAX = 200
  * Calls `check` until it returns something other than undefined or false, and returns that. Throws an Error after
  * `timeoutMs` (default 30 s), whose cause is the last error thrown by `check`.
  *
- * The pause between two calls is 20 ms, or longer after a slow one: checks that open connections or start processes
- * would take the processor from what they wait for.
+ * Polls every 20 ms, or less often after a slow check. Otherwise, checks that open connections or start processes would
+ * take CPU time from the work that they are waiting for.
  */
 export async function waitFor<T>(
   what: string,

@@ -13,7 +13,7 @@ export class Watcher {
   /** The latest revision up to which everything has arrived. */
   revision = 0
   responses = 0
-  /** Why the call has ended; null: it has not. */
+  /** The error that closed the call, or null while it is open. */
   ended: ServiceError | null = null
   readonly #client: StoreClient
   readonly #call: ClientDuplexStream<WatchRequest, WatchResponse>

@@ -12,15 +12,15 @@ import {
 import { covers } from '../../node/core/marks.ts'
 import { type Disk, decodePiece, deletedBy, text } from '../../node/core/testing/disk.ts'
 
-/** Something that must never happen has happened. */
+/** A safety violation. */
 export class Violation extends Error {}
 
-/** Something that must happen has not. */
+/** A liveness violation. */
 export class Stalled extends Error {}
 
 /** Determines the chosen decrees from the writes on all disks, and fails if a node contradicts them. */
 export class Invariants {
-  /** The configuration that rules each slot up to the one after the highest chosen one, if it is known. */
+  /** The configuration that governs each slot, where known, up to the highest chosen slot plus one. */
   readonly #configs = new Map<number, Config>()
   readonly #proposals = new Map<string, string>()
   readonly #votes = new Map<string, Set<NodeId>>()
@@ -36,7 +36,7 @@ export class Invariants {
     this.#configs.set(1, config)
   }
 
-  /** The configuration that rules the next slot. */
+  /** The configuration that governs the next slot. */
   get config(): Config {
     return this.#configs.get(this.highest + 1) ?? fail(`nobody knows what rules slot ${this.highest + 1}`)
   }
@@ -46,7 +46,7 @@ export class Invariants {
     return this.highest === 0 || this.#configs.get(this.highest)?.version === this.config.version
   }
 
-  /** A vote has become durable. `header`: of the decree; by default nothing changes the configuration. */
+  /** Records a durable vote. `header` is the decree's header; without it, the configuration is unchanged. */
   voted(node: NodeId, ballot: Ballot, slot: number, body: string, header?: DecreeHeader): void {
     const config = header?.config ?? this.#configs.get(1) ?? fail('there is no configuration')
     const ruling = this.#configs.get(slot)
@@ -112,7 +112,10 @@ export class Invariants {
     if (chosen !== body) fail(`${node} merged ${body} for slot ${slot}; chosen is ${chosen ?? 'nothing'}`)
   }
 
-  /** A node has been told that it is not needed any more: a slot must be chosen without it. */
+  /**
+   * Called when a node is notified of its removal. A slot must already have been chosen in a configuration that
+   * excludes it.
+   */
   dismissed(node: NodeId): void {
     const ruling = this.#configs.get(this.highest)
     if (ruling?.members.some(({ id }) => id === node) !== false) fail(`${node} left while it was still needed`)
@@ -154,8 +157,9 @@ export class Invariants {
   }
 
   /**
-   * Checks that every majority of the present members holds the chosen patch, merged or accepted. `diskOf`: undefined
-   * for nodes that have lost theirs. Until the next slot is chosen, the members before a change matter, too.
+   * Checks that every majority of the current members holds the chosen patch, merged or accepted. `diskOf` returns
+   * undefined for nodes that have lost their disks. After a membership change, the previous members are checked too,
+   * until the next slot is chosen.
    */
   held(slot: number, diskOf: (id: NodeId) => Disk | undefined): void {
     const latest = this.#configs.get(this.highest)

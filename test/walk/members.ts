@@ -3,7 +3,7 @@ import type { Random } from '../support/random.ts'
 
 const MEMBERS_MAX = 5
 
-/** Draws changes of members, as operators could request them. */
+/** Generates random membership changes that an operator could request. */
 export class Newcomers {
   readonly #random: Random
   #count: number

@@ -62,14 +62,14 @@ export interface Witnesses {
   learned: number
   membersAdded: number
   membersRemoved: number
-  /** Nodes that were told of their removal. */
+  /** Nodes that were notified of their removal. */
   dismissed: number
   disksLost: number
 }
 
 /**
- * A random walk of a cluster of real cores, determined by a seed. After a phase with faults follows one without, in
- * which the cluster must recover.
+ * A seeded random walk over a cluster of real cores. A phase with faults is followed by a fault-free phase, in which
+ * the cluster must recover.
  */
 export class Walk {
   readonly witnesses: Witnesses = {
@@ -119,8 +119,7 @@ export class Walk {
   }
   #network: Message[] = []
   /**
-   * Delivered and lost messages, which may arrive again. Pieces of snapshots are stored separately, because they are
-   * rare.
+   * Delivered and lost messages, which may arrive again. Snapshot chunks are stored separately, because they are rare.
    */
   readonly #past: Message[] = []
   readonly #pastChunks: Message[] = []
@@ -210,7 +209,7 @@ export class Walk {
     this.#step(leader, { type: 'reconfigure', config: this.#newcomers.draw(phase.ruling, lost) })
   }
 
-  /** Starts a node that the cluster is adding, and that does not run yet. */
+  /** Starts a node that the cluster is adding, if it is not running yet. */
   #startNewcomer(): boolean {
     for (const { core } of this.#nodes) {
       const config = core?.state.config
@@ -224,7 +223,7 @@ export class Walk {
     return false
   }
 
-  /** A minority of the members may lose their disks, and none during a change of members. */
+  /** At most a minority of the members may lose their disks, and none may during a membership change. */
   #loseDisk(node: Node): void {
     const { config } = this.#invariants
     if (config.change !== undefined || !this.#invariants.isSettled || this.#gone.has(node.id)) return
@@ -450,7 +449,7 @@ export class Walk {
     throw new Stalled(`not well after the calm: chosen ${this.#invariants.highest} of ${goal}; ${where.join('; ')}`)
   }
 
-  /** A change that could leave no majority waits for ever. An operator would cancel it. */
+  /** A change that could leave no majority waits forever. An operator would cancel it. */
   #cancelChange(): void {
     for (const node of this.#nodes) {
       const phase = node.core?.state.phase
@@ -459,7 +458,7 @@ export class Walk {
     }
   }
 
-  /** Whether exactly the members are left, all complete, and no change is in progress. */
+  /** Whether the remaining nodes are exactly the members, all have caught up, and no change is in progress. */
   #areWell(): boolean {
     const { config, highest, isSettled } = this.#invariants
     return (

@@ -5,12 +5,12 @@ import type { Call, Seen, Workload } from './workload.ts'
 /** Number of recent keys that calls use. */
 const RECENT = 6
 
-/** What is known of a key that expires. Moments are numbers of events, in their order. */
+/** What callers have observed of an expiring key. Moments are event sequence numbers. */
 interface Lease {
   readonly key: string
   /** Its time to live. It is always the same, so that no renewal shortens it. */
   readonly ms: number
-  /** The latest time of expiry that was acknowledged. */
+  /** The latest acknowledged expiry time. */
   expiresMs: number
   /** When a caller first knew that the key existed. */
   seenAt: number
@@ -19,9 +19,9 @@ interface Lease {
 }
 
 /**
- * Keys that are put once, for a short time, and renewed for a while. A key must not be gone before its time, and once a
- * caller has seen that it is gone, no later caller may see it. `hasOwned`: each of them owns another key, which exists as
- * long as it does.
+ * Keys that are written once with a short TTL, and renewed for a while. A key must not expire early, and once a caller
+ * has seen that it is gone, no later caller may see it. With `hasOwned`, each key owns a second key with the same
+ * lifetime.
  */
 export function leasesWorkload(hasOwned = true): Workload {
   const recent: Lease[] = []
@@ -30,7 +30,7 @@ export function leasesWorkload(hasOwned = true): Workload {
 
   const take = (ms: number): Lease => {
     last += 1
-    // No key is the beginning of another one.
+    // No key is a prefix of another.
     const lease = {
       key: `lease ${last}.`,
       ms,
@@ -48,7 +48,7 @@ export function leasesWorkload(hasOwned = true): Workload {
     lease.seenAt = Math.min(lease.seenAt, moments.now)
   }
   const missed = (lease: Lease, nowMs: number, begunAt: number): void => {
-    // Before that, the put may still have been under way.
+    // Before `seenAt`, the put may still have been in flight.
     if (begunAt < lease.seenAt) return
     if (nowMs < lease.expiresMs) throw new Error(`${lease.key} was gone ${lease.expiresMs - nowMs} ms too early`)
     lease.goneAt = Math.min(lease.goneAt, moments.now)

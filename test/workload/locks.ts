@@ -3,7 +3,7 @@ import type { Random } from '../support/random.ts'
 import { Moments } from './moments.ts'
 import type { Call, Workload } from './workload.ts'
 
-/** Number of recent callers that go on after their first call. */
+/** The number of recent callers that remain active after their first call. */
 const RECENT = 6
 
 /** A caller that has taken a place in the queue. */
@@ -16,13 +16,14 @@ interface Caller {
 /** A caller that was seen to hold the lock. */
 interface Holder {
   readonly token: number
-  /** The number of the event at which that was known. */
+  /** The sequence number of the event at which that was observed. */
   readonly seenAt: number
 }
 
 /**
- * Callers that wait for one lock, renew it, write while they hold it, and release it or die. They go on after they have lost
- * the lock, as paused processes do. Nobody may hold the lock, or write, after a caller with a higher token has done so.
+ * Callers that wait for one lock, renew it, write while they hold it, and release it or die. Like paused processes,
+ * they continue after losing the lock. No caller may hold the lock or write after a caller with a higher token has done
+ * so.
  */
 export function locksWorkload(): Workload {
   const recent: Caller[] = []

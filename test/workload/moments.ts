@@ -1,6 +1,6 @@
 import type { Call, Seen, Simple } from './workload.ts'
 
-/** Numbers the beginnings and ends of a workload's calls in their order, so that it can tell which call was later. */
+/** Assigns sequence numbers to the start and end of each call, so that a workload can order its calls. */
 export class Moments {
   /** The number of the latest event. */
   now = 0

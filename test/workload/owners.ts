@@ -7,7 +7,7 @@ const RECENT = 3
 /** The keys of each owner. They fit into the smallest batch, and with `ownedMax` at 1, deleting them takes several decrees. */
 const SEATS = 4
 
-/** What callers have observed of an owner and its keys. Moments are numbers of events, in their order. */
+/** What callers have observed of an owner and its keys. Moments are event sequence numbers. */
 interface Group {
   readonly owner: string
   /** The prefix of the owned keys. */

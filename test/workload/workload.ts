@@ -35,7 +35,7 @@ export interface Call {
  */
 export interface Workload {
   readonly name: string
-  /** Calls to be made before all others, one after the other. */
+  /** Calls to run sequentially before all others. */
   readonly setup: readonly Call[]
   next(random: Random): Call
   /** Reads of all keys, to be made after the storm. */

@@ -27,7 +27,7 @@ class Memory implements Driver {
     this.calls += 1
     const answer = this.#perform(operation)
     this.#misdeed(this, operation)
-    // Like a network, this lets other callers continue.
+    // Yield to other callers, as a network round trip would.
     await new Promise(setImmediate)
     return answer
   }
@@ -159,7 +159,7 @@ describe('callers', () => {
     const startedMs = performance.now()
     load.start({ workload: 'put', callers: 4, rate: 200 })
     while (memory.calls < 40) await new Promise(setImmediate)
-    // The first call is made at once.
+    // The first call is made immediately.
     expect(performance.now() - startedMs).toBeGreaterThan((38 * 1_000) / 200)
     await load.stop()
   })

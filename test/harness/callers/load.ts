@@ -8,11 +8,13 @@ import { NumbersLog } from './numbers-log.ts'
 import { Pacer } from './pacer.ts'
 import { type Counting, choose, type Stride, type Workload } from './workloads.ts'
 
-/** What callers have measured since the last look. */
+/** The callers' measurements since the previous call to `look`. */
 export interface Look {
-  /** Of each successful call. */
+  /** The latency of each successful call. */
   readonly latenciesMs: Float64Array
-  /** With `keepsTimes`: revision, time of the call and time of the response of each successful call, by `clockMs`. */
+  /**
+   * With `keepsTimes`: the revision, start time and response time of each successful call. Times are from `clockMs`.
+   */
   readonly times: Float64Array
   /** CPU time since the process started, in microseconds. */
   readonly processorUs: number
@@ -20,7 +22,7 @@ export interface Look {
 
 /** Identifies one of several load processes. */
 export interface ProcessIndex {
-  /** From 0. */
+  /** Zero-based. */
   readonly index: number
   readonly of: number
 }
@@ -28,9 +30,9 @@ export interface ProcessIndex {
 /** A task for the callers. */
 export interface Task {
   readonly workload: Workload | Counting
-  /** In all processes together. */
+  /** The total across all processes. */
   readonly callers: number
-  /** Calls per second of all processes together. Default: no limit. */
+  /** Total calls per second across all processes. Default: no limit. */
   readonly rate?: number
   readonly keepsTimes?: boolean
 }
@@ -45,9 +47,9 @@ export interface Testimony {
   readonly failures: ReadonlyMap<string, number>
 }
 
-/** What the watches of a process have received since the last look. */
+/** What the watches of a process have received since the previous sample. */
 export interface WatchesLook {
-  /** Of all watches together. */
+  /** The total across all watches. */
   readonly changes: number
   readonly batches: number
   readonly mergedBatches: number
@@ -93,8 +95,8 @@ export class Load {
   }
 
   /**
-   * Writes the initial values of this process's share of the keys below `to`, until the time is over. Returns the first
-   * key of the share that was left out; `to` if there is none.
+   * Writes the initial values of this process's share of the keys below `to`, stopping after `msMax`. Returns the first
+   * unwritten key of that share, or `to` if all were written.
    */
   async fill(to: number, msMax: number): Promise<number> {
     const deadlineMs = performance.now() + msMax
@@ -160,7 +162,7 @@ export class Load {
     return numbers
   }
 
-  /** Begins so many watches of all keys, and resolves when all of them have begun. */
+  /** Starts `count` watches on all keys, and resolves once they are all established. */
   async watch(count: number): Promise<void> {
     if (this.#driver.watch === undefined) throw new Error('Watches are not measured with this system.')
     this.#watched = new Float64Array(count)
@@ -193,7 +195,7 @@ export class Load {
     return this.#pacer.turn().then((dueMs) => this.#isRunning && this.#callDue(workload, stride, dueMs))
   }
 
-  /** Without `await`, which would cost time in each call. */
+  /** Avoids `await`, which would add overhead to every call. */
   #callDue(workload: Workload | Counting, stride: Stride, dueMs: number): Promise<boolean> {
     const number = this.#next(++this.#lastNumber)
     const operation = choose(workload, this.#keys, stride, number)
@@ -250,7 +252,7 @@ export class Load {
     this.#operations.push(written)
   }
 
-  /** Counts a failed call. Any other error ends the benchmark. */
+  /** Counts a failed call. Any other error aborts the benchmark. */
   #failed(operation: Operation, number: number, error: unknown): void {
     if (!(error instanceof FailedCall)) throw error
     this.#failures.set(error.code, (this.#failures.get(error.code) ?? 0) + 1)

@@ -2,9 +2,9 @@
 const TICK_MS = 1
 
 /**
- * Limits the callers to a fixed total rate, evenly distributed over time. A late call starts at once, and its latency
- * is measured from the time at which it was due. So a stall affects the latencies of all calls that it would have
- * delayed in reality.
+ * Limits the callers to a fixed total rate, evenly distributed over time. A late call starts immediately, and its
+ * latency is measured from its scheduled time. A stall therefore shows up in the latency of every call that it would
+ * have delayed in production.
  */
 export class Pacer {
   readonly #intervalMs: number

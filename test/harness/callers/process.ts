@@ -2,9 +2,10 @@ import type { Driver, DriverOptions } from './driver.ts'
 import { type KeyOptions, Keys } from './keys.ts'
 import { Load, type ProcessIndex } from './load.ts'
 
-// The script of a load process. Its parent calls the methods of its `Load`, one after the other. It exits when the parent is gone.
+// Entry point of a load process. The parent invokes `Load` methods one at a time. The process exits when its parent
+// does.
 
-/** Each driver is loaded only where it is used. */
+/** Drivers are loaded on demand. */
 const DRIVERS = {
   decree: async (options) => (await import('../systems/decree-driver.ts')).openDecree(options),
   'decree-strings': async (options) => (await import('../systems/decree-driver.ts')).openDecree(options, 'strings'),
@@ -19,13 +20,13 @@ const DRIVERS = {
   echo: async (options) => (await import('../systems/echo.ts')).openEcho(options),
 } as const satisfies Readonly<Record<string, (options: DriverOptions) => Promise<Driver>>>
 
-/** What the callers of a process are opened with. */
+/** Configuration for the callers of a process. */
 export interface Setup extends Omit<DriverOptions, 'keys'> {
   readonly driver: keyof typeof DRIVERS
   readonly keys: KeyOptions
 }
 
-/** What the parent sends: first the setup, and then calls of methods. */
+/** A message from the parent: first the setup, then method calls. */
 export type Request =
   | { readonly setup: Setup; readonly place: ProcessIndex }
   | { readonly method: keyof Load; readonly args: readonly unknown[] }

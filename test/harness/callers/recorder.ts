@@ -13,7 +13,7 @@ export type Ended =
   | { readonly type: 'refused' }
   | { readonly type: 'unknown' }
 
-/** How long after its deadline a call may end, in ms, because this process may be busy. */
+/** How far a call may overrun its deadline, in ms. Some slack is needed because this process may be busy. */
 const LATE_MS_MAX = 10_000
 
 /** Error codes that faults cannot explain. They indicate a bug in the cluster or in the client. */
@@ -33,7 +33,7 @@ export function unmarked(program: string): string {
 /** Makes calls and records requests and responses in the order in which they happen, in memory and in a file. */
 export class Recorder {
   readonly events: (Event | EndEvent)[] = []
-  /** Sentences about responses that must not occur. */
+  /** Descriptions of responses that should never occur. */
   readonly problems: string[] = []
   /** The times of all committed responses, by `clockMs`. */
   readonly commitsMs: number[] = []
@@ -44,7 +44,7 @@ export class Recorder {
   #marks = 0
   readonly #beganMs = performance.now()
 
-  /** Overwrites `file`, and makes its directory if there is none. */
+  /** Overwrites `file`, creating its directory if necessary. */
   constructor(file: string) {
     mkdirSync(dirname(file), { recursive: true })
     this.#file = openSync(file, 'w')
@@ -76,8 +76,8 @@ export class Recorder {
   }
 
   /**
-   * Determines the unknown outcomes from a node's disk at the end of a run. `revisionOf` returns the revision at which
-   * a key was written; undefined: never.
+   * Resolves unknown outcomes from a node's disk at the end of a run. `revisionOf` returns the revision at which a key
+   * was written, or undefined if it never was.
    */
   settle(revisionOf: (key: string) => number | undefined): void {
     for (const [process, { mark, code }] of this.#unknown) {
@@ -116,7 +116,7 @@ export class Recorder {
     this.commitsMs.push(clockMs())
     const revision = Number(result.revision)
     if (!result.complete) {
-      // The recorded result was too large to be kept for the repetition, so only the commit itself is known.
+      // The result was too large to be retained for the retry, so only the commit itself is known.
       this.#add({ process, type: 'ok', status: 'committed', revision })
       return { type: 'committed', seen: null }
     }

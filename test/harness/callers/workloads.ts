@@ -22,7 +22,7 @@ export const EXPLAINED: Readonly<Record<Workload, string>> = {
   update: 'adds one to a field of a document',
 }
 
-/** Adding one to a number: in one program, or in two calls, of which one reads and the other writes. */
+/** Ways to increment a number: in one program, or with a read followed by a separate write. */
 export type Counting = 'increment' | 'get-and-put'
 
 /** For `mixed`: the share of calls that only read. */

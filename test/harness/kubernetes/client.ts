@@ -62,7 +62,7 @@ export class KubeClient {
     return JSON.parse(await text(await this.#request(method, path, body))) as T
   }
 
-  /** The pages of a consistent list. Each page is requested when the previous one has been taken. */
+  /** Yields the pages of a consistent list. Each page is requested after the previous one has been consumed. */
   async *pages(path: string, limit = 500): AsyncGenerator<KubeList, void> {
     let next = ''
     do {
@@ -82,7 +82,9 @@ export class KubeClient {
     }
   }
 
-  /** The events after a version, until the server ends the watch. Throws an event of the type `ERROR` as a `KubeError`. */
+  /**
+   * Yields the events after `version` until the server closes the watch. An `ERROR` event is thrown as a `KubeError`.
+   */
   async *watch(path: string, version: string, signal: AbortSignal): AsyncGenerator<KubeEvent, void> {
     const query = `watch=true&allowWatchBookmarks=true&resourceVersion=${version}`
     const response = await this.#request('GET', `${path}?${query}`, undefined, signal)
@@ -97,7 +99,10 @@ export class KubeClient {
     }
   }
 
-  /** How many consistent lists the watch cache has served, and how many it has left to the store because it was not current in time. */
+  /**
+   * Counts the consistent lists served by the watch cache, and those that fell back to the store because the cache did
+   * not catch up in time.
+   */
   async consistentReads(): Promise<{ readonly cached: number; readonly fallbacks: number }> {
     const metrics = await this.text('/metrics')
     const samples = [...metrics.matchAll(/^apiserver_watch_cache_consistent_read_total\{(.*)\} (\S+)$/gm)]

@@ -19,7 +19,7 @@ export interface KubernetesOptions extends StoreOptions {
 }
 
 const READY_MS_MAX = 180_000
-/** Identifies the controller manager among the processes. It listens nowhere. */
+/** Identifies the controller manager's process, which has no listen address. */
 const CONTROLLERS = 'controller-manager'
 
 /** A Kubernetes control plane on loopback addresses. It has no kubelets, so no pod ever runs. */
@@ -42,14 +42,14 @@ export class Kubernetes extends Processes {
     this.store = store
   }
 
-  /** The client of an API server. They take turns for consecutive numbers. */
+  /** Returns the client of an API server, selected round-robin by `number`. */
   client(number = 0): KubeClient {
     const client = this.clients[number % this.clients.length]
     if (client === undefined) throw new Error('no API server has been started')
     return client
   }
 
-  /** Rejects as soon as a process of Kubernetes or of the store exits by itself. */
+  /** Rejects as soon as a Kubernetes or store process exits unexpectedly. */
   unlessDied<T>(work: Promise<T>): Promise<T> {
     return Promise.race([work, this.died, this.store.nodes.died])
   }
@@ -105,7 +105,7 @@ export class Kubernetes extends Processes {
       })
       const client = new KubeClient(`https://${address}`, readFileSync(serving.ca), token)
       this.clients.push(client)
-      // One after the other, because the first server creates the initial objects.
+      // Start the servers sequentially, because the first one creates the initial objects.
       const isReady = async () => this.pid(address) === undefined || (await client.text('/readyz')) === 'ok'
       await waitFor(`kube-apiserver at ${address}`, isReady, READY_MS_MAX)
     }

@@ -11,14 +11,14 @@ const RETRY_MS = 200
 export class Mirror {
   /** By name. */
   readonly objects = new Map<string, KubeObject>()
-  /** A sentence for each event or list that was wrong. */
+  /** A description of each incorrect event or list. */
   readonly problems: string[] = []
   events = 0
   /** How often the server has responded with 410. */
   expirations = 0
   readonly collection: Collection
   readonly #client: KubeClient
-  /** The ranges of versions, without their starts, in which the mirror has watched. The last one is the current range. */
+  /** The version ranges that the mirror has watched (start exclusive). The last one is the current range. */
   readonly #watched: { readonly after: number; until: number }[] = []
   readonly #seen = new Set<number>()
   readonly #running: Promise<void>
@@ -42,7 +42,7 @@ export class Mirror {
     return !this.#seen.has(version) && this.#watched.some(({ after, until }) => after < version && version <= until)
   }
 
-  /** Lists again. The events that follow reveal a list whose pages show different states. */
+  /** Forces a new list. If its pages are inconsistent with each other, subsequent events will reveal that. */
   relist(): void {
     this.#needsList = true
     this.#watch.abort()

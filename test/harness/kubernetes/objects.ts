@@ -12,7 +12,7 @@ export class Collection {
   readonly path: string
   readonly #namespace: string
 
-  /** Creates a namespace with this name, followed by that of the resource. */
+  /** Creates a namespace called `<name>-<resource>`. */
   static async create(client: KubeClient, name: string, resource: Resource): Promise<Collection> {
     const namespace = `${name}-${resource}`
     await client.send('POST', '/api/v1/namespaces', { metadata: { name: namespace } })
@@ -29,7 +29,7 @@ export class Collection {
     return client.send('POST', this.path, this.#object({ name, labels: { updates: '0' } }))
   }
 
-  /** Counts one more update. Fails with 409 if the stored object is not `known`. */
+  /** Increments the update counter. Fails with 409 if the stored object differs from `known`. */
   update(client: KubeClient, known: KubeObject): Promise<KubeObject> {
     const { name, resourceVersion } = known.metadata
     const labels = { updates: String(updatesOf(known) + 1) }

@@ -8,8 +8,8 @@ const PROGRAMS = ['kube-apiserver', 'kube-controller-manager']
 const INSTALL_MS_MAX = 600_000
 
 /**
- * Returns the directory with the Kubernetes servers: `KUBERNETES_BIN` if it is set, else one in `PATH`, else a cache into which
- * micromamba installs them. Throws an Error that says what to do if that fails.
+ * Returns the directory containing the Kubernetes binaries: `KUBERNETES_BIN` if set, otherwise a directory in `PATH`,
+ * otherwise a cache into which micromamba installs them. On failure, throws an Error with instructions.
  */
 export async function findKubernetes(): Promise<string> {
   const { KUBERNETES_BIN: given = '', PATH = '' } = process.env

@@ -15,7 +15,7 @@ export const STORES = ['decree', 'etcd'] as const
 
 export interface StoreOptions {
   readonly store: (typeof STORES)[number]
-  /** Whether the store uses TLS and demands client certificates. Default false. */
+  /** Whether the store uses TLS and requires client certificates. Default false. */
   readonly tls?: boolean
   /** Whether the nodes reach each other through proxies, which `isolate` needs. Default false. */
   readonly proxies?: boolean
@@ -28,7 +28,7 @@ const HEALTHY_MS_MAX = 90_000
 export class Store {
   /** The processes. Their addresses identify the nodes in all methods. */
   readonly nodes: Processes
-  /** Null: the store has no TLS. */
+  /** Null if the store does not use TLS. */
   clientFiles: CertificateFiles | null = null
   readonly #network: ProxyNetwork | null
   #nodeFiles: CertificateFiles | null = null

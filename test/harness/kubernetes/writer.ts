@@ -7,25 +7,26 @@ const RETRY_MS = 200
 const WRITE_MS_MAX = 180_000
 
 /**
- * Changes its own objects of a collection, one request at a time, and knows their true state. All writes are conditional, and are
- * repeated until their outcome is known. A method rejects if the store contradicts an acknowledged write.
+ * Modifies the objects that it owns in a collection, one request at a time, and tracks their expected state. All writes
+ * are conditional and are retried until their outcome is known. A method rejects if the store contradicts an
+ * acknowledged write.
  */
 export class Writer {
   readonly collection: Collection
-  /** As last acknowledged. */
+  /** The last acknowledged state of each object. */
   readonly objects: KubeObject[] = []
   /** The versions of all acknowledged creations and updates. */
   readonly versions: number[] = []
   writes = 0
-  /** Requests that failed with an unknown outcome, and were repeated. */
+  /** The number of requests that were retried after an unknown outcome. */
   retries = 0
   readonly #name: string
   readonly #clients: readonly KubeClient[]
-  /** Names whose creation was repeated. They are never deleted, because a delayed request could create them again. */
+  /** Names whose creation was retried. They are never deleted, because a delayed request could recreate them. */
   readonly #permanent = new Set<string>()
   #requests = 0
 
-  /** `name`: unique among the writers of the collection. The clients take turns. */
+  /** `name` must be unique among the collection's writers. The clients are used round-robin. */
   constructor(clients: readonly KubeClient[], collection: Collection, name: string) {
     this.#clients = clients
     this.collection = collection

@@ -1,9 +1,9 @@
 import type { Socket } from 'node:net'
 import type { Condition } from './network.ts'
 
-/** Maximum amount of data in a flow. Beyond it the sender must wait, as on any slow connection. */
+/** Maximum data buffered in a flow. Beyond this, the sender gets backpressure, as on any slow connection. */
 const WAITING_BYTES_MAX = 256 * 1024
-/** On a slow path, data is passed on in pieces of this size. */
+/** On a slow path, data is forwarded in chunks of this size. */
 const SLOW_PIECE_BYTES = 512
 /** Timers in Node.js can be late by this many ms. The last part of a delay is therefore spent polling the clock. */
 const TIMER_MS = 1.5
@@ -15,7 +15,7 @@ export class Flow {
   #condition: Condition
   readonly #waiting: { readonly bytes: Buffer; dueMs: number }[] = []
   #waitingBytes = 0
-  /** On a slow path: when the previous piece has passed. */
+  /** On a slow path, the time at which the previous chunk finishes transmitting. */
   #freeAtMs = 0
   #sinkIsFull = false
   /** `end`: the source has finished sending. `close`: its connection is closed. */
@@ -64,7 +64,7 @@ export class Flow {
     this.#pump()
   }
 
-  /** Passes on the data that is due, and continues reading if there is space. */
+  /** Forwards the data that is due, and resumes reading if the buffer has space. */
   #pump(): void {
     this.#rest()
     if (this.#isFinished) return

@@ -6,7 +6,7 @@ import type { Condition, Party, Path } from './network.ts'
 
 /** What a gate needs from its network. */
 export interface GateKeeper {
-  /** The party that has opened an accepted connection; null: it is gone. */
+  /** Returns the party that opened an accepted connection, or null if that party is gone. */
   ownerOf(socket: Socket): Party | null
   conditionOf(path: Path): Condition
 }
@@ -107,7 +107,7 @@ class Connection {
     const far = connect({ host: hostOf(this.#target), port: portOf(this.#target), allowHalfOpen: true, noDelay: true })
     this.#far = far
     far.on('error', () => {
-      // The node does not listen. Resetting the accepted connection is the closest equivalent to refusing it.
+      // The node is not listening. Resetting the accepted connection is the closest equivalent to refusing it.
       if (this.#flows === null) this.reset()
     })
     far.on('connect', () => {

@@ -3,7 +3,7 @@ import { addressOf, batch, inside, type Star, traffic } from './namespaces.ts'
 import { CLIENTS, type Condition, type ConditionName, Network, type Party, type PathChange } from './network.ts'
 
 /**
- * Each node, and all clients together, have a network namespace of their own. On a cut path, the kernel drops every
+ * Each node runs in a separate network namespace, and the clients share another. On a cut path, the kernel drops every
  * packet.
  */
 export class NamespaceNetwork extends Network {

@@ -35,7 +35,7 @@ export function addressOf({ ip }: Namespace): string {
 
 const HUB_IP = '10.213.0.254'
 
-/** Whether this process may create network namespaces and links. Creates some and removes them again. */
+/** Checks whether this process may create network namespaces and links, by creating and removing a few. */
 export function hasNamespaces(): boolean {
   const name = drawName()
   try {
@@ -97,8 +97,8 @@ export function inside(namespace: string): readonly string[] {
 }
 
 /**
- * Creates a star, runs this program again in the namespace of the clients, and removes the star in any case. Returns
- * the exit status. Signals are forwarded. If this process dies, the other one notices the end of its standard input.
+ * Creates a star, re-executes this program in the clients' namespace, and always removes the star afterwards. Returns
+ * the exit status. Signals are forwarded. If this process dies, the child sees EOF on its standard input.
  */
 export async function enter(size: number, args: readonly string[], runMsMax: number): Promise<number> {
   const name = drawName()

@@ -15,9 +15,9 @@ export interface Path {
 /** The condition of a path. */
 export type Condition =
   | { readonly type: 'open' }
-  /** Nothing arrives, and the sender gets no error. Data on its way may arrive when the path is open again. */
+  /** Nothing arrives, and the sender gets no error. Data in flight may arrive when the path reopens. */
   | { readonly type: 'cut' }
-  /** Attempts to connect fail at once. */
+  /** Connection attempts fail immediately. */
   | { readonly type: 'refused' }
   | { readonly type: 'delayed'; readonly delayMs: number }
   | { readonly type: 'slow'; readonly bytesPerSecond: number }
@@ -30,8 +30,8 @@ export interface PathChange extends Path {
 }
 
 /**
- * Ends an imposed condition. Further calls do nothing. `resets`: also break the connections on the paths, if the
- * network supports that.
+ * Lifts an imposed condition. Idempotent. With `resets`, also resets the connections on the paths, if the network
+ * supports that.
  */
 export type Mend = (resets?: boolean) => void
 
@@ -52,8 +52,7 @@ export abstract class Network {
   abstract close(): Promise<void>
 
   /**
-   * Imposes a condition on paths. If there are several on one path, the latest applies; when it ends, the previous one
-   * applies again.
+   * Imposes a condition on paths. If a path has several, the most recent applies; lifting it restores the previous one.
    */
   impose(paths: readonly Path[], condition: Condition): Mend {
     const imposed: Imposed = { condition }

@@ -3,14 +3,14 @@ import { type Launch, ProcessCluster } from '../../support/cluster.ts'
 import { waitFor } from '../../support/wait.ts'
 import type { Network } from './network.ts'
 
-/** How long a node may take until it listens, in ms. The machine may be busy. */
+/** How long a node may take to start listening, in ms. The machine may be busy. */
 const START_MS_MAX = 60_000
-/** How long a node may take to end after SIGTERM, in ms. */
+/** How long a node may take to exit after SIGTERM, in ms. */
 const STOP_MS_MAX = 30_000
 
-/** The server processes of a round, and what their logs show. */
+/** The server processes of a round, and their state as inferred from their logs. */
 export class Nodes extends ProcessCluster {
-  /** Sentences about incorrect behaviour of nodes. */
+  /** Descriptions of incorrect node behaviour. */
   readonly problems: string[] = []
   readonly #network: Network
   readonly #unfinished = new Map<string, string>()
@@ -23,7 +23,7 @@ export class Nodes extends ProcessCluster {
   #hasEnded = false
 
   constructor(network: Network, options: readonly string[]) {
-    // Planned changes of the leader are logged at this level only.
+    // Planned leader changes are only logged at debug level.
     const logging = ['--log-format', 'json', '--log-level', 'debug']
     const launch = (address: string): Launch => {
       const { prefix, options: particular } = network.launch(address)
@@ -33,10 +33,7 @@ export class Nodes extends ProcessCluster {
     this.#network = network
   }
 
-  /**
-   * The leader as far as the logs show it: of the nodes that consider themselves leaders, the one with the highest
-   * ballot.
-   */
+  /** The leader according to the logs: the node with the highest ballot among those that claim to lead. */
   get leader(): string | undefined {
     const [first] = [...this.#leading].filter(([one]) => this.isRunning(one)).sort(([, a], [, b]) => b - a)
     return first?.[0]
@@ -62,7 +59,7 @@ export class Nodes extends ProcessCluster {
     if (pid !== undefined) this.#network.started(address, pid)
   }
 
-  /** Waits until the node listens. */
+  /** Waits until the node is listening. */
   async listens(address: string): Promise<void> {
     await waitFor(`${address} to listen`, () => this.#listening.has(address), START_MS_MAX)
   }
@@ -83,7 +80,7 @@ export class Nodes extends ProcessCluster {
     return super.kill(address, signal).finally(() => this.#leading.delete(address))
   }
 
-  /** Stops a listening node with SIGTERM. It must end in time and with status 0. */
+  /** Stops a listening node with SIGTERM. It must exit in time and with status 0. */
   async shutDown(address: string): Promise<void> {
     const pid = this.pid(address)
     const tooLong = setTimeout(() => {
@@ -95,7 +92,7 @@ export class Nodes extends ProcessCluster {
     if (status !== 0) this.problems.push(`${address} ended with the status ${status} when it was asked to stop`)
   }
 
-  /** Reserves nodes for one fault, so that others do not affect them until `use` has finished. */
+  /** Reserves nodes for one fault, so that other faults leave them alone until `use` has finished. */
   async hold<T>(addresses: readonly string[], use: () => Promise<T>): Promise<T> {
     for (const address of addresses) this.#held.add(address)
     try {
@@ -105,7 +102,7 @@ export class Nodes extends ProcessCluster {
     }
   }
 
-  /** Kills all nodes and opens their stores one after the other. */
+  /** Kills all nodes and opens their stores one at a time. */
   async openDisks(use: (address: string, store: Store) => Promise<void>): Promise<void> {
     this.#hasEnded = true
     await this.killAll()

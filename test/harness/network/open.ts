@@ -4,7 +4,7 @@ import { enter, hasNamespaces, starOf } from './namespaces.ts'
 import type { Network } from './network.ts'
 import { ProxyNetwork } from './proxied.ts'
 
-/** The options with which a program chooses the network between its nodes. */
+/** Command-line options that select the network between the nodes. */
 export interface NetworkOptions {
   readonly mode: 'proxy' | 'namespaces' | 'auto'
   /** The name of the network namespaces in which this process was started. */
@@ -21,8 +21,8 @@ export function addNetworkOptions(command: Command): Command {
 }
 
 /**
- * Calls `run` in this process or, with network namespaces, in another one that runs this program inside them with `args`. Ends
- * that after `msMax`. Returns the exit status: 2 if the network is impossible on this machine.
+ * Calls `run` in this process. With network namespaces, instead re-executes this program inside them with `args`, and
+ * kills the child after `msMax`. Returns the exit status, which is 2 if this machine does not support the network.
  */
 export async function runInNetwork(
   { mode, inside }: NetworkOptions,
@@ -39,7 +39,7 @@ export async function runInNetwork(
   return 2
 }
 
-/** Says so if it is not. */
+/** Prints an error on other platforms. */
 export function isLinux(): boolean {
   if (process.platform === 'linux') return true
   process.stderr.write('This needs Linux: it asks /proc whose connections come to a node.\n')

@@ -8,15 +8,15 @@ import type { Socket } from 'node:net'
 const READS_MAX = 20
 
 /**
- * Finds the process that has opened a TCP connection over IPv4 on this machine. Needs Linux, because it reads `/proc`.
+ * Finds the local process that opened a TCP connection over IPv4. Requires Linux, because it reads `/proc`.
  *
- * Reading the kernel's table stops this process for 5 to 100 ms. If that happened often, nodes would give up connections
- * that wait to be accepted, and open new ones faster than the proxies deal with the old.
+ * Reading the kernel's table blocks this process for 5 to 100 ms. If that happened often, nodes would abandon
+ * connections that are waiting to be accepted, and open new ones faster than the proxies can handle them.
  */
 export class Owners {
   readonly #names = new Map<number, string>()
   readonly #readTable: () => string
-  /** The table as it was last read. It also has the connections that were then waiting to be accepted. */
+  /** The most recently read table. It includes connections that were still waiting to be accepted. */
   #table = ''
 
   constructor(readTable = () => readFileSync('/proc/net/tcp', 'latin1')) {
@@ -28,7 +28,10 @@ export class Owners {
     this.#names.set(pid, name)
   }
 
-  /** The name of the process that holds the other end of an accepted connection; undefined: no named process does. */
+  /**
+   * Returns the name of the process at the other end of an accepted connection, or undefined if it is not a named
+   * process.
+   */
   find({ localAddress = '', localPort = 0, remoteAddress, remotePort = 0 }: Socket): string | undefined {
     // A connection that was reset has no other end.
     if (remoteAddress === undefined) return undefined

@@ -17,7 +17,7 @@ const PEER = `
   setTimeout(() => socket.write('from a peer'), 0)
 `
 
-/** Long enough for everything to arrive that is not held back. */
+/** Long enough for all data to arrive, unless the proxy holds it back. */
 const BLINK_MS = 100
 
 describe('a network of proxies', () => {
@@ -32,7 +32,7 @@ describe('a network of proxies', () => {
     network = await ProxyNetwork.open(2)
     ;[node = '', other = ''] = network.addresses
     heard = ''
-    // Sends everything back.
+    // An echo server.
     server = createServer((socket) => {
       open.push(socket)
       socket.on('error', () => undefined)

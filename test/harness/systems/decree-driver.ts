@@ -11,7 +11,9 @@ const REWRITE = 'd = get $key; put $key d;'
 const TRANSFER = 'a = get $from; if a >= $amount { b = get $to; put $from a - $amount; put $to b + $amount; }'
 /** Maximum size of the values that one program writes or reads when filling or reading back keys. */
 const BYTES_AT_ONCE = 1024 * 1024
-/** Deadline of such a program, and for connecting, in ms. It is long, because the disk or the machine may be busy. */
+/**
+ * Timeout in ms for connecting, filling and reading back. It is generous because the disk or the machine may be busy.
+ */
 const FILL_MS_MAX = 60_000
 
 /**
@@ -29,14 +31,14 @@ export async function openDecree(given: DriverOptions, variant?: 'strings' | 're
   const append = `x = get $key; put $key slice(x + $piece, -${keys.valueBytes});`
   const fitting = (from: number, to: number) =>
     groups(from, to, Math.max(1, Math.floor(BYTES_AT_ONCE / keys.valueBytes)))
-  /** Callers use the connections in turn. */
+  /** Callers use the connections round-robin. */
   let turn = 0
   const next = (): Database => {
     turn = (turn + 1) % databases.length
     return databases[turn] as Database
   }
 
-  /** Returns the promise of the library itself: another one would cost time in each call. */
+  /** Returns the library's promise directly, because wrapping it would add overhead to every call. */
   const run = (operation: Exclude<Operation, Transfer>, key: string): Promise<Result> => {
     const db = next()
     switch (operation.type) {

@@ -15,17 +15,17 @@ import { waitFor } from '../../support/wait.ts'
 import { type Progress, runningPid, type System, type WatchableSystem } from './system.ts'
 
 const SERVERS = 3
-/** How long it may take until a server leads, in ms. Opening a large store takes a while. */
+/** How long to wait for a leader, in ms. Opening a large store takes a while. */
 const START_MS_MAX = 120_000
-/** How long a server without data may take until it is a member, in ms. */
+/** How long an empty server may take to become a member, in ms. */
 const REPLACE_MS_MAX = 30 * 60_000
 const SLOW_DISK = ['env', `NODE_OPTIONS=--import=${new URL('slow-disk.js', import.meta.url)}`]
-/** Redis rewrites no file during a measurement. */
+/** Prevents Redis from rewriting its append-only file during a measurement. */
 export const REDIS_SETTINGS = { ...DURABLE, 'auto-aof-rewrite-percentage': '0', 'repl-diskless-sync-delay': '0' }
 
 /**
- * How callers use the servers: as usual, with certificates, with access tokens, or by HTTP, or by the protocol of etcd; or
- * that each server has its data in a Redis of its own, or on a slow disk.
+ * The cluster variant. Selects either how callers connect (plain, with certificates, with access tokens, over HTTP, or
+ * over the etcd protocol) or where each server stores its data (in a dedicated Redis, or on a slow disk).
  */
 export type Way = 'plain' | 'tls' | 'tokens' | 'http' | 'etcd' | 'redis' | 'slow-disk'
 
@@ -36,10 +36,10 @@ export class DecreeSystem implements WatchableSystem {
   readonly access: AccessOptions
   /** The servers. With `http` and `etcd`, callers use other addresses. */
   readonly nodes: ProcessCluster
-  /** The Redis of each server, if that is where its data is. */
+  /** Each server's Redis instance, if the data is stored in Redis. */
   readonly #databases: ReadonlyMap<string, RedisServer>
 
-  /** `options`: of the servers. */
+  /** `options` are passed to the servers. */
   static async start(way: Way = 'plain', options: readonly string[] = []): Promise<DecreeSystem> {
     if (way === 'redis') {
       const { nodes, databases } = await startRedisCluster(options, REDIS_SETTINGS)
@@ -107,13 +107,13 @@ export class DecreeSystem implements WatchableSystem {
     return runningPid(this.nodes.pid(address))
   }
 
-  /** Waits until a server leads, and returns its address. */
+  /** Waits for a leader, and returns its address. */
   leader(): Promise<string> {
     const find = async () => (await this.#reachable()).find(({ role }) => role === 'leader')?.address
     return waitFor('a server to lead', find, START_MS_MAX)
   }
 
-  /** Followers, because the leader has more to do. */
+  /** Lists the followers first, because the leader is busier. */
   async watchersAddresses(): Promise<readonly string[]> {
     const leader = await this.leader()
     return [...this.nodes.addresses.filter((address) => address !== leader), leader]
@@ -129,14 +129,14 @@ export class DecreeSystem implements WatchableSystem {
     await waitFor('all servers to be even', areEven, START_MS_MAX)
   }
 
-  /** Number of records of sessions and requests, on the server that has the most. */
+  /** The highest number of session and request records on any server. */
   async records(): Promise<number> {
     return Math.max(...(await this.#reachable()).map(({ held }) => held?.sessions ?? 0))
   }
 
   /**
-   * Kills a follower, deletes its data and starts it again, so that it takes its own place with an empty disk. Resolves when it
-   * is a member and has merged what any server had applied.
+   * Kills a follower, deletes its data and restarts it, so that it rejoins as its own replacement. Resolves when it is
+   * a member and has merged everything that any server had applied.
    */
   async replaceFollower(): Promise<void> {
     const [address = ''] = await this.watchersAddresses()
@@ -167,7 +167,7 @@ export class DecreeSystem implements WatchableSystem {
   }
 }
 
-/** Creates a token for all keys. The first token is one for administrators. */
+/** Creates a token for all keys. An administrator token is created first. */
 async function createToken(addresses: readonly string[]): Promise<string> {
   const add = async (...words: readonly string[]): Promise<string> => {
     const { status, stdout, stderr } = await run(CLIENT, ['--server-ip', addresses.join(), ...words])

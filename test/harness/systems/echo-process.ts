@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** Sends back its input after syncing a small write to the disk, until its standard input ends. Prints its port. */
+/** An echo server that syncs a small write to disk before each reply. Prints its port, and exits when stdin closes. */
 const folder = mkdtempSync(join(tmpdir(), 'decree-perseus-echo-'))
 const file = openSync(join(folder, 'written'), 'w')
 rmSync(folder, { recursive: true })

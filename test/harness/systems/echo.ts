@@ -4,17 +4,14 @@ import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import type { Driver, DriverOptions } from '../callers/driver.ts'
 import { type Listener, startListener } from './listener.ts'
 
-/**
- * Starts a process that syncs a small write to the disk and sends back its input. The latency of a call to it is caused by
- * the machine alone.
- */
+/** Starts a process that syncs a small write to disk and echoes its input. Its latency reflects only the machine. */
 export function startEcho(): Promise<Listener> {
   return startListener('./echo-process.js')
 }
 
 const MESSAGE = Buffer.alloc(200)
 
-/** For callers of `startEcho`, or of any server that sends back what it gets. One call at a time. */
+/** A driver for `startEcho` or any other echo server. Supports one call at a time. */
 export async function openEcho({ addresses: [address = ''] }: DriverOptions): Promise<Driver> {
   const socket = connect({ host: hostOf(address), port: portOf(address), noDelay: true })
   await once(socket, 'connect')

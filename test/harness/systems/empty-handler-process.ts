@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 import Fastify from 'fastify'
 
-// Responds to every request with the same text, which is its argument, until its standard input ends. Prints its port.
+// Responds to every request with the text of its argument. Prints its port, and exits when stdin closes.
 
 const [, , text] = process.argv
 const app = Fastify()

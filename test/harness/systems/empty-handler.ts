@@ -1,7 +1,7 @@
 import { startListener } from './listener.ts'
 import { runningPid, type System } from './system.ts'
 
-/** An HTTP server by the framework that Decree's nodes use, which responds with `entry` and does nothing else. */
+/** Starts an HTTP server that only responds with `entry`. It uses the same framework as Decree's nodes. */
 export async function startEmptyHandler(entry: object): Promise<System> {
   const { address, pid, stop } = await startListener('./empty-handler-process.js', JSON.stringify(entry))
   return {

@@ -15,7 +15,7 @@ export interface EtcdAnswer {
 export interface EtcdWrite {
   readonly key: string
   readonly value: string
-  /** Revision of the last write; null: write in any case. */
+  /** Revision of the last write, or null to write unconditionally. */
   readonly modRevision: number | null
 }
 
@@ -43,7 +43,7 @@ interface Known {
  * the new value. The caller knows the revision from its previous write, because no other caller writes its keys. This
  * is the best case for etcd. Callers that share keys would have to read first, and to retry after conflicts.
  *
- * What is not measured is repeated if it fails: filling and reading back.
+ * Filling and reading back are not measured, and are retried on failure.
  */
 export class EtcdCallers implements Driver {
   readonly ownKeys = true
@@ -59,7 +59,7 @@ export class EtcdCallers implements Driver {
 
   async fill(from: number, to: number): Promise<void> {
     for (const keys of groups(from, to, Math.max(1, Math.floor(FILL_BYTES_MAX / this.#keys.valueBytes)))) {
-      // Only keys that do not exist: an attempt that was given up may arrive late.
+      // Write only keys that do not exist, because an abandoned attempt may arrive late.
       const writes = keys.map((key) => {
         return { key: this.#keys.nameOf(key), value: textOf(this.#keys.firstValue(key)), modRevision: 0 }
       })
@@ -151,7 +151,7 @@ export class EtcdCallers implements Driver {
         modRevision,
       })),
     )
-    // Nobody else writes the key, so this was a late write of a call that had failed.
+    // No other caller writes this key, so the conflict comes from a failed call whose write arrived late.
     if (!answer.succeeded) throw new FailedCall('conflict', false, 'The key has changed.')
     const { revision } = answer
     for (const [key, , value] of writes) {

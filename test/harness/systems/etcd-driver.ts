@@ -19,16 +19,18 @@ import { GrpcConnection } from './grpc-connection.ts'
 const WATCH = '/etcdserverpb.Watch/Watch'
 const RANGE = '/etcdserverpb.KV/Range'
 const TRANSACTION = '/etcdserverpb.KV/Txn'
-/** Number of connections, which the callers use in turn. */
+/** Number of connections, which the callers use round-robin. */
 const CONNECTIONS = 4
 
-/** Messages with default values, of which each request changes a few. */
+/** Default messages. Each request overrides a few fields. */
 const GET = RangeRequest.fromJSON({})
 const PUT = PutRequest.fromJSON({})
 const FOLLOW = WatchCreateRequest.fromJSON({})
 const IS_AT = { ...Compare.fromJSON({}), target: Compare_CompareTarget.MOD }
 
-/** Uses etcd's gRPC interface with a minimal client. It replaces a client in Go, which fewer users have installed. */
+/**
+ * Uses etcd's gRPC interface with a minimal client. It stands in for a Go client, since fewer users have Go installed.
+ */
 export async function openEtcd({ addresses: [address = ''], keys }: DriverOptions): Promise<EtcdCallers> {
   const connections = await Promise.all(Array.from({ length: CONNECTIONS }, () => GrpcConnection.open(address)))
   let turn = 0

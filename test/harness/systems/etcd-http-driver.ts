@@ -3,21 +3,21 @@ import type { DriverOptions } from '../callers/driver.ts'
 import { type EtcdAnswer, EtcdCallers, type EtcdChannel } from './etcd-callers.ts'
 
 /**
- * Timeout of a request in ms. The request is then repeated on a new connection. etcd holds requests back while it has
- * no leader, and TCP's retransmission delays grow to seconds; neither should be counted as an outage of etcd.
+ * Request timeout in ms, after which the request is retried on a new connection. etcd holds requests while it has no
+ * leader, and TCP's retransmission delays grow to seconds; neither should count as an etcd outage.
  */
 const REQUEST_MS_MAX = 300
-/** Pause in ms after a refused request, to avoid a tight loop. */
+/** Pause in ms after a rejected request, to avoid a tight loop. */
 const PAUSE_MS = 5
 
-/** What the gateway answers to both methods. Fields that are false or empty are missing. */
+/** The gateway's response to either method. False and empty fields are omitted. */
 interface Answer {
   readonly header: { readonly revision: string }
   readonly succeeded?: boolean
   readonly kvs?: readonly { readonly key: string; readonly value: string; readonly mod_revision: string }[]
 }
 
-/** Uses etcd's HTTP gateway (JSON with bytes in base64). After a failure, it goes on with the next server. */
+/** Uses etcd's HTTP gateway (JSON with bytes in base64). Fails over to the next server after an error. */
 export async function openEtcdHttp({ addresses, keys }: DriverOptions): Promise<EtcdCallers> {
   /** Index of the server in use. */
   let asked = 0

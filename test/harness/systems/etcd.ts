@@ -12,7 +12,7 @@ const ASK_MS_MAX = 2_000
 /** A benchmark writes more than etcd's default limit of 2 GiB. */
 const QUOTA_BYTES = 8 * 1024 ** 3
 
-/** The version of the installed etcd; null: it is not installed. */
+/** Returns the version of etcd, or null if it is not installed. */
 export function etcdVersion(): string | null {
   const { status, stdout } = spawnSync('etcd', ['--version'], { encoding: 'utf8' })
   return status === 0 ? (/etcd Version: (\S+)/.exec(stdout)?.[1] ?? 'of unknown version') : null
@@ -22,13 +22,13 @@ export function etcdVersion(): string | null {
 export class EtcdNodes extends Processes {
   readonly #prefixOf: (address: string) => readonly string[]
 
-  /** Each member also uses the port after that of its address. `prefixOf`: the command prefix for a member. */
+  /** Each member also uses the next higher port. `prefixOf` returns a member's command prefix. */
   constructor(addresses: readonly string[], prefixOf: (address: string) => readonly string[] = () => []) {
     super(addresses)
     this.#prefixOf = prefixOf
   }
 
-  /** `overrides`: further flags without their dashes, which take precedence. */
+  /** `overrides` are additional flags, without leading dashes. They take precedence. */
   start(address: string, overrides: Readonly<Record<string, string>> = {}): void {
     const clients = `http://${address}`
     const options = {
@@ -46,7 +46,7 @@ export class EtcdNodes extends Processes {
     this.run(address, [...this.#prefixOf(address), 'etcd', ...flags])
   }
 
-  /** Resolves with the leader when all members know the same one. */
+  /** Resolves with the leader once all members agree on it. */
   leader(): Promise<string> {
     const find = async () => {
       const all = await Promise.all(this.addresses.map(statusOf))
@@ -68,7 +68,7 @@ export async function startEtcd(version: string): Promise<WatchableSystem> {
     addresses: [await orStop(nodes, () => nodes.leader())],
     died: nodes.died,
     processes: () => nodes.addresses.map((address) => runningPid(nodes.pid(address))),
-    // The leader, which tells 100 watchers half as many changes again as a follower does.
+    // Use the leader: with 100 watchers, it delivers 50% more changes than a follower.
     watchersAddresses: async () => [await nodes.leader()],
     progress: async () => {
       const { raftIndex, raftTerm } = await statusOf(await nodes.leader())

@@ -20,7 +20,7 @@ beforeAll(async () => {
     {
       Echo: (call: { request: Buffer }, reply: (error: null, answer: Buffer) => void) => reply(null, call.request),
       Refuse: (_: unknown, reply: (error: object) => void) => reply({ code: status.NOT_FOUND, details: 'no' }),
-      // Sends each request a hundred times, and ends the call at an empty one.
+      // Echoes each request 100 times. An empty request closes the call.
       Repeat: (call: ServerDuplexStream<Buffer, Buffer>) => {
         call.on('data', (request: Buffer) => {
           if (request.length === 0) return call.end()

@@ -25,9 +25,9 @@ import {
 import { encodeHeaders } from '../../../proto/transport/http2/hpack.ts'
 import { frameMessage, MessageReader } from '../../../proto/transport/messages.ts'
 
-// The part of HTTP/2 (RFC 9113) that is needed for many concurrent gRPC calls over one connection, with one response or a
-// stream of them. It uses very little CPU time, because the benchmark should measure the server, not the client.
-// `Http2Connection` is made for a few long calls, and would cost the other systems more for each short one.
+// The subset of HTTP/2 (RFC 9113) needed for many concurrent unary or streaming gRPC calls on one connection. It uses
+// very little CPU time, because the benchmark should measure the server, not the client. `Http2Connection` is designed
+// for a few long-lived calls, and its per-call overhead would penalize the other systems.
 
 /** A gRPC status other than OK, or a broken connection. */
 export class GrpcFailure extends Error {
@@ -37,15 +37,15 @@ export class GrpcFailure extends Error {
 interface Call {
   readonly resolve: (message: Uint8Array) => void
   readonly reject: (error: Error) => void
-  /** For a stream of responses: gets each of them. */
+  /** For a streaming call: invoked with each response. */
   readonly received?: (message: Uint8Array) => void
-  /** What has arrived of the response, or of the next ones. */
+  /** Buffers the response data received so far. */
   readonly messages: MessageReader
-  /** For a stream: number of data bytes that its window has lost. */
+  /** For a streaming call: the number of bytes consumed from its flow-control window. */
   taken: number
 }
 
-/** The window of a stream is restored after so many bytes. */
+/** A stream's window is replenished after this many bytes. */
 const WINDOW_STEP = 2 ** 20
 
 /** An unencrypted connection to a gRPC server. */
@@ -84,8 +84,9 @@ export class GrpcConnection {
   }
 
   /**
-   * Calls the method at `path` with an encoded message, and returns the encoded response. Throws `GrpcFailure`. The message
-   * must be smaller than 32 KiB: it is only sent as a whole, and a server may restore its window only when half of it is used.
+   * Calls the method at `path` with an encoded message, and returns the encoded response. Throws `GrpcFailure`. The
+   * message must be smaller than 32 KiB: it is never split, and a server might not replenish its window until half has
+   * been used.
    */
   call(path: string, message: Uint8Array): Promise<Uint8Array> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
@@ -191,7 +192,7 @@ export class GrpcConnection {
     }
   }
 
-  /** Passes on each whole response of a stream. */
+  /** Delivers each complete response of a stream. */
   #pass(stream: number, call: Call, received: (message: Uint8Array) => void, taken: number): void {
     for (let message = call.messages.next(); message instanceof Buffer; message = call.messages.next())
       received(message)

@@ -2,7 +2,7 @@ import { textOf } from '../callers/documents.ts'
 import { type Answer, type Driver, type DriverOptions, FailedCall } from '../callers/driver.ts'
 import { HttpLine } from './http-line.ts'
 
-/** What the requests for single keys respond. */
+/** The response to a single-key request. */
 interface Entry {
   readonly revision: number
   readonly value?: string
@@ -10,9 +10,8 @@ interface Entry {
   readonly outcome?: 'none' | 'unknown'
 }
 
-/** Reads and writes single keys by HTTP, at one node, over a connection for each caller. */
+/** Reads and writes single keys over HTTP on one node, with one connection per caller. */
 export async function openHttpKeys({ addresses: [address = ''], keys }: DriverOptions): Promise<Driver> {
-  /** The connections without a request. */
   const idle: HttpLine[] = []
   const freeLine = (): HttpLine => {
     for (let line = idle.pop(); line !== undefined; line = idle.pop()) if (line.isOpen) return line
@@ -30,7 +29,9 @@ export async function openHttpKeys({ addresses: [address = ''], keys }: DriverOp
     const { revision } = await ask('PUT', key, JSON.stringify(value))
     return { revision }
   }
-  /** The revision is that of the key. No other transaction has written it since, so the read can have been at that time. */
+  /**
+   * Returns the key's revision. No transaction has written the key since, so the read can be ordered at that revision.
+   */
   const get = async (key: number): Promise<Answer & { readonly read: number }> => {
     const { revision, value } = await ask('GET', key)
     return { revision, read: keys.numberOf(key, value) }

@@ -13,8 +13,8 @@ interface Waiting {
 }
 
 /**
- * One connection by HTTP, for one request at a time, and only for responses with a `Content-Length`. The client of Node.js takes more
- * processor time than the servers that are measured.
+ * A minimal HTTP connection. It handles one request at a time, and only responses with a `Content-Length`. The Node.js
+ * client uses more CPU time than the servers being measured.
  */
 export class HttpLine {
   readonly #host: string
@@ -25,14 +25,14 @@ export class HttpLine {
   constructor(address: string) {
     this.#host = address
     this.#socket = connect({ host: hostOf(address), port: portOf(address), noDelay: true })
-    // Bodies are only cut off by their number of bytes, which latin1 keeps.
+    // Bodies are delimited only by their byte length, which latin1 preserves.
     this.#socket.setEncoding('latin1')
     this.#socket.on('data', (text) => this.#take(String(text)))
     this.#socket.on('error', (error) => this.#waiting?.reject(error))
     this.#socket.on('close', () => this.#waiting?.reject(new Error(`${address} closed the connection`)))
   }
 
-  /** False once either side has closed the connection, as servers do with those that are idle for some seconds. */
+  /** False once either side has closed the connection. Servers close connections that are idle for a few seconds. */
   get isOpen(): boolean {
     return !this.#socket.destroyed && !this.#socket.readableEnded
   }

@@ -3,14 +3,14 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { endProcess } from '../../support/commands.ts'
 
-/** A process that listens until it is stopped, or this one ends. */
+/** A child process that listens until it is stopped or its parent exits. */
 export interface Listener {
   readonly address: string
   readonly pid: number | undefined
   stop(): Promise<void>
 }
 
-/** Starts a script of this directory, which must print its port and end with its standard input. */
+/** Starts a script from this directory. The script must print its port, and exit when stdin closes. */
 export async function startListener(script: string, ...args: readonly string[]): Promise<Listener> {
   const path = fileURLToPath(new URL(script, import.meta.url))
   const child = spawn(process.execPath, [path, ...args], { stdio: ['pipe', 'pipe', 'inherit'] })

@@ -99,5 +99,5 @@ function codeOf(error: unknown): string {
   return error instanceof Error && 'code' in error ? String(error.code) : 'failed'
 }
 
-/** The transaction had no effect and should be repeated. */
+/** The transaction had no effect and should be retried. */
 const SERIALIZATION_FAILURE = '40001'

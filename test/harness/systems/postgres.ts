@@ -7,7 +7,7 @@ import { runningPid, type System } from './system.ts'
 /** Connections needed in addition to those of the callers, for this program and the standby. */
 const CONNECTIONS_MORE = 20
 
-/** The newest version installed from Debian's packages; null: there is none. */
+/** Returns the newest version installed from Debian's packages, or null if there is none. */
 export function postgresVersion(): string | null {
   const { status, stdout } = spawnSync(
     'sh',
@@ -20,8 +20,8 @@ export function postgresVersion(): string | null {
 }
 
 /**
- * Starts a PostgreSQL server with one synchronous standby. A commit is on both disks before the response. `callersMax`: number
- * of connections at the same time.
+ * Starts a PostgreSQL server with one synchronous standby. A commit is on both disks before the response. `callersMax`
+ * is the number of concurrent connections.
  */
 export async function startPostgres(version: string, callersMax: number): Promise<System & { readonly url: string }> {
   const primary = await PostgresServer.start(
@@ -49,7 +49,7 @@ export async function startPostgres(version: string, callersMax: number): Promis
 
 async function startStandby(primary: PostgresServer): Promise<PostgresServer> {
   primary.query('CREATE TABLE entries (key text PRIMARY KEY, value text NOT NULL)')
-  // A standby answers no serializable transaction.
+  // A standby cannot run serializable transactions.
   const standby = await PostgresServer.start("default_transaction_isolation = 'repeatable read'", primary)
   primary.query("ALTER SYSTEM SET synchronous_standby_names = '*'")
   primary.query('SELECT pg_reload_conf()')

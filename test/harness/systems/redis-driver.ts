@@ -78,7 +78,7 @@ async function open(
       const client = waits ? idle.pop() : first
       if (client === undefined) throw new Error('There are more callers than connections.')
       try {
-        // Both commands are sent without waiting in between, so that they share a write.
+        // Pipeline the two commands, so that they share a socket write.
         const answers = [client.sendCommand(wordsFor(operation))]
         if (waits && operation.type !== 'read') answers.push(client.sendCommand(['WAIT', '1', '0']))
         const [answer, replicas] = await Promise.all(answers)

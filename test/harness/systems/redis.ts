@@ -5,7 +5,7 @@ import { waitFor } from '../../support/wait.ts'
 import { REDIS_SETTINGS } from './decree.ts'
 import { runningPid, type System } from './system.ts'
 
-/** The version of the installed Redis; null: it is not installed. */
+/** Returns the version of Redis, or null if it is not installed. */
 export function redisVersion(): string | null {
   const { status, stdout } = spawnSync('redis-server', ['--version'], { encoding: 'utf8' })
   return status === 0 ? (/v=(\S+)/.exec(stdout)?.[1] ?? 'of unknown version') : null

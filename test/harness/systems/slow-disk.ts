@@ -1,11 +1,11 @@
 /**
- * Preloaded with `node --import`, this makes each sync of a file take longer, like on the disks of many clouds. It does not reach the
- * syncs of lmdb, which are rare.
+ * Preload with `node --import` to slow down every file sync, as on many cloud disks. lmdb's syncs are unaffected, but
+ * they are rare.
  */
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 
-/** By how much, in ms. */
+/** The added delay, in ms. */
 const SYNC_MS = 3
 
 const { fdatasync, fdatasyncSync } = fs

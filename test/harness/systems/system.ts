@@ -1,24 +1,24 @@
 import type { AccessOptions } from '../../../client/access.ts'
 
-/** A system under load: processes on this machine with new data. It is ready when it was started. */
+/** A system under load: local processes with fresh data. It is ready for use once started. */
 export interface System {
   /** Name and version, and what the system guarantees before it responds. */
   readonly title: string
   /** Addresses of the servers that the callers use. */
   readonly addresses: readonly string[]
-  /** What Decree's driver proves to the servers. */
+  /** The credentials that Decree's driver presents to the servers. */
   readonly access?: AccessOptions
-  /** Rejects if a process ends unexpectedly. */
+  /** Rejects if a process exits unexpectedly. */
   readonly died?: Promise<never>
   /** The ids of the servers' processes. */
   processes(): readonly number[]
-  /** The current progress; null: the system does not report it. */
+  /** The current progress, or null if the system does not report it. */
   progress(): Promise<Progress | null>
   /** Kills the processes and deletes their data. Idempotent. */
   stop(): Promise<void>
 }
 
-/** A system with watches, which any of its servers serves. */
+/** A system in which any server can serve watches. */
 export interface WatchableSystem extends System {
   /** Addresses for a client with watches. It should use the first one, where watches are fastest. */
   watchersAddresses(): Promise<readonly string[]>
