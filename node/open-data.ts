@@ -22,8 +22,8 @@ import {
 } from './store/index.ts'
 
 /**
- * Opens the data of a server. If it is damaged, the node has lost its disk: with `--join`, the damaged files are set
- * aside, and the node joins the cluster again with a new store. Otherwise the error says what to do.
+ * Opens a server's data. Damage is treated like a lost disk: with `--join`, the damaged files are set aside and the
+ * node rejoins the cluster with a new store. Otherwise the error explains what to do.
  */
 export async function openData(
   settings: Settings & Extensions,
@@ -32,7 +32,7 @@ export async function openData(
   onDeleted: (failure: unknown) => void,
 ): Promise<Store> {
   const { dataDirectory, store, storage } = settings
-  // Only the program can empty its storage.
+  // Only the application can clear a storage that it supplied.
   if (storage !== undefined) return openOrReplace(() => openStore(storage), null, settings, log)
   if (store !== null) {
     const options = { onSync, warn: (message: string) => log.warn({}, message) }
@@ -49,8 +49,9 @@ export async function openData(
 }
 
 /**
- * Opens data. If it is damaged, and the node joins the cluster again, `replace` makes room for new data, and returns
- * what else the log says. Otherwise throws an error that says what to do. `replace` is null if that is impossible.
+ * Opens the data. If it is damaged and the node is to rejoin the cluster, `replace` clears it away and returns extra
+ * text for the log message. Otherwise damage throws an error that explains what to do. `replace` is null if the data
+ * cannot be replaced.
  */
 async function openOrReplace(
   open: () => Promise<Store>,
@@ -75,7 +76,7 @@ async function openOrReplace(
 
 type Places = Pick<Settings, 'dataDirectory' | 'store'>
 
-/** What the log calls the place of the data. */
+/** Describes the data's location for log messages. */
 export function placeOfData({ dataDirectory, store, storage }: Places & Extensions): string {
   if (storage !== undefined) return 'a storage of the program'
   if (dataDirectory !== null) return dataDirectory
@@ -85,15 +86,15 @@ export function placeOfData({ dataDirectory, store, storage }: Places & Extensio
 }
 
 /**
- * Whether the node may found a cluster. One whose damaged data was replaced may not, because the others may still have the
- * data of its cluster.
+ * Whether the node may found a cluster. It may not after its damaged data was replaced, because the other members may
+ * still hold the original cluster's data.
  */
 export async function mayFound({ dataDirectory, store }: Places): Promise<boolean> {
   if (store !== null) return !(await wasReplacedInRedis(store))
   return dataDirectory === null || !wasSetAside(dataDirectory)
 }
 
-/** Logs damage that a running node has found, and makes later starts refuse the data. */
+/** Logs damage found by a running node, and marks the data so that later starts reject it. */
 export async function reportDamage(damage: string, settings: Settings & Extensions, log: ServerLog): Promise<void> {
   try {
     if (settings.dataDirectory !== null) noteDamage(settings.dataDirectory, damage)
@@ -104,7 +105,7 @@ export async function reportDamage(damage: string, settings: Settings & Extensio
   log.fatal({}, withRemedy(damage, settings))
 }
 
-/** The message about damaged data, with what an operator does about it. */
+/** Adds recovery advice for the operator to a message about damaged data. */
 function withRemedy(damage: string, settings: Pick<Settings, 'address' | 'addresses'> & Extensions): string {
   const start = `start the node with --join${settings.storage === undefined ? '' : ' and an empty storage'}`
   const remedy = isAlone(settings)
@@ -117,7 +118,7 @@ function isAlone({ address, addresses }: Pick<Settings, 'address' | 'addresses'>
   return addresses.every((other) => other === address)
 }
 
-/** Logs that someone has deleted the files of a running node, or why they cannot be written anew. */
+/** Logs that a running node's files were deleted, or why they cannot be rewritten. */
 export function tellDeletion(directory: string | null, failure: unknown, log: ServerLog): void {
   if (failure === null) {
     log.error({}, `someone has deleted the files in ${directory} while the node runs; it writes them anew`)

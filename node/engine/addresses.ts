@@ -1,6 +1,6 @@
 import { audienceOf, type Config, isMemberOf, type NodeId } from '../core/index.ts'
 
-/** Where the nodes of the cluster are reached. */
+/** Maps the cluster's nodes to their addresses. */
 export class Addresses {
   readonly #own: NodeId
   readonly #addressOf = new Map<NodeId, string>()
@@ -20,8 +20,8 @@ export class Addresses {
   }
 
   /**
-   * Takes over what a newer configuration changes. Removed members stay known, because they may still be needed, and are
-   * told that they were removed.
+   * Applies the changes in a newer configuration. Keeps the addresses of removed members, which may still be needed and
+   * must be notified of their removal.
    */
   update(config: Config): void {
     const before = this.#config
@@ -33,7 +33,7 @@ export class Addresses {
     }
   }
 
-  /** A member says that it has moved. It is reached there before the configuration records it. */
+  /** Records the new address that a member reports. It is used even before the configuration contains it. */
   move(id: NodeId, address: string): void {
     if (id !== this.#own && this.#config !== null && isMemberOf(this.#config, id)) this.#addressOf.set(id, address)
   }

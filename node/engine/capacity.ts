@@ -13,9 +13,9 @@ export const CAPACITY = {
    * shortage. For file systems below 1 GiB it is a quarter of their size.
    */
   freeBytesMin: 256 * MiB,
-  /** A warning begins when this share of the space is in use … */
+  /** The warning is raised when this fraction of the space is in use. */
   warningShare: 0.9,
-  /** … and ends below this one. The difference prevents repeated warnings. */
+  /** The warning is cleared below this fraction. The hysteresis prevents repeated warnings. */
   reliefShare: 0.8,
   /**
    * Minimum space for the write-ahead log on a disk that other files have filled: two segments. A full node makes a
@@ -40,7 +40,7 @@ const SETTLED_TICKS: Readonly<Record<Fill, number>> = {
   'nearly full': 1_000,
   full: 100,
 }
-/** Ticks for which a report of a full member is valid. Members report every 0.5 s; one that does not is absent. */
+/** Ticks until a member's report that it is full expires. Members report every 0.5 s unless they are absent. */
 const TOLD_TICKS = 200
 
 const NOTHING: Usage = { ...UNMEASURED, usedBytes: 0, reusableBytes: 0 }
@@ -79,19 +79,19 @@ export class Capacity {
     return this.#warning
   }
 
-  /** Why this node accepts no writes that need more space; null if it has space. */
+  /** Why this node rejects writes that need more space; null if it has space. */
   get ownShortage(): string | null {
     return this.#fill === 'full' ? this.#warning : null
   }
 
-  /** The same for the whole cluster: one full member is sufficient, because each member stores everything. */
+  /** Like `ownShortage`, for the whole cluster. One full member is enough, because each member stores everything. */
   get shortage(): string | null {
     if (this.ownShortage !== null) return this.ownShortage
     for (const { why, tick } of this.#others.values()) if (this.#ticks - tick <= TOLD_TICKS) return why
     return null
   }
 
-  /** A member has reported why it accepts no writes that need more space; null if it has space. */
+  /** Records a member's reason for rejecting writes that need more space; null if it has space. */
   heard(member: NodeId, why: string | null): void {
     if (why === null) this.#others.delete(member)
     else this.#others.set(member, { why, tick: this.#ticks })
@@ -99,7 +99,7 @@ export class Capacity {
 
   tick(): void {
     if (this.#ticks % this.#measureTicks === 0 && !this.#isMeasuring) {
-      // Until it is said that there is room again, a checkpoint may show that there is.
+      // Keep measuring with checkpoints until the recovery has been logged, since a checkpoint may reveal free space.
       const fill = this.#fill === 'ample' && this.#told !== 'ample' ? 'nearly full' : this.#fill
       this.#look(this.#ticks - this.#settledAt >= SETTLED_TICKS[fill])
     }
@@ -115,8 +115,8 @@ export class Capacity {
       this.#isMeasuring = false
       this.#measureTicks = room.bytes - usage.usedBytes < CLOSE_BYTES ? CLOSE_TICKS : MEASURE_TICKS
       this.#usage = usage
-      // Rows that were replaced or deleted lately may still count, so measure again after a checkpoint before reporting
-      // a worse state. This applies only to the limit by `maxBytes`; a full disk is reported at once.
+      // Recently replaced or deleted rows may still be counted, so measure again after a checkpoint before reporting a
+      // worse state. This applies only to the `maxBytes` limit; a full disk is reported immediately.
       if (!isSettled && room.leftBytes === null && SEVERITY[fill] > SEVERITY[this.#fill]) {
         if (this.#ticks - this.#settledAt >= MEASURE_TICKS) this.#look(true)
         return
@@ -152,7 +152,7 @@ interface Room {
   readonly leftBytes: number | null
   /** Space to be kept free on the file system. */
   readonly keptBytes: number
-  /** Whether deletes make room. They do not if the log has none, because it cannot use free pages in the data file. */
+  /** Whether deletes help. They do not if the log is out of space, as it cannot use the data file's free pages. */
   readonly growsByDeletes: boolean
 }
 

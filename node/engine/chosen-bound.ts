@@ -1,7 +1,7 @@
 import { type Config, majority, type NodeId } from '../core/index.ts'
 import type { PingMessage } from '../peer/index.ts'
 
-/** What a member has accepted last, and the version of its configuration. */
+/** A member's last accepted slot and configuration version. */
 interface Accepted {
   readonly slot: number
   readonly version: number
@@ -17,7 +17,7 @@ export class ChosenBound {
   #version = 0
   readonly #reports = new Map<NodeId, Accepted>()
 
-  /** Begins to look for a bound for the present moment. */
+  /** Starts determining a bound as of now. */
   begin(config: Config, nowMs: number): void {
     this.#sinceUs = Math.ceil(nowMs * 1_000)
     this.#version = config.version
@@ -26,13 +26,13 @@ export class ChosenBound {
 
   /** A member has answered a ping. */
   heard({ from, sentAtUs, acceptedSlot: slot = 0, configVersion: version = 0 }: PingMessage): void {
-    // Older software tells neither.
+    // Older versions send neither field.
     if (sentAtUs > this.#sinceUs && version > 0) this.#reports.set(from, { slot, version })
   }
 
   /** The bound; null if it is not known yet. `slot`: the latest slot that this node has accepted. */
   read(config: Config, id: NodeId, slot: number, nowMs: number): number | null {
-    // Majorities of two configurations share a node only if one follows the other.
+    // Majorities of two configurations are guaranteed to intersect only if the configurations are consecutive.
     if (config.version !== this.#version) this.begin(config, nowMs)
     const reports = config.members.flatMap((member) => this.#reports.get(member.id) ?? [])
     const isOutdated = reports.some(({ version }) => version > config.version)

@@ -85,7 +85,7 @@ test('if the clocks leap, the machines were suspended, and clients with them', (
   heardAt(5_200, 60_000, 5_190)
   clockMs += 100
   expect(servedAt(5_200)).toBe(200)
-  // Only the clock of this node has leapt.
+  // Only this node's clock has jumped.
   for (let ms = 5_500; ms <= 8_000; ms += 500) ledAt(ms)
   heardAt(8_000, 60_000, 7_990)
   clockMs += 2_800

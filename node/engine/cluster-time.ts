@@ -2,17 +2,17 @@ import type { Distances } from '../distance/index.ts'
 
 /** A cluster without a leader for longer than this, ms, has had an outage. Elections are shorter. */
 const PAUSE_MS_MAX = 1_000
-/** Clocks that are corrected, or that differ by about as much as is allowed, leap less far than this, ms. */
+/** Upper bound on time jumps caused by clock corrections or by roughly the permitted clock skew, ms. */
 const LEAP_MS_MAX = 2_000
-/** All nodes notice within this time that the clocks have leapt, ms. */
+/** All nodes detect a clock jump within this time, ms. */
 const NOTICED_MS = 2_000
 
 /**
- * The time according to the members' clocks, and for how long clients have been able to write, as far as this node
- * knows. After an outage, keys do not expire until clients have had time to renew them.
+ * Tracks the time according to the members' clocks, and how long the cluster has been available for writes as far as
+ * this node knows. After an outage, keys do not expire until clients have had time to renew them.
  *
- * All nodes keep that second time, because any of them can lead next, and tell each other, because a node that has just
- * started cannot know it. It is monotonic, in ms.
+ * The period of availability is measured in monotonic ms. Every node tracks it, because any node can become the next
+ * leader. Nodes exchange it, because a node that has just started cannot know it.
  */
 export class ClusterTime {
   readonly #clock: Distances['clock']
@@ -32,20 +32,20 @@ export class ClusterTime {
   }
 
   /**
-   * The time according to the members' clocks, ms since 1970; null if it is unknown. `isNew`: the cluster has no decree
-   * yet. Then it begins with this node's time.
+   * The time according to the members' clocks, ms since 1970; null if unknown. `isNew` means that the cluster has no
+   * decree yet, in which case it starts from this node's time.
    */
   read(isNew: boolean): number | null {
     const nowMs = this.#nowMs()
     return this.#clock.read(nowMs) ?? (isNew ? this.#clock.begin(nowMs) : null)
   }
 
-  /** By how much this machine's clock is ahead of most members' clocks, ms; 0 if it is right to within a second. */
+  /** How far this machine's clock is ahead of most members' clocks, ms; 0 if within a second. */
   get aheadMs(): number {
     return this.#clock.aheadMs
   }
 
-  /** All clocks were set forward by `ms`, on purpose, as if clients had been able to write for so much longer. */
+  /** Accounts for all clocks being deliberately advanced by `ms`. The skipped time counts as available for writes. */
   advance(ms: number): void {
     this.#clock.advance(ms, this.#nowMs())
     this.#sinceMs -= ms
@@ -58,17 +58,17 @@ export class ClusterTime {
     this.#ledAtMs = this.#nowMs()
   }
 
-  /** There is a leader that serves clients. Call it at each sign of that. */
+  /** Call on every indication that a leader is serving clients. */
   led(): void {
     const nowMs = this.#nowMs()
     if (nowMs - this.#ledAtMs > PAUSE_MS_MAX) this.#sinceMs = nowMs
     this.#ledAtMs = nowMs
   }
 
-  /** Another node has told its `servedMs`, in a response to a ping that was sent at `askedAtMs`. */
+  /** Records the `servedMs` that another node reported in response to a ping sent at `askedAtMs`. */
   heard(servedMs: number, askedAtMs: number): void {
     const nowMs = this.#nowMs()
-    // An answer that was on its way for long may be from before an outage.
+    // A delayed response may predate an outage.
     const isLate = nowMs - askedAtMs > PAUSE_MS_MAX
     if (servedMs === 0 || isLate || nowMs - this.#ledAtMs > PAUSE_MS_MAX) return
     if (nowMs - this.#leaptAtMs < NOTICED_MS) return
@@ -82,7 +82,7 @@ export class ClusterTime {
     return nowMs - this.#ledAtMs > PAUSE_MS_MAX ? 0 : nowMs - this.#sinceMs
   }
 
-  /** If the time according to the clocks leaps, the machines were suspended, and monotonic time stood still. */
+  /** A jump in the members' clocks means that the machines were suspended, which stops monotonic time. */
   #lookAtClock(nowMs: number): void {
     const clockMs = this.#clock.read(nowMs)
     if (clockMs === null) return

@@ -10,21 +10,22 @@ export interface Merged {
 
 /**
  * - `difference`: one of the two nodes holds wrong data.
- * - `pending`: a decree that only one of them has merged may be the reason.
- * - `unclear`: a delete that only one of them has merged may be the reason, or this node's row cannot be read. A second
- *   look decides.
+ * - `pending`: the mismatch may be due to a decree that only one node has merged.
+ * - `unclear`: the mismatch may be due to a delete that only one node has merged, or this node's row is unreadable. A
+ *   recheck decides.
  */
 export type Verdict = 'difference' | 'pending' | 'unclear'
 
 /**
- * Judges rows that are not equal on two nodes. Nodes drop tombstones at different times, so these count as missing rows.
+ * Classifies a row that differs between two nodes. Tombstones count as missing rows, because nodes drop them at
+ * different times.
  *
- * - Rows of the same slot must be equal when both nodes have merged it, because one decree is chosen for a slot. A session
- *   also unites earlier decrees, which both have then.
- * - Of rows of two slots, the earlier one is wrong if its node has merged the later slot: merging keeps the row of the
- *   highest slot.
- * - A row that the other node lacks, although that has merged its slot, may have been deleted by a decree that only the
- *   other node has merged, and the tombstone may be gone.
+ * - Rows from the same slot must be equal once both nodes have merged that slot, because only one decree is chosen per
+ *   slot. A session row also combines earlier decrees, but by then both nodes have those too.
+ * - If the rows come from different slots, the older row is wrong if its node has merged the later slot, because
+ *   merging keeps the row with the highest slot.
+ * - If the other node has merged a row's slot but does not have the row, a decree that only the other node has merged
+ *   may have deleted it, and the tombstone may be gone.
  */
 export function judge({ own, deleted, other }: Slots, merged: Merged): Verdict {
   if (own === null) return 'unclear'
@@ -44,12 +45,14 @@ export function judge({ own, deleted, other }: Slots, merged: Merged): Verdict {
 export type SecondVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
 
 /**
- * Judges rows that were `unclear` at the first look. No slot above `bound` had been chosen then, so no node had merged one.
+ * Classifies a row that was `unclear` in the first check. At that time no slot above `bound` had been chosen, so no
+ * node had merged one.
  *
- * - A missing row is an error if the node that holds it has merged everything up to `bound` and still has the same row: then
- *   no decree up to there has deleted it.
- * - A record that cannot be read is replaced if both nodes have merged everything up to `bound`, and the other node's row is
- *   of a slot up to there. This node has merged no later row, because that would have replaced the damaged record.
+ * - A missing row is an error if the node that holds it has merged everything up to `bound` and still has the same row,
+ *   which proves that no decree up to `bound` deleted it.
+ * - An unreadable record is replaced if both nodes have merged everything up to `bound` and the slot of the other
+ *   node's row is at most `bound`. This node cannot have merged a later row, which would have overwritten the damaged
+ *   record.
  */
 export function judgeAgain(before: Slots, now: Slots, merged: Merged, bound: number): SecondVerdict {
   if (before.own !== now.own) return 'pending'

@@ -20,7 +20,7 @@ class Cluster {
   members: readonly string[]
   /** Nodes that answer neither requests nor pings. */
   readonly away = new Set<string>()
-  /** Whether the nodes do not tell what they have accepted, as older software. */
+  /** Simulates older versions, which do not report their accepted slot. */
   areOld = false
   #nowMs = 0
 
@@ -90,7 +90,7 @@ class Cluster {
   }
 
   async close(): Promise<void> {
-    // A late answer must not meet a closed store.
+    // Prevent late responses from accessing a closed store.
     for (const id of IDS) this.away.add(id)
     await Promise.all(this.#stores.map((store) => store.close()))
   }

@@ -10,45 +10,45 @@ type State = Core['state']
 type Chunk = Extract<MessageBody, { type: 'syncChunk' }>
 type Request = Extract<MessageBody, { type: 'syncRequest' }>
 
-/** Ticks between two pieces: 1 s. */
+/** Ticks between chunks: 1 s. */
 const REST_TICKS = 100
-/** A member may take this many times as long to answer. It may have to make a checkpoint first. */
+/** Response timeout, as a multiple of the interval between chunks. The member may have to checkpoint first. */
 const PATIENCE_FACTOR = 10
 /**
- * Second looks at missing rows are this many times rarer than pieces, because the other member has to make a checkpoint.
- * While much is deleted, there are always some rows that only one of the nodes has.
+ * Interval between rechecks of missing rows, as a multiple of the interval between chunks. A recheck forces the other
+ * member to checkpoint, and under heavy deletion there are always rows that only one node has.
  */
 const SECOND_FACTOR = 20
-/** Ticks that a second look may wait until both nodes have merged enough. */
+/** Maximum ticks that a recheck waits for both nodes to merge enough slots. */
 const SECOND_TICKS_MAX = 1_000
-/** After a piece with more rows, the node rests longer, because small rows take the most time for their size. */
+/** The node pauses longer after a chunk with more rows than this, because small rows cost the most time per byte. */
 const ROWS_PER_REST = 1_000
-/** Bytes that a single node reads at once. */
+/** Bytes read per chunk in a single-node cluster. */
 const PIECE_BYTES = 64 * 1024
-/** The requests of the core have lower numbers. */
+/** The core's requests use nonces below this value. */
 const NONCE_MIN = 2 ** 52
 
 export interface ComparisonOptions extends Pick<EngineOptions, 'id' | 'log' | 'merged' | 'seed'> {
-  /** Ticks between two pieces. Default 100. */
+  /** Ticks between chunks. Default 100. */
   readonly restTicks?: number | undefined
 }
 
 export interface ComparisonHost extends Pick<EngineHost, 'nowMs' | 'wallClockMs' | 'storedChunk'> {
   send(to: NodeId, body: MessageBody): void
-  /** Whether the store has a merge in progress, which reading rows would finish without a pause. Default: false. */
+  /** Whether the store has a merge in progress, which reading rows would finish synchronously. Default: false. */
   isMerging?(): boolean
-  /** Calls `done` when the present state is in the tables on the disk. */
+  /** Calls `done` once the current state is in the on-disk tables. */
   checkpoint(done: () => void): void
 }
 
-/** A request for a piece. */
+/** A request for a chunk. */
 interface Asked {
   readonly nonce: number
   readonly member: Member
   readonly behind: string
 }
 
-/** Rows that the first look at a piece could not decide. */
+/** Rows for which the first check of a chunk was inconclusive. */
 interface SecondLook {
   readonly member: Member
   readonly behind: string
@@ -60,9 +60,8 @@ interface SecondLook {
 }
 
 /**
- * Slowly compares all data of this node with that of another member, piece by piece, and replaces records that are
- * damaged here. It uses the rows on the disk of the other member, so it costs no write anything.
- * `comparison-rules.ts` explains the rules.
+ * Slowly compares all of this node's data with another member's, chunk by chunk, and replaces locally damaged records.
+ * It reads the other member's on-disk rows, so it adds no cost to writes. `comparison-rules.ts` explains the rules.
  */
 export class Comparison {
   readonly #options: ComparisonOptions
@@ -71,21 +70,21 @@ export class Comparison {
   readonly #faults: Faults
   readonly #bound = new ChosenBound()
   #ticks = 0
-  /** Until this tick there is nothing to do, except to take an answer. */
+  /** Idle until this tick, except for handling a response. */
   #dueAt: number
   #nonce: number
-  /** Where the next piece begins. */
+  /** Start of the next chunk. */
   #cursor = ''
-  /** Pieces to look at before that one. */
+  /** Chunks to check before continuing at `#cursor`. */
   #detours: string[] = []
   #isOnDetour = false
-  /** How many members have been passed over because they gave no answer. */
+  /** Number of members skipped because they did not respond. */
   #passedOver = 0
   #asked: Asked | null = null
-  /** The answer to that request, while it waits for a merge. */
+  /** The response to `#asked`, held until a merge finishes. */
   #postponed: { readonly from: NodeId; readonly chunk: Chunk } | null = null
   #second: SecondLook | null = null
-  /** Until this tick, only damaged records get a second look. */
+  /** Until this tick, only damaged records are rechecked. */
   #secondDueAt = 0
   #comparedMs = 0
 
@@ -102,7 +101,7 @@ export class Comparison {
     return this.#faults.all
   }
 
-  /** When all data had last been compared, ms since 1970; 0: not since the start. */
+  /** Time of the last full comparison, ms since 1970; 0 if there has been none since startup. */
   get comparedMs(): number {
     return this.#comparedMs
   }
@@ -130,7 +129,7 @@ export class Comparison {
     if (this.#second !== null) this.#bound.heard(ping)
   }
 
-  /** This node has met a damaged record in the piece that begins here. */
+  /** Schedules a check of the chunk starting at `cursor`, in which this node found a damaged record. */
   metDamage(cursor: string): void {
     if (!this.#detours.includes(cursor)) this.#detours.push(cursor)
   }
@@ -145,7 +144,7 @@ export class Comparison {
   }
 
   #serve(to: NodeId, { nonce, after, cursor: behind }: Request, slotMin: number, { marks }: State): void {
-    // A checkpoint would be in vain if this node itself lacks the slot.
+    // A checkpoint is pointless if this node does not have the slot yet.
     const request = { cursor: behind, slotMin: slotMin <= marks.complete ? slotMin : 0 }
     this.#host.storedChunk(request, ({ chunk, cursor, upTo }) => {
       this.#host.send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor: marks.floor, chunk })
@@ -187,7 +186,7 @@ export class Comparison {
     this.#second = { member, behind, through, unclear: new Map(unclear), untilTick, bound: null }
   }
 
-  /** Asks for the piece again when both nodes can have merged everything that was chosen at the first look. */
+  /** Requests the chunk again once both nodes could have merged everything chosen before the first check. */
   #lookAgain(second: SecondLook, { config, accepted, marks }: State): void {
     second.bound ??= this.#bound.read(config, this.#options.id, accepted?.slot ?? 0, this.#host.nowMs())
     if (second.bound !== null && second.bound <= marks.complete) {
@@ -216,7 +215,7 @@ export class Comparison {
     this.#host.checkpoint(() => log.warn(fields, 'a damaged record was replaced by that of a peer'))
   }
 
-  /** The only member has nobody to compare with, but finds records that it cannot read. */
+  /** A sole member has no peer to compare with, but can still detect unreadable records. */
   #readAlone(): void {
     const behind = this.#beginPiece()
     const { at: damaged, cursor } = this.#options.merged.damaged(behind, PIECE_BYTES)
@@ -234,7 +233,7 @@ export class Comparison {
     this.#host.send(member.id, { type: 'syncRequest', nonce: this.#nonce, cursor: behind, ...whole, compares: slotMin })
   }
 
-  /** Known faults and damage are looked at between the pieces of the walk. */
+  /** Interleaves chunks that have known faults or damage with those of the regular scan. */
   #beginPiece(): string {
     const detour = this.#isOnDetour ? undefined : (this.#detours.shift() ?? this.#faults.next()?.cursor)
     this.#isOnDetour = detour !== undefined
@@ -249,7 +248,7 @@ export class Comparison {
     this.#passedOver = 0
   }
 
-  /** The member gives no usable answer, so the next one is asked. Rows that are unclear are left for the next pass. */
+  /** Moves to the next member after getting no usable response. Unclear rows are left for the next pass. */
   #passOver(): void {
     if (this.#second !== null) this.#endPiece(this.#second.through)
     this.#asked = null

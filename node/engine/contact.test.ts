@@ -10,7 +10,7 @@ const CONFIG: Config = {
 const MARKS = { complete: 10, from: 11, applied: 10, floor: 0 }
 const LEADER = { counter: 1, node: 'b' }
 
-/** A node that has merged 10 slots, and what it tells clients that watch. */
+/** A node that has merged 10 slots, and what it reports to watching clients. */
 class Node {
   readonly #core = new Core('a', {
     config: CONFIG,
@@ -26,7 +26,7 @@ class Node {
     this.#core.step({ type: 'message', message: { cluster: 'c0ffee', from: 'b', to: 'a', body } })
   }
 
-  /** The leader says that it has decided these slots. */
+  /** Delivers a heartbeat that reports the slots up to `chosen` as decided. */
   beat(chosen: number): void {
     this.hear({ type: 'heartbeat', ballot: LEADER, chosen, round: 1, collectable: 0 })
   }

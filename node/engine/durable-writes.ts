@@ -10,8 +10,8 @@ import {
 } from '../core/index.ts'
 
 /**
- * Asserts that a node tells its peers only what it would still know after a crash. The core holds such messages back until their
- * write is durable. This class checks that independently, from the writes that the storage has confirmed.
+ * Asserts that a node sends its peers only state that would survive a crash. The core holds such messages back until
+ * their write is durable. This class verifies that independently, using the writes that the storage has confirmed.
  */
 export class DurableWrites {
   #token = 0

@@ -12,7 +12,7 @@ const CONFIG: Config = {
 }
 const LOG = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined }
 
-/** A founder that was away since the first start, and hears of the cluster from `b`. */
+/** A founding member that has been offline since the first start, and learns of the cluster from `b`. */
 async function open(holdsStorage = () => true) {
   const { restored, merged, view } = await openMemoryStore()
   const sent: PeerMessage[] = []

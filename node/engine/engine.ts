@@ -48,7 +48,7 @@ const FOUNDING_TICKS = 10
 const CLOCK_TICKS = 100
 /** Ticks between two checks whether a leader still has its storage. */
 const STORAGE_TICKS = 10
-/** However rare heartbeats are, pings and checks are late by less than so many ticks. */
+/** Bounds the delay of pings and checks, in ticks, regardless of the heartbeat interval. */
 const REST_TICKS_MAX = 10
 
 /**
@@ -170,7 +170,7 @@ export class Engine {
     })
   }
 
-  /** Null until the cluster is formed, and after the end. */
+  /** Null until the cluster is formed, and after `end`. */
   get core(): Core | null {
     return this.#core
   }
@@ -179,12 +179,12 @@ export class Engine {
     return this.#config
   }
 
-  /** The cluster that this node has met without being a member: it is new, or has lost its data. */
+  /** The cluster that this node has discovered but is not a member of, because the node is new or lost its data. */
   get outside(): Config | null {
     return this.#config === null ? this.#outside : null
   }
 
-  /** The addresses of the nodes for which this one waits before it is in a cluster. */
+  /** Addresses of the nodes that this node is waiting for before it can be part of a cluster. */
   get awaited(): readonly string[] {
     return this.#founding?.awaited ?? []
   }
@@ -204,23 +204,23 @@ export class Engine {
     return this.#watching.history
   }
 
-  /** What the executor tells about itself. */
+  /** The executor's status. */
   get executor(): Pick<Executor, 'revision' | 'programs' | 'loads' | 'unsentAnswers'> {
     return this.#executor
   }
 
-  /** What confirms the leadership for requests that this node passes on now; null: it cannot speak for its data. */
+  /** Confirms the leadership for requests that this node forwards now. Null if the node cannot vouch for its data. */
   get backing(): Backing | null {
     const state = this.#host.holdsStorage() ? this.#core?.state : undefined
     return state === undefined ? null : { node: state.id, promised: state.promised }
   }
 
-  /** By how much the time of decrees is ahead of most members' clocks, ms; 0 if it is right to within a second. */
+  /** How far decree timestamps are ahead of most members' clocks, ms; 0 if within a second. */
   get timeAheadMs(): number {
     return this.#executor.timeAheadMs(this.time.read(false), this.#host.nowMs())
   }
 
-  /** How a member has responded to this node lately. */
+  /** How a member has recently responded to this node. */
   distanceTo(member: NodeId): ReturnType<Distances['peer']> {
     return this.#distances.peer(member, this.#host.nowMs())
   }
@@ -232,8 +232,9 @@ export class Engine {
   }
 
   /**
-   * The number of the next tick that must come on time, from 1. Those before it may come late and together, but before the next
-   * `receive`, and when the engine calls `wake`. Each tick and each message may change it.
+   * The next tick that must be delivered on time, counting from 1. Earlier ticks may be deferred and batched, but must
+   * be delivered before the next `receive` and whenever the engine calls `wake`. Any tick or message may change this
+   * value.
    */
   get restTicks(): number {
     let ticks = this.#core === null || this.#isStepping || this.watches.size > 0 ? 1 : this.#core.restTicks
@@ -264,7 +265,7 @@ export class Engine {
     this.#executor.isWatched = this.#watching.isWatched
   }
 
-  /** All nodes' clocks were set forward by `ms`, on purpose. To be called on each of them. */
+  /** Call on every node after all clocks have been deliberately advanced by `ms`. */
   advance(ms: number): void {
     this.#wake()
     this.time.advance(ms)
@@ -356,7 +357,7 @@ export class Engine {
     if (this.#config !== null) this.#newcomers.hear(form)
   }
 
-  /** Decides on a change of the members, and begins it. */
+  /** Validates a membership change and starts it. */
   changeMembers(request: MemberRequest): MemberAnswer {
     this.#wake()
     if (this.#core === null) return { type: 'refused', why: 'This node belongs to no cluster yet.', isTemporary: true }
@@ -367,7 +368,7 @@ export class Engine {
     return answer
   }
 
-  /** The connection to this peer is broken and cannot be opened again at present. */
+  /** Called when the connection to a peer is broken and cannot currently be reopened. */
   unreachable(address: string): void {
     this.#wake()
     // An address outside the cluster has only received replies, so its loss does not matter.
@@ -388,7 +389,7 @@ export class Engine {
     if (this.#config !== null) this.#distances.near(report, this.#config)
   }
 
-  /** Whether this node leads and has a decree in progress or an unfinished hand-over. */
+  /** Whether this node leads and has a decree or a handoff in progress. */
   get isBusy(): boolean {
     const phase = this.#core?.state.phase
     if (phase?.type !== 'leading') return false
@@ -401,7 +402,7 @@ export class Engine {
     return phase?.type === 'leading' && phase.handoff !== null
   }
 
-  /** Ends all activity and redirects waiting requests. Idempotent. */
+  /** Stops all activity and redirects pending requests. Idempotent. */
   end(): void {
     this.#hasEnded = true
     this.#access.end()
@@ -413,7 +414,7 @@ export class Engine {
     this.history?.end()
   }
 
-  /** A response may cause a request in the middle of a step, where no tick belongs. */
+  /** A response may trigger a request in the middle of a step, when ticks must not be delivered. */
   #wake(): void {
     if (!this.#isStepping) this.#host.wake?.()
   }
@@ -503,7 +504,10 @@ export class Engine {
     this.#keepAlive.check()
   }
 
-  /** The cluster does not need this node. If it was never a member, its addition was cancelled, and it may ask again. */
+  /**
+   * Called when the cluster no longer needs this node. If the node was never a member, its join was cancelled and it
+   * may retry.
+   */
   #leave(config: Config): void {
     const { id, joins = false } = this.#options
     const wasMember = config.removed?.some((removal) => removal.id === id) === true
@@ -574,7 +578,7 @@ export class Engine {
     })
   }
 
-  /** Sends a message beside those of the core. */
+  /** Sends a message that does not originate in the core. */
   #send(to: NodeId, body: MessageBody): void {
     if (this.#config === null || this.#core === null) return
     const message = { cluster: this.#config.cluster, from: this.#options.id, to, body }

@@ -13,12 +13,12 @@ export interface Log {
 const STRANGERS_MAX = 100
 /** Minimum number of missing slots for which catching up is logged. */
 const BEHIND_SLOTS_MIN = 16
-/** Ticks without a sign of a leader after which that is logged: 3 s. Elections are shorter, also on a busy machine. */
+/** Ticks before the absence of a leader is logged: 3 s. Elections take less, even on a busy machine. */
 const LEADERLESS_TICKS = 300
 
 /**
- * Logs the events of a node for operators. Planned hand-overs happen every few seconds and are logged as `debug`;
- * unplanned changes as `info` or above.
+ * Logs a node's events for operators. Planned handoffs happen every few seconds and are logged at `debug` level;
+ * unplanned changes at `info` or above.
  */
 export class EventLog {
   readonly #log: Log
@@ -62,7 +62,7 @@ export class EventLog {
   tick(state: Core['state']): void {
     this.#tickLeader(state)
     const { knownChosen, marks, sync, phase } = state
-    // The hand-over failed, and this node continues to lead.
+    // The handoff failed, and this node remains the leader.
     if (phase.type === 'leading' && phase.stage === 'established' && phase.handoff === null) this.#isPlanned = false
     const behind = knownChosen - marks.complete
     if (!this.#isBehind && sync !== null && behind >= BEHIND_SLOTS_MIN) {
@@ -75,7 +75,7 @@ export class EventLog {
     }
   }
 
-  /** By how much this machine's clock is ahead of most members' clocks, ms; 0 if it is right. */
+  /** `aheadMs` is how far this machine's clock is ahead of most members' clocks; 0 if it is correct. */
   clock(aheadMs: number): void {
     const isOff = aheadMs !== 0
     if (isOff === this.#isClockOff) return
@@ -92,7 +92,7 @@ export class EventLog {
     if (isLeaderless === this.#isLeaderless) return
     this.#isLeaderless = isLeaderless
     if (!isLeaderless) return this.#log.info({}, 'there is a leader again')
-    // Removed members are lost, too, but not missing.
+    // `#lost` also contains removed members, which should not be reported.
     const addresses = config.members.map(({ address }) => address).sort()
     const lost = addresses.filter((address) => this.#lost.has(address)).join()
     this.#log.warn({ lost }, 'there is no leader, so calls fail; a majority of the nodes must run and reach each other')

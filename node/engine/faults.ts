@@ -5,24 +5,24 @@ import type { Log } from './event-log.ts'
 /** Maximum number of faults that are remembered. */
 const FAULTS_MAX = 100
 
-/** An entry or a session that this node and another one hold differently, or that this node cannot read. */
+/** An entry or session that differs between this node and another, or that this node cannot read. */
 export interface RecordFault {
-  /** Its place, as a cursor of a snapshot names it. */
+  /** The record's position, as a snapshot cursor. */
   readonly at: string
   /** The other node; null: this node cannot read its own record. */
   readonly other: Member | null
-  /** Where the piece begins in which it was found. */
+  /** Start of the chunk in which the fault was found. */
   readonly cursor: string
 }
 
-/** The rows behind one cursor up to another one. */
+/** The rows after the cursor `behind`, up to and including `through`. */
 export interface Piece {
   readonly behind: string
   /** Empty: to the end. */
   readonly through: string
 }
 
-/** The faults that the comparison has found and not seen mended, each of which is logged once. */
+/** Faults that the comparison has found and not yet seen repaired. Each is logged once. */
 export class Faults {
   readonly #log: Log
   readonly #faults = new Map<string, RecordFault>()
@@ -36,7 +36,7 @@ export class Faults {
     return [...this.#faults.values()]
   }
 
-  /** The faults found in one piece. */
+  /** Records the faults found in one chunk. */
   found(faults: readonly RecordFault[]): void {
     const isNew = (fault: RecordFault): boolean => !this.#faults.has(nameOf(fault))
     for (const isDifference of [true, false]) {
@@ -50,7 +50,7 @@ export class Faults {
     }
   }
 
-  /** A piece was compared with `other`, and only the rows in `unequal` are not equal. */
+  /** Records that a chunk was compared with `other` and that only the rows in `unequal` differ. */
   compared({ behind, through }: Piece, other: NodeId | null, unequal: ReadonlySet<string>): void {
     for (const [name, fault] of this.#faults) {
       if (fault.other !== null && fault.other.id !== other) continue
@@ -68,7 +68,7 @@ export class Faults {
     }
   }
 
-  /** The fault to look at again: each one in turn; null if there is none. */
+  /** Returns the next fault to recheck, round-robin; null if there is none. */
   next(): RecordFault | null {
     this.#looks += 1
     return this.all[this.#looks % Math.max(1, this.#faults.size)] ?? null

@@ -8,7 +8,7 @@ const members = ['a', 'b', 'c'].map((id) => ({ id, address: `${id}:1` }))
 const CONFIG: Config = { cluster: 'c0ffee', version: 1, members }
 const addresses = members.map(({ address }) => address)
 
-/** A node with an empty disk at the address of the member `a`, and what it tells its operator. */
+/** A node with an empty disk at the address of member `a`, and its log output. */
 function newcomer(joins: boolean) {
   const said: string[] = []
   const met: string[] = []
@@ -68,7 +68,7 @@ it('a node that does not want to join says at once that it is outside', () => {
   const { said, met, hear, wait } = newcomer(false)
   hear(CONFIG)
   wait(200)
-  // To this member it leads its clients.
+  // The node redirects its clients to this member.
   expect(met).toEqual(['b:1'])
   expect(said).toEqual([expect.stringMatching(/^This node has no data, but a:1 is already a member/)])
 })

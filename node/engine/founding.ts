@@ -9,7 +9,7 @@ export interface FoundingHost {
   /** Makes the write durable and calls `durable` later. */
   write(write: IdentityWrite | Extract<Write, { type: 'formed' }>, durable: () => void): void
   formed(config: Config): void
-  /** There is a cluster without this node, and the member at `address` has just answered. */
+  /** Called when `member` responds from an existing cluster that does not include this node. */
   outside(config: Config, member: Member): void
 }
 
@@ -19,10 +19,10 @@ type Founder = Pick<EngineOptions, 'id' | 'address' | 'addresses' | 'restored' |
 const LOST_BY_ALL =
   'The data of this node was damaged, and no other node has any. Restore a backup into a new cluster, with empty data directories.'
 
-/** How often a node sends its news before it reports what it waits for: for 10 s. */
+/** Number of announcements (10 s) before a node logs what it is waiting for. */
 const TELLS_QUIET = 100
 
-/** Runs `Formation` for a node: sends its news to all addresses, and makes its decisions durable. */
+/** Runs `Formation` for a node: announces its state to all addresses and makes its decisions durable. */
 export class Founding {
   readonly #formation: Formation
   readonly #founder: Founder
@@ -30,9 +30,9 @@ export class Founding {
   readonly #others: Set<string>
   readonly #troubles = new Set<string>()
   #isWriting = false
-  /** The cluster that this node has met without being a member. */
+  /** The cluster that this node has discovered but is not a member of. */
   #outside: Config | null = null
-  /** How often it has sent its news, since it met that cluster or since its start. */
+  /** Announcements sent since discovering `#outside`, or since startup. */
   #tells = 0
 
   constructor(founder: Founder, host: FoundingHost) {
@@ -65,7 +65,7 @@ export class Founding {
 
   hear(news: FormMessage): void {
     if (news.refusal !== undefined) this.#trouble(news.refusal)
-    // News that arrives during a write can be ignored, because the sender repeats it.
+    // An announcement that arrives during a write can be ignored, because the sender repeats it.
     if (this.#isWriting) return
     const step = this.#formation.hear(news)
     if (step.type === 'outside') this.#host.outside(step.config, { id: news.from, address: news.address })
@@ -89,7 +89,7 @@ export class Founding {
           this.#formed(step.config)
         })
       case 'outside':
-        // Only the leader can add a member, and it may be one that the list does not name.
+        // Only the leader can add a member, and the leader may not be in the address list.
         for (const { address } of step.config.members) this.#others.add(address)
         if (this.#outside === null) this.#tells = 0
         this.#outside = step.config
@@ -110,7 +110,7 @@ export class Founding {
     this.#host.formed(config)
   }
 
-  /** Tells the operator, once for each reason. */
+  /** Logs a warning, once per reason. */
   #trouble(why: string): void {
     if (!this.#troubles.has(why)) this.#founder.log.warn({}, why)
     this.#troubles.add(why)

@@ -9,14 +9,14 @@ import type { WatchOptions } from '../watch/index.ts'
 import type { Log } from './event-log.ts'
 import type { RetentionOptions } from './retention.ts'
 
-/** A request of a peer for a chunk of a snapshot, whose rows must be read from the store. */
+/** A peer's request for a snapshot chunk, whose rows must be read from the store. */
 export type Serve = Extract<Notice, { type: 'serve' }>
 
 /** What an engine needs from its environment. */
 export interface EngineHost {
   /**
-   * Makes the writes durable, all or none, after those of earlier calls. The view shows them when this call returns.
-   * `durable` is called later, never before this call returns. If the disk fails, the host ends the node.
+   * Persists the writes atomically, after those of earlier calls. They are visible in the view when this call returns.
+   * `durable` is always called asynchronously. If the disk fails, the host stops the node.
    */
   write(writes: readonly (Write | IdentityWrite)[], durable: () => void): void
   /** See `OpenStorage.isHeld`. */
@@ -26,13 +26,14 @@ export interface EngineHost {
   /** Sends a message, which may be lost. */
   send(address: string, message: PeerMessage): void
   /**
-   * Reads a chunk of a snapshot that includes every write made so far, and passes it to `done` later. `isUrgent`: a new
-   * leader needs it, and clients wait. Otherwise the host may take its time, so that clients do not notice.
+   * Reads a chunk of a snapshot that includes every write so far, and passes it to `done` asynchronously. `isUrgent`
+   * means that a new leader needs the chunk while clients are waiting. Otherwise the host may throttle the work so that
+   * it does not affect clients.
    */
   serve(request: Serve, isUrgent: boolean, done: (piece: ChunkRead) => void): void
   /**
-   * Reads a chunk of a snapshot of the disk, and passes it to `done` later, with the slot up to which it includes every one.
-   * See `Store.snapshot`. If a row cannot be read, the host calls `Comparison.metDamage` instead.
+   * Reads a chunk of an on-disk snapshot and passes it to `done` asynchronously, with the slot up to which the snapshot
+   * is complete. See `Store.snapshot`. If a row is unreadable, the host calls `Comparison.metDamage` instead.
    */
   storedChunk(
     request: { readonly cursor: string; readonly slotMin: number },
@@ -50,8 +51,8 @@ export interface EngineHost {
   /** Calls `run` after about this time. */
   later(ms: number, run: () => void): void
   /**
-   * For a host that puts off ticks (see `Engine.restTicks`): gives them now, and the next one on time. The engine calls it before
-   * it does what it is asked, except in `receive`.
+   * For hosts that defer ticks (see `Engine.restTicks`): delivers the deferred ticks now, and the next tick on time.
+   * The engine calls this before handling any call other than `receive`.
    */
   wake?(): void
   /** Monotonic time, ms. Deadlines of requests refer to it. */
@@ -63,15 +64,15 @@ export interface EngineHost {
   /** A new, globally unique UUID for each call. */
   uuid(): string
   /**
-   * Parses a large shape without blocking the event loop, and passes the result to `done`, never before this call
-   * returns; null if the parser died. The engine gives it only one job at a time.
+   * Parses a large shape without blocking the event loop, and passes the result to `done` asynchronously; null if the
+   * parser died. The engine submits one job at a time.
    */
   parse(job: ParseJob, done: (outcome: ParseOutcome | null) => void): void
   /** The node has learned of a cluster, or the addresses of its members have changed. */
   reconfigured?(): void
   /**
-   * The node cannot continue. Called once, after the engine has ended. `isRemoved`: because it is not a member of the
-   * cluster any more.
+   * Called once, after the engine has stopped, if the node cannot continue. `isRemoved` is set if the reason is its
+   * removal from the cluster.
    */
   fatal(why: string, error?: unknown, isRemoved?: boolean): void
 }
@@ -98,17 +99,17 @@ export interface EngineOptions {
   readonly executor?: Partial<ExecutorOptions> | undefined
   /** Bounds on the work for clients that watch for changes. */
   readonly watches?: Partial<WatchOptions> | undefined
-  /** Bounds on what is kept for such clients while they are away. */
+  /** Bounds on what is retained for watching clients while they are disconnected. */
   readonly retention?: Partial<RetentionOptions> | undefined
   /** Bounds on the history of recent changes. Default: the node keeps none. */
   readonly history?: Partial<HistoryBounds> | undefined
-  /** Ticks between two pieces of data that are compared with another member. Default 100. */
+  /** Ticks between chunks when comparing data with another member. Default 100. */
   readonly comparisonTicks?: number | undefined
   /** Whether to move the leadership to the member with the lowest mean latency for the callers. Default false. */
   readonly isPlacing?: boolean | undefined
   /** The compiler of programs. Default: the language's cache. */
   readonly programs?: Programs | undefined
-  /** Seed for drawing time-outs. It should be different for each start of each node. */
+  /** Seed for randomized timeouts. It should differ for each start of each node. */
   readonly seed: number
   /** Hexadecimal digest of a text; the same function on all nodes. */
   readonly hash: (text: string) => string

@@ -43,7 +43,7 @@ export class KeepAlive {
     for (const message of this.#heartbeats.values()) this.#send(message)
   }
 
-  /** This node does not lead any more. */
+  /** Called when this node is no longer the leader. */
   stop(): void {
     this.#heartbeats.clear()
   }

@@ -9,7 +9,7 @@ const CONFIG: Config = {
   members: ['a', 'b', 'c'].map((id) => ({ id, address: `${id}:1` })),
 }
 
-/** The news of node `a`, with a function by which another node tells its level. */
+/** Returns node `a`'s `MemberNews` and a function that simulates another node reporting its level. */
 function newsOfA() {
   const ignore = { heard: () => undefined, ponged: () => undefined }
   const sources = { access: ignore, capacity: ignore, comparison: ignore, time: ignore, watching: ignore }

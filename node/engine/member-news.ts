@@ -7,7 +7,7 @@ import type { ClusterTime } from './cluster-time.ts'
 import type { Comparison } from './comparison.ts'
 import type { Watching } from './watching.ts'
 
-/** Who has news of this node, or needs those of others. */
+/** The components that supply this node's status or consume that of its peers. */
 interface Sources {
   readonly access: AccessControl
   readonly capacity: Capacity
@@ -16,14 +16,14 @@ interface Sources {
   readonly watching: Watching
 }
 
-/** A longer time without an outage need not be told, ms. */
+/** Cap on the reported time without an outage, ms. */
 const TOLD_MS_MAX = 3_600_000
-/** Members that are up answer pings in this time, ms. */
+/** Live members respond to pings within this time, ms. */
 const ANSWER_MS = 2_000
 
-/** What the members tell each other about themselves, in their responses to pings. */
+/** The status that members exchange in their ping responses. */
 export class MemberNews {
-  /** The levels of the members' software, which say what features it has. */
+  /** The feature level of each member's software. */
   readonly #levels = new Map<NodeId, number>()
   readonly #localAdmin: string | undefined
   readonly #startedMs: number
@@ -37,7 +37,7 @@ export class MemberNews {
     this.#sources = sources
   }
 
-  /** What this node adds to its response. `state`: that of the core; null without one. */
+  /** The status that this node adds to its ping response. `state` is null if there is no core. */
   own(state: Core['state'] | null): PeerNews {
     const { capacity, time, watching } = this.#sources
     return {
@@ -51,7 +51,7 @@ export class MemberNews {
     }
   }
 
-  /** Another node has responded to a ping. What its message lacks, its software does not know. */
+  /** Handles a peer's ping response. A missing field means that the peer's version does not support it. */
   heard(response: PingMessage): void {
     const { from, shortage = '', level = 0, localAdmin = '', watched, servedMs = 0, sentAtUs } = response
     const { access, capacity, comparison, time, watching } = this.#sources
@@ -64,9 +64,9 @@ export class MemberNews {
   }
 
   /**
-   * A member whose software is below this level, or may be; null: none is. Members stop when they receive what they do
-   * not know. But clients can use a feature while a member is away: otherwise a cluster that is started without it could
-   * not use it at all.
+   * Returns a member whose feature level is, or may be, below `level`; null if there is none. Members stop when they
+   * receive a feature that they do not support. Clients can still use a feature while a member is offline, because
+   * otherwise a cluster started without that member could not use the feature at all.
    */
   below(level: number, config: Config, nowMs: number): LaggingMember | null {
     const members = audienceOf(config)

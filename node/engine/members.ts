@@ -1,21 +1,21 @@
 import { type Config, type Core, type Member, type NodeId, withAddress, withChange } from '../core/index.ts'
 
-/** What an operator, or a node itself, asks of the members. */
+/** A membership change requested by an operator or by a node itself. */
 export type MemberRequest =
-  /** `replaces`: address of the member that leaves in exchange; null if none does. */
+  /** `replaces`: address of the member being replaced, or null. */
   | { readonly type: 'add'; readonly member: Member; readonly replaces: string | null }
   | { readonly type: 'remove'; readonly address: string }
 
-/** The answer to such a request. */
+/** The response to a `MemberRequest`. */
 export type MemberAnswer =
   /** Nothing is left to be done. */
   | { readonly type: 'done' }
-  /** The change goes on, or begins with this configuration. */
+  /** The change is already in progress, or starts with this configuration. */
   | { readonly type: 'accepted'; readonly config: Config | null }
   /** `isTemporary`: the same request may succeed in a moment. */
   | { readonly type: 'refused'; readonly why: string; readonly isTemporary: boolean }
 
-/** Decides on a request to change the members. `core` leads. */
+/** Accepts or rejects a membership change on the leader. */
 export function decide(core: Core, request: MemberRequest, nowMs: number): MemberAnswer {
   const { phase } = core.state
   if (phase.type !== 'leading' || phase.stage !== 'established') return refuse('This node does not lead yet.', true)
@@ -30,7 +30,7 @@ export function decide(core: Core, request: MemberRequest, nowMs: number): Membe
   return request.type === 'add' ? decideAdd(config, request, nowMs) : decideRemove(core, config, request.address, nowMs)
 }
 
-/** The configuration without a removal in progress that would leave no majority: it waits, perhaps for ever. */
+/** Drops a pending removal that would leave no reachable majority, and might therefore wait forever. */
 function withoutVain(core: Core, config: Config): Config {
   const { change, members } = config
   if (change === undefined || change.add !== null) return config
@@ -97,7 +97,7 @@ export function changeText({ members, change }: Config): string {
     : `${change.add.address} is replacing ${leaving}`
 }
 
-/** Why a node must end that is not a member any more, and how it can return. */
+/** Explains why a removed node must exit and how it can rejoin. */
 export function removalText({ members, removed = [] }: Config, id: NodeId): string {
   const removal = removed.find((each) => each.id === id)
   const when = removal === undefined ? '' : ` at ${new Date(removal.timeMs).toISOString()}`

@@ -16,8 +16,8 @@ interface Cluster {
 }
 
 /**
- * Answers nodes that do not belong to this node's cluster yet, and admits those that want to join. Also tells the others
- * if this node itself has moved, or asks to join again.
+ * Responds to nodes that are not in this node's cluster yet, and admits those that want to join. Also notifies the
+ * other members when this node has changed its address or asks to join again.
  */
 export class Newcomers {
   readonly #options: EngineOptions
@@ -47,7 +47,7 @@ export class Newcomers {
     this.#tell(form.address, form.from, { joins: false, ...(refusal === null ? {} : { refusal }) })
   }
 
-  /** If this node has moved since it last ran, tells the others until the cluster has recorded its new address. */
+  /** If this node's address has changed since its last run, announces it until the cluster has recorded it. */
   announceMove(): void {
     const { id, address, addresses } = this.#options
     const { config, core } = this.#cluster
@@ -60,7 +60,7 @@ export class Newcomers {
     }
   }
 
-  /** The addition of this node was cancelled. It asks these members to be added again. */
+  /** Asks the members to add this node again after its join was cancelled. */
   askAgain({ members }: Config): void {
     for (const { address } of members) this.#tell(address, null, { joins: true })
   }
@@ -70,7 +70,7 @@ export class Newcomers {
     this.#send(to, { to: id, from, address, addresses, pledge: null, formed: this.#cluster.config, ...more })
   }
 
-  /** If this node leads, admits a node that wants to be a member. Returns why that is impossible; null if it is not. */
+  /** If this node leads, admits a node that wants to join. Returns the reason for a rejection, or null. */
   #admit({ from: id, address, formed }: FormMessage): string | null {
     const { config, core } = this.#cluster
     if (formed !== null && formed.cluster !== config?.cluster) return null
@@ -79,7 +79,7 @@ export class Newcomers {
     if (phase?.type !== 'leading') return null
     const isNamesake = (member: Member): boolean => member.address === address && member.id !== id
     const namesake = phase.ruling.members.find(isNamesake)
-    // One that is heard of still has its disk, and this request is a late message of an earlier node.
+    // A reachable member at this address still has its disk, so the request is a delayed one from an earlier node.
     for (const member of audienceOf(phase.ruling).filter(isNamesake)) {
       if (core?.reaches({ ...phase.ruling, members: [member] })) return null
     }

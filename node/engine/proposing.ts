@@ -13,13 +13,13 @@ export interface ProposingHost extends Pick<EngineHost, 'nowMs' | 'soon' | 'late
   step(event: Event): void
 }
 
-/** Decides when the leader proposes the executor's batches, and when it confirms reads by a round. */
+/** Decides when the leader proposes the executor's batches and when it starts a round to confirm reads. */
 export class Proposing {
   readonly #executor: Executor
   readonly #timing: Distances['timing']
   readonly #host: ProposingHost
   #isDue = false
-  /** When the next slot begins, if it waits for callers, by the host's clock. */
+  /** Start time of the next slot if it is waiting for more callers, on the host's clock. */
   #beginAtMs = 0
 
   constructor(executor: Executor, timing: Distances['timing'], host: ProposingHost) {
@@ -39,7 +39,7 @@ export class Proposing {
     })
   }
 
-  /** Proposes a batch and begins a round, if they are wanted and possible now. */
+  /** Proposes a batch and starts a round, if needed and currently possible. */
   propose(): void {
     const core = this.#host.core()
     if (core === null) return

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { NO_MARKS } from '../core/types.ts'
 import { Retention } from './retention.ts'
 
-/** Lets every tick choose a slot that deletes a key. Returns the slot up to which tombstones may be dropped in the end. */
+/** Chooses one slot that deletes a key per tick. Returns the final slot up to which tombstones may be dropped. */
 function after(ticks: number, retention: Retention, isWatched: (tick: number) => boolean): number {
   let through = 0
   for (let tick = 1; tick <= ticks; tick += 1) {

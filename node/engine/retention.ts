@@ -1,15 +1,15 @@
 import type { Marks } from '../core/index.ts'
 
-/** How long deletions are remembered for clients that watch and go away, ticks: an hour. */
+/** How long tombstones are retained for disconnected watchers, in ticks: one hour. */
 const KEPT_TICKS = 360_000
-/** With more tombstones than this, the oldest ones are not kept for these clients any more. */
+/** Above this count, the oldest tombstones are no longer retained for watchers. */
 const TOMBSTONES_MAX = 500_000
 /** Ticks between two samples: a second. */
 const SAMPLE_TICKS = 100
-/** After its start, a node keeps tombstones for a minute, until clients that watched before are back. */
+/** After startup, a node retains tombstones for a minute to give earlier watchers time to reconnect. */
 const RETURN_TICKS = 6_000
 
-/** Bounds on what is kept for clients that come back. */
+/** Bounds on what is retained for reconnecting clients. */
 export interface RetentionOptions {
   readonly keptTicks: number
   readonly tombstonesMax: number
@@ -23,12 +23,13 @@ interface Sample {
 }
 
 /**
- * Decides which tombstones the cluster keeps for clients that watch. Without them, a client that was away would need all
- * entries to learn what was deleted. The leader decides, and every node prepares for that.
+ * Decides which tombstones the cluster retains for watchers. Without them, a reconnecting client would have to fetch
+ * all entries to learn what was deleted. The leader makes the decision, but every node tracks what it would need to do
+ * so.
  */
 export class Retention {
   readonly #options: RetentionOptions
-  /** How far this node was complete at several moments, ascending. */
+  /** Samples of this node's `complete` mark, oldest first. */
   #samples: readonly Sample[]
   #watchedAt: number
   #through: number
@@ -36,7 +37,7 @@ export class Retention {
   /** Number of tombstones at the latest sample. */
   #tombstones = 0
 
-  /** `marks`: those at the node's start. It does not know when these slots were chosen. */
+  /** Takes the marks at startup. The node does not know when those slots were chosen. */
   constructor({ complete, floor }: Marks, options: Partial<RetentionOptions> = {}) {
     this.#options = { keptTicks: KEPT_TICKS, tombstonesMax: TOMBSTONES_MAX, ...options }
     this.#watchedAt = complete === 0 ? Number.NEGATIVE_INFINITY : Math.min(0, RETURN_TICKS - this.#options.keptTicks)
@@ -59,8 +60,8 @@ export class Retention {
     this.#tombstones = tombstones
     const samples = [...this.#samples, { tick, slot, made: this.#made }]
     const { keptTicks, tombstonesMax } = this.#options
-    // The last sample that is old enough. If there are too many tombstones, it is one that only half of them follow. The
-    // others are counted until a checkpoint has removed them.
+    // Find the newest sample that is old enough. If there are too many tombstones, advance to a sample that retains at
+    // most half the limit. Dropped tombstones are still counted until a checkpoint removes them.
     const old = samples.findLastIndex((sample) => tick - sample.tick >= keptTicks)
     const isCut = tombstones > tombstonesMax
     const half = isCut ? samples.findIndex(({ made }) => this.#made - made <= tombstonesMax / 2) : 0

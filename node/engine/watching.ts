@@ -8,7 +8,7 @@ import { Retention } from './retention.ts'
 type State = Core['state']
 type Options = Pick<EngineOptions, 'merged' | 'view' | 'restored' | 'watches' | 'retention' | 'history'>
 
-/** Serves the clients that watch for changes or read the history on this node, and knows what the cluster does for those on any node. */
+/** Serves this node's watchers and history readers, and tracks what the cluster does for such clients on any node. */
 export class Watching {
   readonly watches: Watches
   readonly history: History | undefined
@@ -20,7 +20,7 @@ export class Watching {
   #isWatched = false
   #tombstones = 0
 
-  /** `state`: that of the core; null without one. */
+  /** `state` returns the core's state, or null if there is no core. */
   constructor(options: Options, state: () => State | null, loop: Omit<HistoryHost, 'refusal'>) {
     this.#view = options.view
     this.#state = state
@@ -53,18 +53,18 @@ export class Watching {
     this.#audience.heard(member, isWatched, this.#state()?.tick ?? 0)
   }
 
-  /** The slot up to which tombstones are of no use to clients that watch. Call it at every tick. */
+  /** The slot up to which watchers no longer need tombstones. Call on every tick. */
   collectMax({ tick, marks }: State): number {
     return this.#retention.tick(tick, marks.complete, this.#isWatched, () => this.#countTombstones())
   }
 
-  /** Counting would finish a merge without a pause, so the previous count is used during one. */
+  /** Uses the previous count during a merge, because counting would finish the merge synchronously. */
   #countTombstones(): number {
     if (this.#view.isMerging !== true) this.#tombstones = this.#view.held.tombstones
     return this.#tombstones
   }
 
-  /** The core has made a step with these writes, and the view shows them. */
+  /** Called after a step of the core, once its writes are visible in the view. */
   wrote(writes: readonly Write[]): void {
     this.#wakeHistory()
     if (this.watches.isActive) this.watches.merged(mergedBy(writes))
@@ -107,12 +107,12 @@ function* mergedBy(writes: readonly Write[]): Iterable<{ readonly slot: number; 
   for (const write of writes) if (write.type === 'merge') yield { slot: write.slot, body: write.decree.body }
 }
 
-/** Members tell twice a second whether clients watch on them. One that is silent for this many ticks does not count. */
+/** Members report twice a second whether they have watchers. A report expires after this many ticks. */
 const SILENT_TICKS = 300
 
-/** Knows whether clients watch for changes on any node of the cluster. */
+/** Tracks whether any node in the cluster has watchers. */
 class Audience {
-  /** The tick at which each member last said that it is watched. */
+  /** The tick at which each member last reported having watchers. */
   readonly #watchedAt = new Map<NodeId, number>()
 
   /** A member has answered a ping. */
@@ -130,19 +130,19 @@ class Audience {
   }
 }
 
-/** After this number of ticks, clients that watch should turn to another node: a second. */
+/** Ticks after which watchers should switch to another node: one second. */
 const TICKS_MAX = 100
 
-/** Judges whether this node learns of new decrees soon enough for clients that watch for changes. */
+/** Determines whether this node learns of new decrees quickly enough to serve watchers. */
 export class Contact {
   /** Tick of the latest sign that this node belongs to a majority. */
   #heardAt = Number.NEGATIVE_INFINITY
   /** The latest round that was confirmed when this node led. */
   #confirmed = 0
-  /** This slot was known to be chosen at that tick. Null: the node has lost the others. */
+  /** `slot` was known to be chosen at tick `at`. Null if this node has lost contact with its peers. */
   #target: { readonly slot: number; readonly at: number } | null = null
 
-  /** Why clients should turn to another node; null: they need not. Call it at every tick. */
+  /** Returns the reason why clients should switch to another node, or null. Call on every tick. */
   tick({ state }: Core, isComplete: boolean): string | null {
     const { tick, phase, marks, knownChosen } = state
     if (phase.type !== 'leading') this.#heardAt = Math.max(this.#heardAt, state.leaderHeardAt)
@@ -154,7 +154,7 @@ export class Contact {
       this.#target = null
       return 'This node has lost the other nodes.'
     }
-    // Much may have been chosen while it was away, so it first has to merge everything up to here.
+    // Many slots may have been chosen while the node was out of contact, so it must first catch up to here.
     this.#target ??= { slot: knownChosen, at: Number.NEGATIVE_INFINITY }
     if (isComplete && marks.complete >= this.#target.slot) this.#target = { slot: knownChosen, at: tick }
     return tick - this.#target.at > TICKS_MAX ? 'This node is catching up with the other nodes.' : null

@@ -2,7 +2,7 @@ import { ACCESS_KEY, type Caller, isValid, type TokenGuard, Tokens } from '../ac
 import type { Layers } from './layers.ts'
 import { type Failure, failed } from './requests.ts'
 
-/** What decides about the rights of callers, besides the tokens of the cluster. */
+/** Inputs to authorization other than the cluster's tokens. */
 export interface AccessRules {
   /** The time of the decree being built, ms since 1970. */
   timeMs(): number
@@ -10,15 +10,15 @@ export interface AccessRules {
   isLocalAdmin(caller: Caller): boolean
 }
 
-/** The tokens that apply on top of these layers; null: there are none, and everybody may do everything. */
+/** The tokens in effect on top of these layers. Null if there are none, in which case access is unrestricted. */
 export function latestTokens(layers: Layers): Tokens | null {
   const value = layers.get(ACCESS_KEY)?.value ?? null
   return value === null ? null : Tokens.decode(value)
 }
 
 /**
- * What limits the programs of the caller; undefined: nothing does. A failure if it may not send any request. `caller`
- * undefined: it is in the node's own process.
+ * Returns the guard that restricts the caller's programs, undefined if the caller is unrestricted, or a failure if it
+ * may not send requests at all. `caller` is undefined for in-process requests.
  */
 export function admission(
   tokens: Tokens | null,
@@ -32,7 +32,7 @@ export function admission(
   return caller.hash === '' ? NO_TOKEN : NOT_VALID
 }
 
-/** Why the caller may not administer the cluster; null: it may. */
+/** Returns a failure if the caller may not administer the cluster, otherwise null. */
 export function refusalOfAdministration(
   tokens: Tokens | null,
   caller: Caller | undefined,

@@ -4,7 +4,7 @@ import { LoneCluster, type Sent } from './testing/lone-cluster.ts'
 const typesOf = (sent: readonly Sent[]) =>
   sent.map(({ responses }) => responses.map((response) => (response.type === 'failed' ? response.code : response.type)))
 
-/** Sends `count` requests at the same time, each in a session of its own. */
+/** Sends `count` concurrent requests, each in a separate session. */
 function crowd(cluster: LoneCluster, name: string, count: number, timeoutMs = 60_000): readonly Sent[] {
   const deadlineMs = cluster.nowMs + timeoutMs
   return Array.from({ length: count }, (_, n) => cluster.run(`l${name}${n}`, 1, 'append k x', { deadlineMs }))

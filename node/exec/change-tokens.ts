@@ -13,14 +13,14 @@ type Context = Omit<ChangeContext, 'shortage'>
 
 /** Maximum size of all tokens. They are read whenever one is used for the first time, and written as a whole. */
 const TOKENS_BYTES_MAX = 256 * 1024
-/** When a request that does not fit into the batch may be sent again. */
+/** Retry delay for a request that does not fit into the batch. */
 const NEXT_BATCH_MS = 50
 
 /**
- * Lists, adds or revokes tokens. The change applies to all requests that are executed after it. The response is a
- * committed result; its value are the tokens as of this moment, as `Tokens.encode` returns them.
+ * Lists, adds or revokes tokens. The change applies to all requests executed after it. The response is a committed
+ * result whose value is the current set of tokens, as encoded by `Tokens.encode`.
  *
- * A request that comes again succeeds again: a token is the same if its name and its hash are.
+ * Requests are idempotent: two tokens are the same if their names and hashes match.
  */
 export function changeTokens(
   term: Term,

@@ -1,12 +1,12 @@
 /** Speed of the decrees' time, relative to the clocks, while it is ahead of them. */
 const SLOWED = 0.5
-/** The time is reported as ahead from this difference on, in ms. Clocks that are right differ by less. */
+/** Threshold for reporting the time as ahead, ms. Correct clocks differ by less. */
 const AHEAD_MS_MIN = 1_000
 
 /**
- * The time of decrees, which `now()` returns. It never goes back. If a clock was wrong and the time is ahead of the
- * clocks, it continues at half speed until they have caught up. It does not stand still, because then nothing would
- * expire in the meantime.
+ * The time of decrees, which `now()` returns. It never goes backwards. If a faulty clock has put it ahead of the
+ * clocks, it runs at half speed until they catch up. Stopping it instead would keep anything from expiring in the
+ * meantime.
  */
 export class DecreeTime {
   /** The latest time returned or seen in a decree. */
@@ -22,8 +22,8 @@ export class DecreeTime {
   }
 
   /**
-   * The present time, never before `lastMs`. `clockMs`: the time according to the clocks; null if this node does not
-   * know it yet.
+   * Returns the current time, never earlier than `lastMs`. `clockMs` is the time according to the clocks, or null if
+   * this node does not know it yet.
    */
   next(lastMs: number, clockMs: number | null, nowMs: number): number {
     this.saw(lastMs, nowMs)
@@ -43,7 +43,7 @@ export class DecreeTime {
     return aheadMs > AHEAD_MS_MIN ? Math.round(aheadMs) : 0
   }
 
-  /** How far the time has gone on since `#sinceMs`, at its lower speed. */
+  /** How far the time has advanced since `#sinceMs`, at the reduced speed. */
   #stepMs(nowMs: number): number {
     return Math.floor(Math.max(0, nowMs - this.#sinceMs) * SLOWED)
   }

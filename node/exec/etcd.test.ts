@@ -16,7 +16,7 @@ const TOO_LARGE = { type: 'failed', code: 'limit_exceeded', outcome: 'none' }
 let leader: Lead
 let requests = 0
 
-/** The request takes the way from a follower, so that forwarding is tested too. */
+/** Submits the request as if from a follower, so that forwarding is tested too. */
 async function run(caller: Caller, text: string, managesLeases = false): Promise<Response | undefined> {
   const responses: Response[] = []
   const kind = { type: 'program', text, parameters: new Map(), managesLeases } as const

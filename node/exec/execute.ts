@@ -63,7 +63,7 @@ export function execute(term: Term, work: Work, nowMs: number, context: Executio
   }
 }
 
-/** Adds to a refusal what the token allows. */
+/** Adds what the token may read to `not_allowed` failures. */
 function withReadable(respond: Respond, { readable = [] }: Guard): Respond {
   return (response, encoded) => {
     if (response.type === 'failed' && response.code === 'not_allowed') respond({ ...response, readable })
@@ -101,8 +101,8 @@ function open(term: Term, { caller }: Request, respond: Respond, { options }: Ex
 }
 
 /**
- * Reports how another request ended. If that request was not executed, it is recorded as cancelled, so that a delayed
- * copy of it never runs.
+ * Reports the outcome of another request. If that request was not executed, it is recorded as cancelled, so that a
+ * delayed copy never runs.
  */
 function outcome(term: Term, request: Request, number: number, respond: Respond, context: ExecutionContext): boolean {
   if (isAnsweredByRecord(term, request.session, number, respond, context)) return true
@@ -162,8 +162,8 @@ function read(
   const { backing } = work.request
   layers.beginRead()
   const { result } = runWork(term, work, call, guard, context)
-  // Before the term is established, a decree that an earlier leader proposed may be missing. And with a fast disk, all callers of a slot
-  // should go on together, because their next requests then share messages and a slot again.
+  // Until the term is established, a decree proposed by an earlier leader may be missing. With a fast disk, all callers
+  // of a slot should also be released together, so that their next requests again share messages and a slot.
   const awaited = established && context.isStorageSlow() ? layers.seen : layers.unsettled
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result
   const isCertain = established && awaited === null && backing !== undefined && context.isBackedBy(backing)
@@ -172,21 +172,21 @@ function read(
   return true
 }
 
-/** The result of a read that does not wait for later revisions, which may still be given to other transactions. */
+/** Sets the revision of a read that does not wait for later revisions, which may yet be reassigned. */
 function asOf(revision: number, result: Result): Result {
   return result.type === 'committed' && result.revision !== revision ? { ...result, revision } : result
 }
 
-/** Answers with the refusal, if there is one. Leaves no record, so that the same request can run later. */
+/** Responds with `refusal`, if any. It is not recorded, so the same request can still run later. */
 function isRefused(refusal: Failure | null, term: Term, respond: Respond): boolean {
   if (refusal !== null) term.reads.add(respond, refusal, term.layers.unsettled)
   return refusal !== null
 }
 
 /**
- * Refuses a write for lack of storage. In a client's session the refusal is recorded as the result, so that no copy of
- * the request runs when there is space again. In a one-request session the record would remain for ten minutes, and
- * many refusals would fill the remaining space, so only this copy is refused.
+ * Rejects a write because storage is full. In a client session the rejection is recorded as the result, so that no copy
+ * of the request runs once space is available. In a one-request session only this copy is rejected, because a record
+ * would be kept for ten minutes and many such records would fill the remaining space.
  */
 function refuse(term: Term, request: Request, why: string, respond: Respond, context: ExecutionContext): boolean {
   if (isOfKind('client', request.session)) {
@@ -246,7 +246,10 @@ function runStored(
   return result === ran.result ? ran : { ...ran, result }
 }
 
-/** Runs a program with the time and random values that it may use. The decree gets a time that is not before any `now()` in it. */
+/**
+ * Runs a program, supplying its time and random values. The decree's timestamp is never earlier than any `now()`
+ * evaluated in it.
+ */
 function runCall(
   { layers }: Term,
   { caller }: Request,
@@ -268,7 +271,7 @@ function runCall(
   if (caller?.isEtcd) {
     given.costMax = options.etcdCostMax
     given.scanEntriesMax = limits.elementsMax
-    // With the language's own estimate, so many keys could pass its limit and still not fit into a decree.
+    // With the language's default size estimate, this many keys could be within its limit yet not fit into a decree.
     given.writeLimit = { keysMax: options.etcdWritesMax, entryBytes: ENTRY_FIELDS_BYTES }
   }
   if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))
@@ -363,7 +366,7 @@ function tooLarge(bytesMax: number): Ran['result'] {
   return failed('limit_exceeded', `the transaction does not fit into a decree (${bytesMax} bytes)`)
 }
 
-/** While a transaction's writes are added to the batch, the leader shows that it is alive after this many keys. */
+/** Keys between keep-alive calls while a transaction's writes are added to the batch. */
 const KEEP_ALIVE_KEYS = 4_096
 
 /** How often the available storage is measured. */
@@ -377,13 +380,13 @@ const OVERFULL = failed(
   'too many results of this session are held; its client must say which ones it has received',
 )
 
-/** A result up to this size does not count as growth: every request leaves one, also a delete. */
+/** A result up to this size does not count as growth, because every request records one, even a delete. */
 const RESULT_BYTES_FREE = 256
 
 /**
- * Whether the writes, and the result of `resultBytes` that is recorded with them, increase the total size of what is
- * stored. Tombstones, and new revisions of the same size, do not count. Neither do values that are replaced but that
- * `guard` does not allow to read, because the answer would reveal their size.
+ * Whether the writes and their recorded result (`resultBytes`) increase the total stored size. Tombstones and same-size
+ * overwrites do not count. Replaced values that `guard` hides from the caller are ignored too, because the response
+ * would reveal their size.
  */
 function grows(writes: ReadonlyMap<string, Written>, resultBytes: number, layers: Layers, guard?: Guard): boolean {
   let more = Math.max(0, resultBytes - RESULT_BYTES_FREE)

@@ -59,7 +59,7 @@ export class Executor {
   readonly #expiryBudget: TimeBudget
   readonly #room: WaitingRoom
   readonly #queue: WorkQueue
-  /** Requests that have met an owner which is being deleted. */
+  /** Requests blocked on an owner that is being deleted. */
   readonly #blocked: WorkQueue
   readonly #preparation: Preparation
   readonly #context: ExecutionContext & { shortage: string | null }
@@ -115,7 +115,7 @@ export class Executor {
     return this.#preparation.programs
   }
 
-  /** What the programs that ran lately have cost. */
+  /** The costs of recently run programs. */
   get loads(): readonly ProgramLoad[] {
     return this.#loads.all
   }
@@ -130,7 +130,7 @@ export class Executor {
     return this.#time.aheadMs(clockMs, nowMs)
   }
 
-  /** Why writes that need more storage are refused from now on; null: they are accepted. */
+  /** Sets the reason for rejecting writes that need more storage. Null accepts them. */
   set shortage(why: string | null) {
     this.#context.shortage = why
   }
@@ -154,7 +154,7 @@ export class Executor {
     }
     const budget = this.#budget
     if (budget.isSpent) {
-      // Only compiling takes time. It is left to a later turn.
+      // Compiling is the only expensive step, so defer it to a later turn.
       const work =
         request.kind.type === 'program'
           ? { request, respond, program: null }
@@ -229,7 +229,7 @@ export class Executor {
   }
 
   /**
-   * The parser has finished the job that the host received. `outcome`: its result; null if the parser died. `nowMs`:
+   * Called when the parser has finished the job passed to the host. `outcome` is null if the parser died. `nowMs` is
    * the monotonic time.
    */
   parsed(outcome: ParseOutcome | null, nowMs: number): void {
@@ -238,7 +238,7 @@ export class Executor {
     if (outcome !== null && this.#term !== null) this.#drain(this.#term)
   }
 
-  /** This node tries to become leader; requests wait until that is decided. */
+  /** Called when this node becomes a candidate. Requests wait until the election is decided. */
   candidate(): void {
     // While a term exists, its requests keep waiting for it, even if it is not established yet. Only `deposed` ends a
     // term.
@@ -260,7 +260,7 @@ export class Executor {
     this.#drain(term)
   }
 
-  /** The re-proposed slot is chosen in this ballot, or there was none. Responses may leave from now on. */
+  /** Called when the re-proposed slot, if any, is chosen in this ballot. Responses may be sent from now on. */
   established(): void {
     const term = this.#term
     if (term === null || term.established) return
@@ -278,9 +278,11 @@ export class Executor {
   }
 
   /**
-   * Seals the batch that has been built. Null if it is empty or another batch is in flight. The host must propose the
-   * batch at once and call `proposed`. The time of decrees never goes back, even if the wall clock does. `isNeeded`: an
-   * empty batch is wanted, too, because consensus itself needs a decree. `isLearnedByAll`: all members will receive the votes.
+   * Seals the batch being built. Returns null if it is empty or another batch is in flight. The host must propose the
+   * batch immediately and call `proposed`. Decree timestamps never go backwards, even if the wall clock does.
+   *
+   * - `isNeeded`: return the batch even if it is empty, because consensus itself needs a decree.
+   * - `isLearnedByAll`: all members will receive the votes.
    */
   takeBatch(isNeeded = false, isLearnedByAll = false): Batch | null {
     const term = this.#term
@@ -373,7 +375,7 @@ export class Executor {
     term.keyExpiry.look(this.#view, isRestoring ? null : dueMs)
   }
 
-  /** Whether nobody waits for the next calls of `expire`, so that they may come 100 ms late. */
+  /** Whether nothing is waiting on `expire`, so that its next calls may be up to 100 ms late. */
   get isQuiet(): boolean {
     if (!this.#room.isEmpty) return false
     const term = this.#term
@@ -412,7 +414,7 @@ export class Executor {
     for (const work of this.#blocked.takeAll()) this.#pushAgain(work, this.#queue)
   }
 
-  /** Refuses a request because too many are waiting. */
+  /** Rejects a request because too many are waiting. */
   #refuse(respond: Respond): void {
     const waitMs = this.#term?.pace.expectedMs(this.#queue.length) ?? 0
     this.#answer({ respond, response: overloaded('too many requests are waiting on this node', waitMs) })
@@ -429,7 +431,7 @@ export class Executor {
     return reads.size < readsMax && reads.bytes < readsBytesMax
   }
 
-  /** Lets the store merge within this turn's budget. Otherwise the next scan would merge everything without a pause. */
+  /** Lets the store merge within this turn's budget. Otherwise the next scan would merge everything synchronously. */
   #isMerged(): boolean {
     return this.#view.mergePending?.(this.#budget) ?? true
   }
@@ -464,7 +466,7 @@ export class Executor {
         const waitsIn = work === null ? null : this.#execute(term, work)
         if (work !== null && waitsIn !== null) {
           const again = { ...work, bytes: waiting.bytes, parsed: null }
-          // A request that did not fit into the batch stays first. One that was interrupted lets the others go first.
+          // A request that did not fit into the batch stays at the front. An interrupted request yields to the others.
           if (term.full) waitsIn.putBack(again)
           else this.#pushAgain(again, waitsIn)
         }

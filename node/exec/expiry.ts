@@ -8,11 +8,11 @@ import { isUnderWay, type Restore } from './restore-record.ts'
 const LOOKED_AT_MIN = 10
 const LOOKED_AT_MAX = 500
 /**
- * Sessions that are examined in addition for each one that is opened. With more than one, every round ends, however fast
- * sessions are opened, so that their number stays in proportion to that rate.
+ * Extra sessions examined per session opened. A value above one guarantees that every round finishes, however fast
+ * sessions are opened, which keeps the session count proportional to that rate.
  */
 const LOOKED_AT_PER_OPENED = 2
-/** Maximum number of those in one call: about 3 ms. The rest follows in the next calls. */
+/** Maximum extra sessions examined per call (about 3 ms). The remainder carries over to later calls. */
 const LOOKED_AT_FOR_OPENED_MAX = 5_000
 /** Number of calls in which all sessions are examined, unless there are very many. */
 const CALLS_FOR_ALL = 500

@@ -4,33 +4,33 @@ import { overloaded } from './refusals.ts'
 import { type Failure, failed } from './requests.ts'
 
 /**
- * What this software knows. Nodes tell each other their levels. Raise it in the first version with a feature that older
- * software must not meet in a decree; an older node has a lower level.
+ * This build's feature level, which nodes report to each other. Increment it in the first release of a feature that
+ * older versions must not encounter in a decree.
  */
 export const LEVEL = 4
 
-/** Something that all members must know before the first decree uses it. */
+/** A feature that all members must support before any decree uses it. */
 interface Feature {
-  /** The level of the first version that knows it. */
+  /** The level of the first version that supports it. */
   readonly level: number
   /** In the plural, for messages. */
   readonly name: string
-  /** Whether the cluster has used it already: all members knew it then. */
+  /** Whether the cluster has already used the feature, which implies that all members supported it at the time. */
   isUsed(view: ReadView): boolean
 }
 
 export const FEATURES = {
-  /** Older software would take such entries for lasting ones. */
+  /** Older versions would treat expiring entries as permanent. */
   expiry: { level: 1, name: 'keys that expire', isUsed: (view) => view.expires },
-  /** Older software would serve clients without them. */
+  /** Older versions would serve clients that have no token. */
   tokens: { level: 1, name: 'access tokens', isUsed: (view) => view.isSecured },
-  /** Older software would lose the owner of an entry. */
+  /** Older versions would lose an entry's owner. */
   owners: { level: 2, name: 'keys that own others', isUsed: (view) => view.isTracked },
-  /** Older software cannot run stored programs, and would drop the grants to call them. */
+  /** Older versions cannot run stored programs, and would drop the grants to call them. */
   modules: { level: 4, name: 'stored programs', isUsed: (view) => view.hasModules },
 } satisfies Record<string, Feature>
 
-/** Why the cluster cannot use a feature yet; null: it can. */
+/** Returns a failure if the cluster cannot use the feature yet, otherwise null. */
 export function refusalOfFeature(feature: Feature, view: ReadView, memberBelow: MemberBelow): Failure | null {
   const member = feature.isUsed(view) ? null : memberBelow(feature.level)
   if (member === null) return null
@@ -42,7 +42,7 @@ export function refusalOfFeature(feature: Feature, view: ReadView, memberBelow: 
     : overloaded(`${address} has not said yet whether its version has ${feature.name}`, HEARD_MS)
 }
 
-/** Why the cluster cannot store such entries yet; null: it can. */
+/** Returns a failure if the cluster cannot store these entries yet, otherwise null. */
 export function refusalOfEntries(
   entries: Iterable<{ readonly expiresMs?: number; readonly owner?: string }>,
   view: ReadView,
@@ -60,16 +60,17 @@ export function refusalOfEntries(
 }
 
 /**
- * Whether entries may say when they were created. Until all members know that, it is lost with the first overwrite. Nobody has
- * asked for it, so a member that is away counts, too: it may return with its older software.
+ * Whether entries may record their creation revision. Until all members support that, it is lost on the first
+ * overwrite. No client has explicitly requested the feature, so offline members count too: they may return running an
+ * older version.
  */
 export function mayTrack(view: ReadView, memberBelow: MemberBelow): boolean {
   return view.isTracked || memberBelow(FEATURES.owners.level) === null
 }
 
 /**
- * Whether a program may leave the keys of a deleted owner to later transactions. An older leader would show the owner again. No
- * format stops an older node, so a member that is away counts too.
+ * Whether a program may defer deleting an owner's keys to later transactions. A leader running an older version would
+ * make the owner visible again. No format check keeps such a node out, so offline members count too.
  */
 export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
   return memberBelow(DEFERRED_DELETES_LEVEL) === null
@@ -77,5 +78,5 @@ export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
 
 const DEFERRED_DELETES_LEVEL = 3
 
-/** Nodes ask each other twice a second. */
+/** Nodes ping each other twice a second. */
 const HEARD_MS = 500

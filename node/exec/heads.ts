@@ -8,15 +8,15 @@ export class Interrupted extends Error {
 
 /** An entry is neither counted nor cached if this many of its size fit into one attempt. */
 const SMALL_ENTRIES = 4_096
-/** The cache is cleared at this size. Entries stay in it only if the work did not write them after all. */
+/** The cache is cleared at this size. Entries only accumulate if they are read but then not written. */
 const CACHED_MAX = 50_000
 
 /**
- * Reads stored entries for work that does not need their values and does not pay for their size: expiry of owned keys, and
- * programs that replace keys which their token may not read.
+ * Reads stored entries for work that does not need their values and is not charged for their size: expiry of owned
+ * keys, and programs that overwrite keys that their token may not read.
  *
- * The store verifies the checksum of a whole row, so thousands of large rows can take seconds. The work is therefore
- * interrupted after a number of bytes. When it is repeated, the entries that it has already read come from a cache.
+ * The store verifies the checksum of the whole row, so thousands of large rows can take seconds. The work is therefore
+ * interrupted once it exceeds a byte budget. On retry, the entries already read come from a cache.
  */
 export class Heads {
   readonly #view: ReadView

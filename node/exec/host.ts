@@ -12,11 +12,14 @@ import type { StoredPrograms } from './stored-programs.ts'
 export interface LaggingMember {
   readonly address: string
   readonly isOutdated: boolean
-  /** It has been silent for so long that features need not wait for it. */
+  /** The member has been unresponsive for so long that features need not wait for it. */
   readonly isAway?: boolean
 }
 
-/** Finds a member below a level; null: there is none. A text names a storage that cannot do what the level stands for. */
+/**
+ * Returns a member below the given feature level, or null. A string result names a storage backend that does not
+ * support the level's features.
+ */
 export type MemberBelow = (level: number) => LaggingMember | string | null
 
 /** What an executor needs from its node. None of these functions may call the executor before they return. */
@@ -26,15 +29,15 @@ export interface ExecutorHost {
    * time that programs see does not.
    */
   clockMs(): number | null
-  /** For how long the cluster has had a leader without a longer pause, ms, as far as this node knows. */
+  /** How long the cluster has had a leader without significant interruption, as far as this node knows, ms. */
   servedMs(): number
   /** Decides whether a feature can be used. */
   readonly memberBelow: MemberBelow
   /** Whether the caller has the secret of a member's data directory, which allows everything. Default: false. */
   isLocalAdmin?(caller: Caller): boolean
-  /** Whether a read that was passed on with this is confirmed by it. Default: false. */
+  /** Whether `backing` is enough to confirm the read that was forwarded with it. Default: false. */
   isBackedBy?(backing: Backing): boolean
-  /** Whether reads should not wait for the storage if they can be answered without. Default: false. */
+  /** Whether reads should avoid waiting for the storage where possible. Default: false. */
   isStorageSlow?(): boolean
   /** Whether a slot takes long because of the network, so that batches should be as large as possible. Default: false. */
   areMembersFar?(): boolean
@@ -57,16 +60,16 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   isBackedBy(backing: Backing): boolean
   isStorageSlow(): boolean
   answer(respond: Respond, response: Response): void
-  /** Answers a read that needs to wait for nothing. */
+  /** Responds to a read that does not have to wait. */
   answerRead(respond: Respond, response: Response): void
   /** The time for the decree being built, never before `lastMs`. */
   timeMs(lastMs: number): number
-  /** Why writes that need more storage are refused; null: they are accepted. */
+  /** The reason for rejecting writes that need more storage; null if they are accepted. */
   readonly shortage: string | null
   readonly memberBelow: MemberBelow
   /** See `ExecutorHost`. */
   readonly keepAlive?: () => void
-  /** A program has run, at this cost. */
+  /** Records the cost of a program run. */
   ran(program: Program, cost: number): void
 }
 

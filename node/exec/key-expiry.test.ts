@@ -8,7 +8,7 @@ function advance(cluster: LoneCluster, ms: number): void {
   cluster.executor.expire(cluster.nowMs)
 }
 
-/** Lets time pass, as a leader without requests sees it. Returns whether that led to a decree. */
+/** Advances time on an idle leader. Returns whether that produced a decree. */
 function pass(cluster: LoneCluster, ms: number): boolean {
   advance(cluster, ms)
   if (!cluster.executor.hasBatch) return false
@@ -131,7 +131,7 @@ test('while a member runs older software, programs that write keys with an expir
   const sent = cluster.run('l1', 1, 'put lease A 1000')
   cluster.decree()
   expect(sent.responses).toMatchObject([{ type: 'committed' }])
-  // Entries that expire exist, so every member has known them.
+  // Expiring entries already exist, so every member must have supported them.
   cluster.lagging = { address: '127.0.0.3:50051', isOutdated: false }
   const late = cluster.run('l4', 1, 'put lease A 1000')
   cluster.decree()

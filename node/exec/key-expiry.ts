@@ -6,7 +6,7 @@ import type { ExecutorOptions } from './options.ts'
 import { marked } from './owner-deletion.ts'
 import { entryBytes } from './size.ts'
 
-/** Longer than a quiet leader waits for its next look, ms. */
+/** Longer than the interval between calls to `look` on an idle leader, ms. */
 const SOON_MS = 200
 
 /**
@@ -16,7 +16,7 @@ const SOON_MS = 200
 export class KeyExpiry {
   /** The next decree deletes the keys that have expired by this time; null: none have. */
   #dueMs: number | null = null
-  /** The revision of the view in which no key was to expire soon; null: some may. */
+  /** The view's revision when no key was about to expire; null if some may be. */
   #quietRevision: number | null = null
 
   /** Whether a decree should delete keys even if there are no requests. */
@@ -25,8 +25,8 @@ export class KeyExpiry {
   }
 
   /**
-   * Looks for expired keys. The leader calls it about every 10 ms. `timeMs`: the time of decrees; null: no key may expire
-   * at present.
+   * Checks for expired keys. The leader calls this about every 10 ms. `timeMs` is the time of decrees, or null while
+   * expiry is suspended.
    */
   look(view: ReadView, timeMs: number | null): void {
     this.#dueMs = null
@@ -47,7 +47,7 @@ export class KeyExpiry {
    */
   delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): boolean {
     const dueMs = this.#dueMs
-    // Reading the index would finish a merge without a pause.
+    // Reading the index would finish a pending merge synchronously.
     if (dueMs === null || layers.view.mergePending?.(budget.renew()) === false) return false
     this.#dueMs = null
     const { building, markedOwners } = layers
@@ -73,9 +73,9 @@ function deleteDue(
 ): void {
   const { expiredMax, ownedMax, batchBytesMax } = options
   const { building, view } = layers
-  // Grows with the batch, so that expiry keeps up with the writes as long as its time suffices.
+  // Scales with the batch, so that expiry keeps up with writes as far as its time budget allows.
   let left = Math.max(expiredMax, 2 * building.count)
-  // A layer may have deleted the key already, or given it more time.
+  // A layer may already have deleted or renewed the key.
   const isOutdated = (key: string): boolean => {
     const changed = layers.changed(key)
     return changed !== undefined && (changed.expiresMs === undefined || changed.expiresMs > dueMs)
@@ -119,7 +119,7 @@ function hasExpiring(view: ReadView, timeMs: number): boolean {
   return false
 }
 
-/** The keys that it owns, or some of them if there are more than `most`. */
+/** Returns the keys that `owner` owns, stopping once there are more than `most`. */
 function ownedBy(owner: string, layers: Layers, most: number): Set<string> {
   const owned = new Set<string>()
   for (const key of layers.owned?.(owner) ?? []) {

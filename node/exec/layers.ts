@@ -68,7 +68,7 @@ export class Layer implements Patch {
   /** Approximate memory of these responses. */
   answersBytes = 0
   readonly #entries = new Map<string, PatchEntry>()
-  /** The keys that were given to each owner. Some may have another one by now. */
+  /** The keys assigned to each owner. Some may have been reassigned since. */
   readonly #owned = new Map<string, Set<string>>()
   /** The keys of the entries in order; null until the first scan. */
   #keys: SortedKeys | null = null
@@ -83,7 +83,7 @@ export class Layer implements Patch {
     return this.#entries
   }
 
-  /** `bytes` must include each entry, also those that are replaced. */
+  /** `bytes` must account for every entry, including replaced ones. */
   put(key: string, entry: PatchEntry): void {
     const replaced = this.#entries.get(key)
     if (replaced === undefined) this.#keys?.add(key)
@@ -101,12 +101,12 @@ export class Layer implements Patch {
     return this.#owned.size > 0
   }
 
-  /** The keys that this layer has given to the owner, and perhaps taken from it again. */
+  /** The keys that this layer has assigned to the owner, including any that it later detached. */
   given(owner: string): Iterable<string> {
     return this.#owned.get(owner) ?? []
   }
 
-  /** The entries in the range, in key order or in reverse. A deleted key comes with undefined. */
+  /** The entries in the range, in key order or in reverse. Deleted keys yield undefined. */
   *scan(...range: ScanRange): IterableIterator<Keyed<PatchEntry | undefined>> {
     if (this.#entries.size === 0) return
     this.#keys ??= new SortedKeys(this.#entries.keys())
@@ -178,12 +178,12 @@ export class Layers implements ProgramView {
   #flight: Layer | null
   #building: Layer
   #applied = 0
-  /** Ranges without living keys, across all layers and the view. */
+  /** Ranges with no live keys, across all layers and the view. */
   readonly #gaps = new Gaps()
   /** All layers from the top down; null after they have changed. */
   #fromTop: readonly Layer[] | null = null
   #isWatched = false
-  /** Whether a program has read what is not known to be chosen, or has scanned. */
+  /** Whether a program has scanned, or has read an entry that is not known to be chosen. */
   #hasSeen = false
 
   /** `reproposed`: the body of the decree re-proposed for `slot`; null if there is none. */
@@ -227,8 +227,8 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * What must be chosen before the result of a program is certain that has only read since `beginRead`; null: the result is the same
-   * with and without the layers that are not chosen. A scan counts as having seen them.
+   * The layer that must be chosen before the result of the reads since `beginRead` is certain. Null if the result does
+   * not depend on unchosen layers. A scan is assumed to depend on them.
    */
   get seen(): Layer | null {
     const mayDepend = [this.#building, this.#flight].some((layer) => layer?.changesRules || layer?.isLearnedByAll)
@@ -241,7 +241,7 @@ export class Layers implements ProgramView {
     this.#building.isWatched = isWatched
   }
 
-  /** The latest revision given out. */
+  /** The latest revision assigned. */
   get revision(): number {
     return this.#building.revision
   }
@@ -275,7 +275,7 @@ export class Layers implements ProgramView {
     return undefined
   }
 
-  /** The state for a program that may replace keys which it may not read. It does not get their values. */
+  /** The view for a program that may overwrite keys that it cannot read. Their values are not supplied. */
   guardedBy(guard: Guard): ProgramView {
     return {
       revision: this.revision,
@@ -285,7 +285,7 @@ export class Layers implements ProgramView {
     }
   }
 
-  /** Undefined as long as no key has an owner, so that deleting keys costs no more. */
+  /** Undefined while no key has an owner, so that deletes incur no extra cost. */
   get owned(): ProgramView['owned'] {
     if (!this.view.expires && !this.fromTop.some(({ hasOwners }) => hasOwners)) return undefined
     return (owner, from) => (from === undefined ? this.#owned(owner) : this.#ownedFrom(owner, from))

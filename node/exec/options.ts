@@ -8,13 +8,13 @@ export interface ExecutorOptions {
   /** Cost at which a program is stopped. Default undefined: the limit of the language. */
   readonly costMax: number | undefined
   /**
-   * The same for programs from the etcd port, because etcd deletes a range or a lease of any size in one revision. Default
-   * 1,500,000: enough to count and delete `etcdWritesMax` keys with values of about 3 KB.
+   * Cost limit for programs from the etcd port. It is separate because etcd deletes a range or a lease of any size in
+   * one revision. Default 1,500,000: enough to count and delete `etcdWritesMax` keys with values of about 3 KB.
    */
   readonly etcdCostMax: number
   /**
-   * The number of keys that such a program may write. Encoding and decoding a decree cannot be interrupted, and must take much less
-   * time than followers wait for a heartbeat. Default 30,000.
+   * Maximum number of keys that a program from the etcd port may write. Encoding and decoding a decree cannot be
+   * interrupted, and must take much less time than followers wait for a heartbeat. Default 30,000.
    */
   readonly etcdWritesMax: number
   /**
@@ -23,16 +23,16 @@ export interface ExecutorOptions {
    */
   readonly batchBytesMax: number
   /**
-   * A batch is closed when it has this many transactions and written keys together, because a decree is encoded and decoded
-   * without a pause. Default 10,000.
+   * A batch is closed when its transactions plus written keys reach this count, because a decree is encoded and decoded
+   * synchronously. Default 10,000.
    */
   readonly batchRowsMax: number
-  /** For the same reason, it is closed once it has this size, unless the members are far apart. Default 1 MiB. */
+  /** For the same reason, a batch is closed at this size, unless the members are far apart. Default 1 MiB. */
   readonly nearBatchBytes: number
   /**
-   * Maximum expected time until a request is executed, estimated from the leader's recent throughput. If the estimate
-   * is longer, or too long for the request's own deadline, the response is `overloaded` at once. Default 1 s: a fifth
-   * of the usual deadline.
+   * Maximum expected wait before a request is executed, estimated from the leader's recent throughput. If the estimate
+   * exceeds this, or is too long for the request's deadline, the request immediately fails with `overloaded`. Default 1
+   * s: a fifth of the usual deadline.
    */
   readonly waitMsMax: number
   /**
@@ -47,11 +47,11 @@ export interface ExecutorOptions {
   /** Memory for the responses of these reads. Default 32 MiB. */
   readonly readsBytesMax: number
   /**
-   * Time for responding, compiling and executing in one turn of the event loop. The next turn continues. Deleting expired
-   * keys may take as long again for each batch. Default 10 ms.
+   * Time budget for responding, compiling and executing in one turn of the event loop. Remaining work continues in the
+   * next turn. Deleting expired keys has a separate budget of the same size per batch. Default 10 ms.
    */
   readonly turnMsMax: number
-  /** Bytes of stored values that work which does not pay for them reads in one turn; see `Heads`. Default 8 MiB. */
+  /** Bytes of stored values read per turn by work that is not charged for them; see `Heads`. Default 8 MiB. */
   readonly headsBytesMax: number
   /** Memory for the responses of one batch, which is closed before it exceeds this. Default 16 MiB. */
   readonly answersBytesMax: number
@@ -63,9 +63,9 @@ export interface ExecutorOptions {
   /** A larger result is sent in full once, but recorded without its values. Default 64 KiB. */
   readonly resultBytesMax: number
   /**
-   * Maximum number and total bytes of the results held for one session. The session's record is one row, which must fit
-   * into a message between nodes. Beyond the bytes, results are recorded without their values. Beyond the number,
-   * requests get `overloaded` until the client settles earlier ones. Defaults: 8,192 results and 2 MiB.
+   * Maximum number and total size of the results held for one session. The session's record is a single row, which must
+   * fit into a message between nodes. Above the size limit, results are recorded without their values. Above the count
+   * limit, requests get `overloaded` until the client settles earlier ones. Defaults: 8,192 results and 2 MiB.
    */
   readonly sessionResultsMax: number
   readonly sessionBytesMax: number
@@ -84,8 +84,8 @@ export interface ExecutorOptions {
    */
   readonly expiredMax: number
   /**
-   * An owner that expires with more keys than this is deleted after them, by several decrees (`owner-deletion.ts`). Default
-   * 4,000: about 40 ms of work.
+   * If an expiring owner has more keys than this, the deletion spans several decrees, with the owner deleted last
+   * (`owner-deletion.ts`). Default 4,000: about 40 ms of work.
    */
   readonly ownedMax: number
   /** The same for the owners that one program deletes. Default Infinity: only the limits of the language apply. */

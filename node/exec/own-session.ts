@@ -2,7 +2,7 @@ import type { Caller } from '../access/index.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import type { Request } from './requests.ts'
 
-/** So many characters of the hash are enough, because nobody can choose the hash of a token. */
+/** A hash prefix of this length is enough, because a token's hash cannot be chosen. */
 const PART = 10
 
 interface Named {
@@ -10,12 +10,12 @@ interface Named {
   readonly own: string
 }
 
-/** The last session of each caller. Each stream has a caller of its own, and usually one session. */
+/** Each caller's most recent session. Every stream has a separate `Caller`, and usually one session. */
 const LAST = new WeakMap<Caller, Named>()
 
 /**
- * The name of the caller's own session. Sessions have numbers that are easy to guess, and recorded results contain data.
- * So a session that was opened with one token does not exist for the holder of another one.
+ * Scopes a session name to the caller's token. Session numbers are easy to guess and recorded results contain data, so
+ * a session opened with one token must be invisible to holders of other tokens.
  */
 export function ownSession(session: string, caller: Caller | undefined): string {
   if (caller === undefined || caller.hash === '') return session
@@ -26,7 +26,7 @@ export function ownSession(session: string, caller: Caller | undefined): string 
   return own
 }
 
-/** The request, in the caller's own session. */
+/** Returns the request with its session scoped to the caller's token. */
 export function inOwnSession(request: Request): Request {
   const { session, caller } = request
   if (caller === undefined || caller.hash === '' || session === '' || isOfKind('reads', session)) return request

@@ -1,6 +1,6 @@
-// An owner with too many keys for one transaction is deleted by several. The first one marks the owner, and the last one
-// deletes it. In between, a program that meets the owner or one of its remaining keys waits, and runs again afterwards. So
-// no program sees some of the keys deleted and others present, and none can renew the owner.
+// An owner with too many keys for one transaction is deleted over several transactions. The first marks the owner and
+// the last deletes it. In between, a program that accesses the owner or one of its remaining keys waits, and is retried
+// afterwards. No program can therefore observe a partial deletion or renew the owner.
 
 import type { ProgramView, ViewEntry, Written } from '../../lang/index.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'

@@ -28,7 +28,7 @@ export class ParkedWork {
   readonly #shapes = new Map<string, Shape>()
   /** Sessions in the order of their turns, each with the shapes that its requests wait for, oldest first. */
   readonly #turns = new Map<string, Set<string>>()
-  /** The job that the parser has, a text of that shape, and the session whose turn it is. */
+  /** The parser's current job, a program text of that shape, and the session whose turn it is. */
   #underWay: { readonly job: ParseJob; readonly text: string; readonly turn: string } | null = null
   /** No waiting request has an earlier deadline. */
   #earliestMs = Number.POSITIVE_INFINITY
@@ -62,8 +62,8 @@ export class ParkedWork {
   }
 
   /**
-   * The parser has finished its job. Returns the requests that waited for it, which stay in the room. `text`: a program
-   * of that shape, even if no request waits any more.
+   * Called when the parser finishes its job. Returns the requests that were waiting for it, which remain in the
+   * `WaitingRoom`. `text` is a program of that shape, even if no request is still waiting.
    */
   end(): { readonly job: ParseJob; readonly text: string; readonly waiting: readonly Parked[] } {
     const ended = this.#underWay
@@ -75,7 +75,7 @@ export class ParkedWork {
     this.#forget(shape, waiting)
     const left = this.#turns.get(ended.turn)
     if (left !== undefined) {
-      // The session goes behind all others, including those that arrived during the job.
+      // Move the session to the back, after any that arrived during the job.
       this.#turns.delete(ended.turn)
       this.#turns.set(ended.turn, left)
     }

@@ -11,7 +11,7 @@ import { requestBytes } from './run.ts'
 /** What the preparation of requests needs from the executor. */
 export interface PreparationHost {
   answer(respond: Respond, response: Response): void
-  /** Refuses a request because too many are waiting. */
+  /** Rejects a request because too many are waiting. */
   refuse(respond: Respond): void
   /** As in `ExecutorHost`. */
   parse(job: ParseJob): void
@@ -74,8 +74,8 @@ export class Preparation {
   }
 
   /**
-   * The parser has finished its job. `outcome`: as in `Executor.parsed`. Returns the requests that waited for it and can
-   * go on. They stay in the room.
+   * Called when the parser finishes its job; see `Executor.parsed` for `outcome`. Returns the waiting requests that can
+   * now proceed. They remain in the `WaitingRoom`.
    */
   parsed(outcome: ParseOutcome | null): readonly WaitingWork[] {
     const { job, text, waiting } = this.#parked.end()
@@ -85,8 +85,7 @@ export class Preparation {
       for (const { respond } of waiting) this.#host.answer(respond, UNPARSED)
       return []
     }
-    // Compile at once, even if no request waits any more: the cache keeps the result, so that later requests need not
-    // wait.
+    // Compile now even if no request is still waiting, so that later requests find the result in the cache.
     const first = this.#compiler.finish(text, job, outcome)
     const parsed = { job, outcome }
     return waiting.map(({ request, respond, named, text: own, bytes }) => {

@@ -1,17 +1,17 @@
 import { Lru, type Program, withoutLiterals } from '../../lang/index.ts'
 
-/** What the programs of one shape have cost this node since it began to count them. */
+/** The cumulative cost on this node of the programs of one shape, since tracking of that shape began. */
 export interface ProgramLoad {
   /** The program's name, or else its text on one line, with `?` in place of literals; cut if it is long. */
   readonly text: string
   readonly runs: number
   /** In the language's units. */
   readonly cost: number
-  /** A shape that was dropped and runs again is counted from zero, with another id. */
+  /** A shape that is evicted and runs again restarts from zero, with a new id. */
   readonly id: number
 }
 
-/** Adds up what programs cost, by shape. Only shapes that ran lately are held. */
+/** Accumulates program costs by shape. Only recently run shapes are kept. */
 export class ProgramLoads {
   readonly #loads = new Lru<{ text: string; runs: number; cost: number; id: number }>(BYTES_MAX)
   #lastId = 0
@@ -33,8 +33,8 @@ export class ProgramLoads {
   }
 }
 
-/** The maximum length of a text that is told. */
+/** Maximum length of a reported program text. */
 const LENGTH_MAX = 500
-/** Bounds the memory, and the number of shapes to 200. */
+/** Bounds memory use. `BYTES_MIN` also limits the number of shapes to 200. */
 const BYTES_MAX = 2 * 1024 * 1024
 const BYTES_MIN = BYTES_MAX / 200

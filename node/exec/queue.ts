@@ -4,7 +4,7 @@ import type { NamedCall } from './named-call.ts'
 import type { Request, Respond } from './requests.ts'
 import type { WaitingRoom } from './room.ts'
 
-/** A request that can be executed. If it has a program, that is compiled. */
+/** A request that is ready to execute. Its program, if any, is compiled. */
 export interface Work {
   readonly request: Request
   readonly respond: Respond
@@ -140,7 +140,7 @@ export class WorkQueue {
     return all
   }
 
-  /** Moves the session that had its turn behind the others, or removes it if it has no more requests. */
+  /** Moves the session that just had its turn to the back, or removes it if it has no more requests. */
   #passOn(): void {
     if (!this.#hadItsTurn) return
     this.#hadItsTurn = false

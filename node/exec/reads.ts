@@ -14,20 +14,21 @@ interface WaitingRead {
 }
 
 /**
- * Responses that leave no record: those of reads, and refusals. Each response waits for two conditions: (1) everything
- * that it depends on is chosen in this ballot; (2) this node was still the leader after the read arrived. Condition 2 is
- * confirmed by a round that started after the arrival, or by the choice of a slot proposed after it.
+ * Holds unrecorded responses: read results and rejections. Each waits for two conditions: (1) everything it depends on
+ * is chosen in this ballot; (2) this node was still the leader after the read arrived. Condition 2 is confirmed by a
+ * round that started after the read arrived, or when a slot proposed after that is chosen.
  *
- * Reads are numbered by arrival. A confirmation covers all earlier reads, and a later read never depends on less than an earlier one
- * that waits for a layer. So of each kind, those that may be answered are always the first ones.
+ * Reads are numbered in arrival order. A confirmation covers all earlier reads, and among reads that wait for a layer,
+ * a later read never depends on less than an earlier one. The reads that can be answered are therefore always at the
+ * front of each queue.
  */
 export class WaitingReads {
-  /** Those that wait for a layer. */
+  /** Reads that wait for a layer. */
   readonly #bound = new Fifo<WaitingRead>()
-  /** Those that wait only for a confirmation. */
+  /** Reads that wait only for a confirmation. */
   readonly #free = new Fifo<WaitingRead>()
   #arrived = 0
-  /** Number of reads that had arrived with the latest one that waits only for a confirmation. */
+  /** The value of `#arrived` after the latest read was added to `#free`. */
   #lastFree = 0
   #bytes = 0
   /** Number of arrived reads that are confirmed. */

@@ -11,7 +11,7 @@ export interface Leader {
   readonly address: string
 }
 
-/** Why a request must be refused in any state; null if it may be executed. */
+/** Returns a failure if the request must be rejected regardless of state, otherwise null. */
 export function refusalOf(work: Work): Failure | null {
   const { request, program } = work
   const { session, number, kind } = request
@@ -49,9 +49,9 @@ const RETRY_MS_MAX = 1_000
 const SHARE_OF_TIME = 0.5
 
 /**
- * Refuses a new request that would probably wait too long, as estimated from the leader's recent throughput: longer
- * than `waitMsMax` until its execution, or longer than half of its remaining time until its response. A refusal
- * certainly has no effect. Null if the request is accepted, as it always is when no other request is in progress.
+ * Rejects a new request that would probably wait too long, based on the leader's recent throughput: longer than
+ * `waitMsMax` for execution, or longer than half its remaining time for a response. A rejected request is guaranteed to
+ * have no effect. Returns null if the request is accepted, which it always is when no other request is in progress.
  */
 export function refusalByPace(
   term: Term,

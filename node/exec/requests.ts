@@ -22,7 +22,7 @@ export interface Request {
   readonly deadlineMs: number
   /** Who sent the request. Undefined: the node's own process, which may do everything. */
   readonly caller?: Caller | undefined
-  /** Of the node that has passed the request on. */
+  /** The backing of the node that forwarded the request. */
   readonly backing?: Backing | undefined
   readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }
 }
@@ -68,7 +68,7 @@ export const ASK_AGAIN: Response = { type: 'redirect', leader: null, proposed: t
 /** Receives the response to a request. `encoded`: the result as encoded by `encodeResult`, if it exists already. */
 export type Respond = (response: Response, encoded?: Uint8Array) => void
 
-/** What an operator does with access tokens. */
+/** An operation on access tokens. */
 export type TokenRequest =
   | { readonly type: 'list' }
   | { readonly type: 'add'; readonly token: Omit<Token, 'createdMs'> }

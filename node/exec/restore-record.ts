@@ -4,9 +4,9 @@ import { isOfKind, sessionId, sessionName } from '../codec/session-name.ts'
 import type { Layer, Layers } from './layers.ts'
 import { recordResult } from './sessions.ts'
 
-/** The progress of a restore, and the record that every leader finds it in. */
+/** The progress of a restore, and the record from which any leader can recover it. */
 export interface Restore extends RestoreProgress {
-  /** Its session. The number in the name rises from one restore to the next. */
+  /** The session that holds the record. The number in its name increases with each restore. */
   readonly session: string
   /** Number of the latest result in the session. */
   readonly step: number
@@ -40,8 +40,8 @@ export function latestRestore({ view, flight }: Pick<Layers, 'view' | 'flight'>)
 }
 
 /**
- * Records the progress. `before`: the same restore until now; null: it begins, and the layer's revision, which must be new,
- * names its session.
+ * Records a restore's progress. `before` is its previous state, or null for a new restore. A new restore's session is
+ * named after the layer's revision, which must be unused.
  */
 export function recordRestore(building: Layer, before: Restore | null, progress: RestoreProgress): Restore {
   const session = before?.session ?? sessionName('restore', building.revision)

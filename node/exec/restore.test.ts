@@ -9,7 +9,7 @@ import { LoneCluster } from './testing/lone-cluster.ts'
 const KEYS = ['a', 'b', 'c', 'd']
 const REVISION = 50
 const TIME_MS = 1_800_000_000_000
-/** Of the first piece, in a cluster whose clock is behind the time of the backup. */
+/** The revision of the first piece, in a cluster whose clock is behind the backup's timestamp. */
 const FIRST_REVISION = REVISION + LIMITS.restoreRevisions + 1
 
 /** A piece of a backup of `KEYS`, with the entries from `from` up to `to`. */
@@ -45,7 +45,7 @@ function ending(cluster: LoneCluster, given: RestorePiece | null): number | stri
   return response?.type === 'failed' ? response.message : 'no answer'
 }
 
-/** How a program ends that is run in a session of its own. */
+/** Runs a program in a separate session and returns the response. */
 function run(cluster: LoneCluster, text: string): Response | undefined {
   const { responses } = cluster.run(`l${text}${cluster.slot}`, 1, text)
   if (cluster.executor.hasBatch) cluster.decree()

@@ -16,9 +16,9 @@ import { entryBytes } from './size.ts'
 import type { Term } from './term.ts'
 import { FIRST_UNRECORDED } from './unrecorded.ts'
 
-/** Some entries of a backup, which follow each other in key order. */
+/** A run of consecutive backup entries, in key order. */
 export interface RestorePiece {
-  /** Names the backup: the checksum of its content. */
+  /** Identifies the backup by the checksum of its content. */
   readonly backup: string
   /** Number of entries in the whole backup. */
   readonly entries: number
@@ -34,24 +34,24 @@ type Limits = Omit<ChangeContext, 'isLocalAdmin'>
 const UNDONE_AT_ONCE = 1_000
 /** Upper bound for the record of the progress in a patch. */
 const RECORD_BYTES = 256
-/** More than any cluster gives out in a millisecond. */
+/** More revisions than any cluster can assign in a millisecond. */
 const REVISIONS_PER_MS = 1_000
 /**
- * The lost cluster has not worked for longer since the backup: a year. The time of the backup may be wrong, or 0 if there was
- * no decree before it.
+ * The lost cluster is assumed to have run for at most a year after the backup. The cap is needed because the backup's
+ * timestamp may be wrong, or 0 if no decree preceded it.
  */
 const WORKED_MS_MAX = 366 * 86_400_000
-/** Backups with higher revisions are refused. Those that follow name sessions, too, whose numbers are limited. */
+/** Backups with higher revisions are rejected. Later revisions also serve as session numbers, which are bounded. */
 const REVISION_MAX = FIRST_UNRECORDED / 2
-/** When a piece that does not fit into the batch may be sent again. */
+/** Retry delay for a piece that does not fit into the batch. */
 const NEXT_BATCH_MS = 50
-/** When a refused program may be sent again. A restore usually takes longer. */
+/** Retry delay for a program rejected during a restore. A restore usually takes longer. */
 const RESTORED_MS = 1_000
 
 /**
- * Adds a piece of a backup to the batch being built. The response is a committed result; its value is how many entries
- * of the backup are restored by then, the first ones in key order. The next piece must begin there. A piece that begins
- * elsewhere changes nothing, so each entry is written once, whoever sends the pieces and however often.
+ * Adds a piece of a backup to the batch being built. The response is a committed result whose value is the number of
+ * entries restored so far, in key order. The next piece must start at that offset. A piece that starts elsewhere has no
+ * effect, so each entry is written once, regardless of who sends the pieces or how often.
  *
  * The first piece is accepted only if there are no entries and no modules.
  */
@@ -67,8 +67,8 @@ export function restorePiece(term: Term, piece: RestorePiece, respond: Respond, 
     if (current.restored !== from) return answer(restoredTo(current.restored, layers.revision))
   } else {
     const isDone = latest?.backup === backup && !latest.undoing
-    // The response to the last piece may have been lost. And a command that is repeated sends all pieces again: it learns
-    // whether all entries are there.
+    // The response to the last piece may have been lost. A repeated command also resends every piece, and so learns
+    // whether all entries are present.
     if (isDone && isInPlace(patch, layers)) return answer(restoredTo(from + patch.entries.size, layers.revision))
     if (hasEntries(layers, '')) return answer(isDone ? RESTORED : OCCUPIED)
     if (hasEntries(layers, SUMMARY_PREFIX)) return answer(HAS_MODULES)
@@ -78,7 +78,7 @@ export function restorePiece(term: Term, piece: RestorePiece, respond: Respond, 
   const written = [...patch.entries.keys()].find(
     (key) => !isAboutTokens(key) && (layers.get(key)?.value ?? null) !== null,
   )
-  // A leader with older software runs programs during a restore.
+  // A leader running an older version executes programs during a restore.
   if (written !== undefined) return answer(invalid(`a program has written ${JSON.stringify(written)} meanwhile`))
   const isLast = from + patch.entries.size === entries
   let bytes = RECORD_BYTES + (isLast ? restoredTokensBytes(layers, patch) : 0)
@@ -97,7 +97,7 @@ export function restorePiece(term: Term, piece: RestorePiece, respond: Respond, 
   if (current === null) {
     building.revision = Math.max(building.revision, revisionLost(patch, limits.timeMs())) + LIMITS.restoreRevisions
   }
-  // Each piece has a revision of its own, by which others can tell how far a node has come.
+  // Each piece gets its own revision, so that a node's revision shows its progress.
   building.revision += 1
   building.timeMs = Math.max(building.timeMs, patch.timeMs)
   building.bytes += bytes
@@ -115,8 +115,8 @@ export function restorePiece(term: Term, piece: RestorePiece, respond: Respond, 
 }
 
 /**
- * Deletes some of the entries that an unfinished restore has written. The response is as that of `restorePiece`. When
- * no entries are left, programs run again.
+ * Deletes some of the entries written by an unfinished restore. Responds like `restorePiece`. Once no entries are left,
+ * programs can run again.
  */
 export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Limits): void {
   const { layers, restore: latest } = term
@@ -150,7 +150,7 @@ function* restoredKeys(layers: Layers): Iterable<string> {
   for (const [key] of layers.scan('', '')) yield key
 }
 
-/** Why programs are refused while a backup is being restored; null: they are not. */
+/** Returns the failure for programs while a backup is being restored, otherwise null. */
 export function refusalByRestore({ restore }: Pick<Term, 'restore'>): Failure | null {
   if (restore === null || !isUnderWay(restore)) return null
   const { restored, entries, undoing } = restore
@@ -204,8 +204,8 @@ function isInPlace({ entries }: Patch, layers: Layers): boolean {
 }
 
 /**
- * A revision above all that the cluster of the backup can have given out by now. Its clients may go on in this cluster, and
- * must not take new states for old ones.
+ * Returns a revision above any that the backup's source cluster can have assigned by now. That cluster's clients may
+ * continue with this one, and must not mistake new states for old ones.
  */
 function revisionLost({ revision, timeMs }: Patch, nowMs: number): number {
   return revision + Math.min(WORKED_MS_MAX, Math.max(0, nowMs - timeMs)) * REVISIONS_PER_MS
@@ -239,8 +239,8 @@ function invalid(why: string): Failure {
 }
 
 /**
- * Holds the access tokens of a backup until its restore is complete. If they applied at once, whoever restores the backup
- * would need one of them to go on.
+ * Holds a backup's access tokens until the restore is complete. If they took effect immediately, the operator would
+ * need one of them to continue the restore.
  */
 export const RESTORED_ACCESS_KEY = '\0access of a backup'
 
@@ -250,7 +250,7 @@ function restoredTokensBytes(layers: Layers, patch: Patch): number {
   return entry === undefined ? 0 : entryBytes(ACCESS_KEY, entry.value) + entryBytes(RESTORED_ACCESS_KEY, null)
 }
 
-/** The restore is complete: its tokens apply from now on, unless the cluster has tokens of its own. */
+/** Activates the backup's tokens once the restore is complete, unless the cluster already has tokens. */
 function takeRestoredTokens(term: Term): void {
   const { layers } = term
   const { value = null } = layers.get(RESTORED_ACCESS_KEY) ?? {}

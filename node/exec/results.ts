@@ -12,11 +12,11 @@ export interface EncodedResult {
 }
 
 /**
- * Encodes a result. If the encoding is longer than `bytesMax`, at least 256 bytes, the kept version lacks the values.
- * For a committed result it has the revision and `complete: false`; for an aborted one, only the fact that it was
- * aborted; for a failure, the beginning of its message. Notes are never kept.
+ * Encodes a result. If the encoding exceeds `bytesMax` (at least 256), the kept version omits the values. A committed
+ * result then keeps its revision and `complete: false`, an aborted one only the fact that it aborted, and a failure the
+ * start of its message. Notes are never kept.
  *
- * Throws an Error on a value that cannot be encoded.
+ * Throws an Error if a value cannot be encoded.
  */
 export function encodeResult(result: Result, bytesMax: number): EncodedResult {
   const whole = encodeWhole(result)

@@ -55,7 +55,7 @@ export function run(
     const result = noted({ type: 'committed', revision, reads, value, complete: true }, ran)
     return { result, writes, bytes, deferred: ran.deferred }
   } catch (error) {
-    // A failure of the store is not a result of the program: a node that cannot read its data must end.
+    // A store failure is not a program result: a node that cannot read its data must exit.
     if (error instanceof StoreError || error instanceof Interrupted) throw error
     return ended(failureOf(error))
   }
@@ -83,8 +83,8 @@ function mapValues<T>(map: ReadonlyMap<string, T>, change: (value: T) => T): Rea
 }
 
 /**
- * Reports a parameter that the program needs and the request lacks, or the reverse. Null if there is none. Running the
- * program would detect it too, but would make the failure the request's recorded result.
+ * Reports a missing or unexpected parameter; null if there is none. Running the program would detect it too, but the
+ * failure would then become the request's recorded result.
  */
 export function parameterFailure(program: Program, given: ReadonlyMap<string, Value>): Failure | null {
   try {

@@ -31,7 +31,7 @@ export class Term {
 
   /** The latest restore of a backup; null: there is no record of any. While it is unfinished, no program runs. */
   restore: Restore | null
-  /** The access tokens; null: there are none, and everybody may do everything. */
+  /** The access tokens. Null if there are none, in which case access is unrestricted. */
   tokens: Tokens | null
   /** The current versions of the modules that were called in this term, by name. */
   readonly modules = new Map<string, Deployment>()
@@ -72,7 +72,8 @@ export class Term {
   }
 
   /**
-   * Seals the batch being built, which must be proposed at once. Nothing may be in flight. `isLearnedByAll`: see `Layer`.
+   * Seals the batch being built, which must be proposed immediately. No batch may be in flight. See `Layer` for
+   * `isLearnedByAll`.
    */
   seal(isLearnedByAll: boolean): Batch {
     const { building } = this.layers

@@ -5,42 +5,43 @@ import { failed, type Request, type Respond } from './requests.ts'
 import type { Term } from './term.ts'
 
 /**
- * Requests of callers whose access tokens do not allow to write anything. They leave no record, so that such a caller
- * cannot fill the disks. But the token may have allowed more before, and may do so again. So two things must hold:
+ * Handles requests from callers with read-only access tokens. These requests are not recorded, so that such a caller
+ * cannot fill the disks. However, the token may have allowed writes before, and may do so again. Two invariants must
+ * therefore hold:
  *
- * - A request that was executed with the right to write gets its recorded result.
- * - A request that was refused without a record is never executed later. Its session does not exist for programs that may
- *   write, as if it had expired.
+ * - A request that was executed with write permission gets its recorded result.
+ * - A request that was rejected without a record is never executed later. For programs that may write, its session does
+ *   not exist, as if it had expired.
  */
 
 /**
- * The first number of sessions without a record. Other sessions are numbered by revisions, which do not get so high.
- * Clients accept 15 digits.
+ * The lowest number of an unrecorded session. Other sessions are numbered by revision, and revisions never get this
+ * high. Clients accept 15 digits.
  */
 export const FIRST_UNRECORDED = 900_000_000_000_000
 
 /** Opens a session that leaves no record. */
 export function openUnrecorded({ reads, layers }: Term, respond: Respond): boolean {
-  // The numbers differ, because sessions take turns. Nothing else depends on them.
+  // The numbers are distinct only because sessions take turns. Nothing else depends on them.
   reads.add(respond, { type: 'opened', session: FIRST_UNRECORDED + reads.arrived }, layers.unsettled)
   return true
 }
 
 /**
- * Whether a program with writes must not run, although the caller may not write anything. Its response is then sent or
- * waiting.
+ * Whether a writing program from a read-only caller must not be run at all. If so, its response has been sent or
+ * queued.
  */
 export function hasEnded(term: Term, request: Request, respond: Respond, context: ExecutionContext): boolean {
   const { session, number } = request
   if (isUnrecorded(session)) return false
   if (isAnsweredByRecord(term, session, number, respond, context)) return true
-  // For a one-request session, the response only says that this copy had no effect, as when there is no storage.
+  // For a one-request session, the response only means that this copy had no effect, as when storage is full.
   if (!isOfKind('client', session)) return false
   term.reads.add(respond, NARROWED, term.layers.unsettled)
   return true
 }
 
-/** Reports how another request ended. */
+/** Reports the outcome of another request. */
 export function outcomeUnrecorded(
   term: Term,
   { session }: Request,

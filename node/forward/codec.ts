@@ -31,12 +31,12 @@ import { decodeResultKind } from '../exec/results.ts'
 export const FORWARD_PROTOCOL_VERSION = 1
 
 /**
- * Encodes a `ForwardFrame` with one request. `nowMs`: the time by the clock that the request's deadline refers to. The
- * remaining time is sent. `backing`: that of this node.
+ * Encodes a `ForwardFrame` with one request. The deadline is sent as the time remaining after `nowMs`, which must come
+ * from the same clock. `backing` is this node's backing.
  */
 export function encodePassed(id: number, request: Request, nowMs: number, backing: Backing | null): Uint8Array {
   const { acked, number, deadlineMs, kind } = request
-  // Requests without a session are sent with an empty one, because older leaders would take the lane for a session.
+  // Sessionless requests carry an empty session, because older leaders would mistake the lane for one.
   const isLane = isOfKind('reads', request.session)
   const session = isLane ? '' : request.session
   const lane = isLane ? Number(sessionId(request.session)) : 0
@@ -128,7 +128,7 @@ function decodeResponse(encoded: Uint8Array): Response {
   }
 }
 
-/** Undefined for a program, which is written by hand. */
+/** Returns undefined for a program, which has a hand-written encoder. */
 function encodeKind(kind: Request['kind']): WireRequest['kind'] {
   if (kind.type === 'open') return { $case: 'open', value: {} }
   return kind.type === 'outcome' ? { $case: 'outcome', value: { number: kind.number } } : undefined

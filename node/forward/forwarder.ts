@@ -11,7 +11,7 @@ import { LeaderStream, type Passed, type UnderWay } from './outgoing.ts'
 
 /** Maximum number of nodes that a request is forwarded to, following redirects, before the client must repeat it. */
 const HOPS_MAX = 3
-/** Interval in ms at which deadlines are checked, and whether the receivers of requests still lead. */
+/** Interval for checking deadlines and whether the nodes that requests were sent to still lead, ms. */
 const WATCH_MS = 50
 /** How long after the deadline this node waits for the leader's own response, in ms. */
 const LATE_MS = 1_000
@@ -162,9 +162,10 @@ export class Forwarder implements RequestForwarder {
     if (this.#count === 0) this.#whenIdle()
   }
 
-  /** Ends streams to nodes that do not lead any more, and answers requests whose deadline has passed. */
+  /** Closes streams to nodes that no longer lead, and responds to requests whose deadline has passed. */
   #watch(): void {
-    // The timer ends here and not with the last response, because a single caller would start and stop it for each request.
+    // Stop the timer here rather than on the last response. Otherwise a single caller would start and stop it for every
+    // request.
     if (this.#count === 0 && this.#timer !== null) {
       clearInterval(this.#timer)
       this.#timer = null
@@ -180,7 +181,7 @@ export class Forwarder implements RequestForwarder {
         underWay.respond(failed('timeout', 'The leader did not answer within the deadline.', 'unknown'))
       }
       if (leader === null || leader.address === address) continue
-      // A node that handed over still responds. One that is silent until the second check may be dead or cut off.
+      // A node still responds after a handoff. One that is silent until the second check may be dead or partitioned.
       if (this.#doubted.has(stream)) stream.end()
       else doubted.add(stream)
     }

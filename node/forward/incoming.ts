@@ -11,14 +11,16 @@ import { decodePassed, encodeAnswer, FORWARD_PROTOCOL_VERSION } from './codec.ts
 
 type Call = ServerDuplexStream<Buffer, Buffer>
 
-/** Refuses a request that was not executed. The sender then looks for the current leader. */
+/** Rejects a request without executing it. The sender then looks for the current leader. */
 const ELSEWHERE: Response = { type: 'redirect', leader: null, proposed: false }
 
 /**
- * Serves requests that other nodes forward. Must be called before the server is bound. `handler` must not forward
- * requests itself, so that no loop can arise. `close` refuses new requests, and each stream ends after its last
- * response. `memberAt` returns the address of a member, for which a node must have a certificate to confirm that this one leads;
- * null: without TLS.
+ * Serves requests forwarded by other nodes. Must be called before the server is bound. To rule out loops, `handler`
+ * must not forward requests itself. After `close`, new requests are rejected and each stream closes after its last
+ * response.
+ *
+ * `memberAt` returns a member's address, and is null without TLS. A sender needs a certificate for that address to
+ * confirm this node's leadership.
  */
 export function serveForwarded(
   server: Server,
@@ -52,7 +54,7 @@ function servePassed(
   memberAt: ((id: string) => string | undefined) | null,
   ended: () => void,
 ): AnswerStream {
-  /** The member that the sender has proved to be. */
+  /** The member that the sender has authenticated as. */
   let proved = ''
   const isProved = (node: string): boolean => {
     if (memberAt === null || node === proved) return true

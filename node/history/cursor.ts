@@ -4,7 +4,7 @@ import type { Change, HistoryWindow } from './window.ts'
 export interface Cursor {
   /** All changes up to this revision are before the position. */
   readonly revision: number
-  /** So many changes of the next transaction are before the position, too. */
+  /** The number of changes of the next transaction that also precede the position. */
   readonly skipped: number
 }
 
@@ -14,7 +14,7 @@ export interface Cursor {
  */
 export function advance(window: HistoryWindow, cursor: Cursor, visit: (change: Change) => boolean): Cursor {
   let { revision, skipped } = cursor
-  /** The revision of the transaction that `skipped` counts the changes of. */
+  /** The revision of the transaction whose changes `skipped` counts. */
   let current: number | undefined
   let isStopped = false
   for (const change of window.changesAfter(revision, skipped)) {

@@ -11,7 +11,7 @@ import type { HistoryWindow } from './window.ts'
 export interface HistoryHost {
   /** Runs a function in a later turn of the event loop. */
   soon(run: () => void): void
-  /** The clock of deadlines. */
+  /** The clock that deadlines refer to. */
   nowMs(): number
   /** Why the merged state must not be read, such as an unfinished restore; null if it may. */
   refusal(): Failure | null
@@ -37,7 +37,7 @@ const STEP_UNITS = 128 * 1024
 const READ_UNITS = 1_024
 /** Each read in progress can hold a page in memory. */
 const ACTIVE_MAX = 64
-/** The estimated memory for the queries of all reads, and what a read and a range take without their keys. */
+/** The estimated memory limit for all queries, and the overhead per read and per range, excluding keys. */
 const QUERIES_BYTES_MAX = 32 * 2 ** 20
 const READ_BYTES = 3_000
 const RANGE_BYTES = 200

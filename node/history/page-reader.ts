@@ -18,7 +18,7 @@ export interface Page {
 
 /** A page is closed at this size. With the largest entry at its end, it still fits into a message. */
 const PAGE_BYTES = 1024 * 1024
-/** What an entry takes in a message, without its key, owner and value. */
+/** Per-entry overhead in a message, excluding key, owner and value. */
 const ENTRY_BYTES = 48
 /** Reading this many bytes of a value takes as long as reading a small row. */
 const ROW_BYTES = 1_024

@@ -35,7 +35,7 @@ export class PastState {
     return this.#cursor.revision < this.#window.start
   }
 
-  /** Undoes up to `changesMax` further changes. Returns whether that was all. The window must be current. */
+  /** Undoes up to `changesMax` more changes. Returns true if none remain. The window must be current. */
   catchUp(changesMax: number): boolean {
     let left = changesMax
     this.#cursor = advance(this.#window, this.#cursor, (change) => {
@@ -52,8 +52,8 @@ export class PastState {
   }
 
   /**
-   * The entries in a range within the prefix. A key that was created later comes with undefined. With `keysOnly`, the entries may
-   * be placeholders. Read it as `ReadView.scan`.
+   * The entries in a range within the prefix. Keys created after `revision` yield undefined. With `keysOnly`, the
+   * entries may be placeholders. The iteration rules of `ReadView.scan` apply.
    */
   scan(range: ScanRange, keysOnly: boolean): Iterable<Keyed<PatchEntry | undefined>> {
     const [prefix, from, to, isReverse] = range

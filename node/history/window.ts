@@ -25,7 +25,7 @@ export interface Change {
 /** The memory of a change and its two entries, without the contents of keys and values. */
 const CHANGE_BYTES = 256
 
-/** The waiting patches are replayed without a pause, which takes about 30 ms for this many changes. */
+/** Pending patches are replayed synchronously, which takes about 30 ms for this many changes. */
 const WAITING_CHANGES_MAX = 100_000
 
 /** The changes of one decree, in the order of their revisions. */

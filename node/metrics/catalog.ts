@@ -1,13 +1,13 @@
 import { peersOf, type Reading, reachable } from './reading.ts'
 
-/** The value of a metric; by label if it has one; null: there is none at present. */
+/** A metric's value, keyed by label if it has one. Null if there is currently no value. */
 export type Value = number | null | ReadonlyMap<string, number>
 
 /** A metric whose value is read from the node's state when the page is fetched. */
 export interface ReadMetric {
   readonly type: 'gauge' | 'counter'
   readonly help: string
-  /** The name of its label; absent: it has none. The values of labels are few, and never data of users. */
+  /** The name of its label, if any. Labels have low cardinality and never contain user data. */
   readonly label?: string
   readonly read: (reading: Reading) => Value
 }

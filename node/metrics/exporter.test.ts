@@ -84,7 +84,7 @@ describe('a node is ready', () => {
   it('if it reaches a majority', () => {
     expect(why({})).toBeNull()
     expect(why({ peers: [peer(PEER, 5_000), peer(OTHER, null)] })).toBe('No majority is reachable: 1 of 3 members.')
-    // Half of the members are no majority.
+    // Half of the members is not a majority.
     expect(why({ members: MEMBERS.slice(0, 2), peers: [peer(PEER, null)] })).toMatch(/1 of 2/)
     expect(why({ members: MEMBERS.slice(0, 1), peers: [] })).toBeNull()
   })

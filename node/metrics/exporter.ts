@@ -11,8 +11,8 @@ const BUCKETS = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.0
 export type Exporter = Awaited<ReturnType<typeof createExporter>>
 
 /**
- * Receives what a node measures while it works. What can be read at any time is in the node's status instead, so that
- * it costs nothing until somebody asks. All durations are in ms.
+ * Receives the measurements that a node takes as it runs. Values that can be read at any time are in the node's status
+ * instead, where they cost nothing until requested. All durations are in ms.
  */
 export type Measurements = Exporter['measurements']
 
@@ -22,7 +22,7 @@ export async function createExporter() {
   const registry = new Registry()
   const registers = [registry]
   collectDefaultMetrics({ register: registry, prefix: PREFIX })
-  // Gauges whose names end like those of counters. The sums of the metrics without `_total` say the same.
+  // These gauges are named like counters, and only duplicate the sums of the metrics without `_total`.
   for (const what of ['resources', 'handles', 'requests']) {
     registry.removeSingleMetric(`${PREFIX}nodejs_active_${what}_total`)
   }
@@ -35,7 +35,7 @@ export async function createExporter() {
     labelNames: ['outcome'],
     registers,
   })
-  // An alert on a rise needs the value before the first one.
+  // Start at zero, because an alert on an increase needs a sample from before the first increment.
   const outcomes = new Map(['committed', 'aborted', 'redirected', 'overloaded', 'timeout'].map((name) => [name, 0]))
   const calls = histogram('call_duration_seconds', 'Time from the arrival of a program at the leader to its response.')
   const slots = histogram(
@@ -68,20 +68,20 @@ export async function createExporter() {
       outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1)
       if (outcome !== 'redirected') calls.observe(ms / 1_000)
     },
-    /** A slot of this leader was chosen, this long after its decree was proposed. */
+    /** Records the time from this leader's proposal of a slot until it was chosen. */
     slot: (ms: number): void => slots.observe(ms / 1_000),
-    /** A write to the log was on the disk after this time. */
+    /** Records how long a log write took to reach the disk. */
     sync: (ms: number): void => syncs.observe(ms / 1_000),
     /** The member at this address has answered a ping. */
     roundTrip: (peer: string, ms: number): void => roundTrips.observe({ peer }, ms / 1_000),
-    /** This node has begun to lead. `isPlanned`: the leader before has handed over. */
+    /** Records that this node became the leader. `isPlanned`: through a handoff from the previous leader. */
     leading: (isPlanned: boolean): void => leaderships.inc({ planned: String(isPlanned) }),
   }
 
   return {
     measurements,
     contentType: registry.contentType,
-    /** `reading`: null while the node is starting. Then only what is measured and the metrics of the process exist. */
+    /** `reading` is null during startup, when only measurements and process metrics are available. */
     text: (reading: Reading | null): Promise<string> => {
       replace(transactions, 'outcome', outcomes)
       for (const { metric, target } of read) {
@@ -92,7 +92,7 @@ export async function createExporter() {
   }
 }
 
-/** Replaces all values of a metric, so that none remains of a member that has left. */
+/** Replaces all values of a metric, so that removed members leave no stale series. */
 function replace(target: Counter | Gauge, label: string | undefined, value: Value): void {
   target.reset()
   if (value === null) {

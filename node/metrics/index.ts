@@ -18,8 +18,8 @@ export interface MetricsOptions {
 export type Metrics = Awaited<ReturnType<typeof serveMetrics>>
 
 /**
- * Serves `/metrics`, `/healthz` and `/readyz` until `close` is called. Throws an Error with a part of a sentence if it
- * cannot listen.
+ * Serves `/metrics`, `/healthz` and `/readyz` until `close` is called. If it cannot listen, throws an Error whose
+ * message is a sentence fragment.
  */
 export async function serveMetrics({ address, dataDirectory, maxBytes, log }: MetricsOptions) {
   const { measurements, contentType, text } = await createExporter()
@@ -47,15 +47,15 @@ export async function serveMetrics({ address, dataDirectory, maxBytes, log }: Me
   return {
     measurements,
     observer: new Observer(measurements),
-    /** The node runs, and its state can be read from now on. */
+    /** Called once the node is running and its state can be read. */
     began: (now: Running): void => {
       running = now
     },
-    /** The node accepts requests from now on, over HTTP, too. */
+    /** Called once the node accepts requests, including over HTTP. */
     serves: (): void => {
       if (phase === 'starting') phase = 'serving'
     },
-    /** The node begins to refuse requests. */
+    /** Called when the node starts rejecting requests. */
     stops: (): void => {
       phase = 'stopping'
     },

@@ -17,13 +17,13 @@ export class Observer {
   /** The leader that has asked this node to take over. */
   #predecessor: NodeId | null = null
 
-  /** `nowMs`: monotonic time, also that of the node's pings. */
+  /** `nowMs` must be the monotonic clock that the node's pings use. */
   constructor(to: Measurements, nowMs: () => number = () => performance.now()) {
     this.#to = to
     this.#nowMs = nowMs
   }
 
-  /** A program was answered, this long after it had arrived. */
+  /** Records a program's response, sent `ms` after the program arrived. */
   answered(response: Response, ms: number): void {
     this.#to.transaction(outcomeOf(response), ms)
   }
@@ -43,7 +43,7 @@ export class Observer {
     const { phase, leader = null } = core?.state ?? {}
     if (phase?.type !== 'leading') {
       this.#proposed = null
-      // Another node leads, so the hand-over to this one is void.
+      // Another node leads, so the handoff to this one no longer applies.
       if (leader !== null && leader !== this.#predecessor) this.#predecessor = null
       return
     }

@@ -7,8 +7,8 @@ import { whyDeaf } from '../../proto/util/deaf.ts'
 const CONNECTIONS_MAX = 8
 
 /**
- * Silent clients would otherwise take all of these connections for a minute. No request has a body, so its headers are all of it.
- * In ms, as everywhere in Node.js.
+ * Timeouts in ms. Without them, idle clients could hold every connection for a minute. Requests have no body, so the
+ * header and request timeouts are equal.
  */
 const TIMES = { headersTimeout: 3_000, requestTimeout: 3_000, connectionsCheckingInterval: 500 } as const
 
@@ -27,8 +27,8 @@ export interface Page {
 export type Pages = Readonly<Record<string, () => Page | Promise<Page>>>
 
 /**
- * Serves pages at `address` (`host:port`) until the server is closed. `onError` receives the error of a page that could not
- * be made, or of a connection that could not be accepted. Throws an Error with one sentence if it cannot listen there.
+ * Serves pages at `address` (`host:port`) until the server is closed. `onError` receives errors from rendering a page
+ * or accepting a connection. Throws an Error with a one-sentence message if it cannot listen.
  */
 export async function servePages(address: string, pages: Pages, onError: (error: unknown) => void): Promise<Server> {
   const server = createServer(TIMES, (request, response) => {
@@ -47,9 +47,9 @@ export async function servePages(address: string, pages: Pages, onError: (error:
   } catch (error) {
     throw new Error(whyDeaf(address, error))
   }
-  // Without a listener, the error would end the process.
+  // Without a listener, the error would crash the process.
   server.on('error', onError)
-  // The node decides when the process ends.
+  // The node decides when the process exits.
   server.unref()
   return server
 }

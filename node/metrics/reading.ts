@@ -2,13 +2,13 @@ import { readdir, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { LoadStatus, NodeStatus } from '../api/index.ts'
 
-/** What the exporter reads from a node when it is asked. */
+/** What the exporter reads from a node on each scrape. */
 export interface ReadableNode {
   status(wantsHash: boolean): Promise<NodeStatus>
   load?(): LoadStatus
-  /** How many chosen slots that the node has heard of are not complete on its disk. */
+  /** The number of slots that the node knows to be chosen but that are not yet complete on its disk. */
   readonly lagSlots: number
-  /** The addresses of the nodes for which it waits before it is in a cluster. */
+  /** Addresses of the nodes that it is waiting for before it can be part of a cluster. */
   readonly awaited?: readonly string[]
   readonly stopping: boolean
 }
@@ -20,7 +20,7 @@ export interface Running {
   readonly countStreams: () => number
 }
 
-/** The state of a node at the moment at which somebody asks for its metrics. */
+/** A node's state at the time of a scrape. */
 export type Reading = Awaited<ReturnType<typeof readNode>>
 
 /** `dataDirectory`: null if the data is in memory. `maxBytes`: `--max-bytes`; infinite: no limit except the disk. */
@@ -45,7 +45,7 @@ async function readDisk(directory: string) {
   const sizes = await Promise.all(names.map((name) => sizeOf(join(directory, name))))
   const { bavail, blocks, bsize } = await statfs(directory)
   return {
-    /** That of the write-ahead log with its spare files. */
+    /** Size of the write-ahead log, including its spare files. */
     journalBytes: sizes.reduce((sum, size) => sum + size, 0),
     /** The space that is left on the file system for this process. */
     freeBytes: bavail * bsize,
@@ -53,7 +53,7 @@ async function readDisk(directory: string) {
   }
 }
 
-/** 0 if the file was renamed or removed meanwhile, as files of the log are. */
+/** Returns 0 if the file was concurrently renamed or removed, which is normal for log files. */
 async function sizeOf(file: string): Promise<number> {
   try {
     return (await stat(file)).size
@@ -78,8 +78,8 @@ export function reachable(status: NodeStatus): number {
 }
 
 /**
- * Why a node cannot serve, as one sentence; null: it can, because a majority of the members is reachable. `awaited`: see
- * `ReadableNode`.
+ * Returns a sentence explaining why the node is not ready, or null if a majority of the members is reachable. See
+ * `ReadableNode` for `awaited`.
  */
 export function unreadiness(status: NodeStatus, awaited: readonly string[] = []): string | null {
   const { members, id } = status

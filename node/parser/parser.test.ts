@@ -54,7 +54,7 @@ describe('a parser', () => {
   })
 
   it('whose thread dies says so, answers for its job, and takes the next one', async () => {
-    // The language refuses programs that are nested so deeply before they are parsed.
+    // Normally the language rejects such deeply nested programs before parsing them.
     expect(await parse({ type: 'parse', shape: ['return', ...Array(100_000).fill('(')].join(SEPARATOR) })).toBeNull()
     expect(deaths).toHaveLength(1)
     const job = jobOf(large('"b"'))

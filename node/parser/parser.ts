@@ -44,7 +44,7 @@ export class Parser {
     this.#worker.postMessage(job)
   }
 
-  /** Ends what is under way, and the thread. The next job that needs the thread starts it again. */
+  /** Cancels the current job and terminates the thread. The next job that needs the thread restarts it. */
   async close(): Promise<void> {
     const worker = this.#worker
     this.#worker = null
@@ -56,7 +56,7 @@ export class Parser {
     const worker = new Worker(script, {
       // Do not inherit the options of this process, which may only suit its main script.
       execArgv: [],
-      // Otherwise Node makes standard output non-blocking, also for other processes that write to it.
+      // Otherwise Node makes standard output non-blocking, which also affects other processes that write to it.
       stdout: true,
       stderr: true,
       resourceLimits: { maxOldGenerationSizeMb: HEAP_MIB_MAX },
@@ -87,9 +87,9 @@ export class Parser {
 }
 
 /**
- * The compiled script, even if the sources are run directly, because a worker thread cannot load TypeScript. `npm test`
- * and similar commands build it first. Null if the script is missing, as in a program that a bundler has put into one
- * file with `decree/local`.
+ * Returns the compiled script, even when running from source, because a worker thread cannot load TypeScript. `npm
+ * test` and similar commands build it first. Null if the script is missing, as when an application is bundled into a
+ * single file with `decree/local`.
  */
 function workerScript(): URL | null {
   // Some bundlers remove `import.meta`.

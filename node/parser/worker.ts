@@ -1,4 +1,4 @@
-// The script of the parser's thread. Parses one job after the other.
+// Entry point of the parser thread. Parses one job at a time.
 import { parentPort } from 'node:worker_threads'
 import { type ParseJob, parseShape } from '../../lang/index.ts'
 

@@ -72,7 +72,7 @@ function encodePing(ping: PingMessage): WireBody {
     servedMs: ping.servedMs ?? 0,
     localAdmin: ping.localAdmin ?? '',
     level,
-    // Older software knows these instead of the level.
+    // Older versions read these flags instead of the level.
     expires: level > 0,
     tokens: level > 0,
   }
@@ -93,7 +93,7 @@ function decodePong(cluster: string, from: NodeId, to: NodeId, pong: WirePong): 
     watched: pong.watched,
     servedMs: pong.servedMs,
     localAdmin: pong.localAdmin,
-    // The first version with a level sends none: it says that it knows the features.
+    // Level 1 nodes send feature flags instead of a level.
     level: Math.max(pong.level, pong.tokens ? 1 : 0),
   }
 }

@@ -57,7 +57,7 @@ export class DividedNetwork implements Network {
     return this.#isolated.has(address)
   }
 
-  /** Drops all messages from and to this node until `heal` is called, also if it connects again. */
+  /** Drops all messages from and to this node until `heal` is called, even if it reconnects. */
   isolate(address: string): void {
     this.#isolated.add(address)
     for (const divided of this.#divided) divided()

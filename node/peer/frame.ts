@@ -16,7 +16,7 @@ export function helloOf(address: string, isLiveness: boolean): PeerHello {
   return { protocolVersion: PEER_PROTOCOL_VERSION, address, liveness: isLiveness }
 }
 
-/** Why this node cannot speak with a peer that introduces itself like this, in one sentence; null if it can. */
+/** Returns a sentence explaining why the peer's protocol version is incompatible, or null if it is compatible. */
 export function versionTrouble({ protocolVersion }: PeerHello): string | null {
   if (protocolVersion === PEER_PROTOCOL_VERSION) return null
   return `It speaks version ${protocolVersion} of the peer protocol; this node speaks ${PEER_PROTOCOL_VERSION}.`
@@ -29,8 +29,8 @@ function kindOf(message: PeerMessage): Kind {
 }
 
 /**
- * Liveness traffic never waits behind decrees: heartbeats and the messages of elections, without promises, because these can
- * contain a decree.
+ * Liveness traffic is never queued behind decrees. It includes heartbeats and election messages, except for promises,
+ * which can contain a decree.
  */
 const TRAFFIC: Readonly<Record<Kind, Traffic>> = {
   ping: 'liveness',
@@ -63,7 +63,7 @@ export function trafficOf(message: PeerMessage): Traffic {
  */
 export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array {
   const messages = [encodePeerMessage(message)]
-  // A frame with a hello may go to the network of another program, which can do with its memory what it likes.
+  // A frame with a hello may go to an application's custom network, which may do anything with the buffer.
   const encode = hello === undefined ? encodedBriefly : encodedBy
   const frame = encode((writer) => PeerFrame.encode({ hello, messages }, writer))
   if (frame.length > LIMITS.peerMessageBytesMax) {

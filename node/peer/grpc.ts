@@ -63,7 +63,7 @@ const RAW_PEER_SERVICE: ServiceDefinition<{ exchange: handleBidiStreamingCall<Bu
   exchange: { ...PeerService.exchange, ...RAW_REQUESTS },
 }
 
-/** The connection to one peer: one stream per class of traffic. It is made at once. `address` is this node's own. */
+/** Immediately connects to a peer, with one stream per traffic class. `address` is this node's address. */
 function linkTo(
   peer: string,
   address: string,
@@ -98,7 +98,7 @@ function linkTo(
   return {
     /** Throws as `encodeFrame` does. */
     send: (message: PeerMessage): void => streams[trafficOf(message)].send(encodeFrame(message)),
-    /** The peer has connected to this node. Streams that are waiting to reconnect do so at once. */
+    /** Called when the peer connects to this node. Streams that are waiting to reconnect retry immediately. */
     retry: (): void => {
       streams.liveness.retry()
       streams.bulk.retry()

@@ -27,7 +27,7 @@ export function incomingStreams(
         received: (message) => events.received(message),
         misbehaved,
         greeted: (address) => {
-          // A peer reopens a stream only after the previous one broke. Reading on from the old stream could reorder
+          // A peer reopens a stream only after the previous one broke. Continuing to read the old stream could reorder
           // messages.
           for (const other of streams) if (other !== stream && other.key() === stream.key()) other.end()
           greeted(address)
@@ -51,7 +51,6 @@ type IncomingStream = ReturnType<typeof readStream>
 
 /** Reads the messages of one peer's stream. */
 function readStream(call: Call, provesPeers: boolean, events: IncomingEvents) {
-  /** How the peer has introduced itself. */
   let peer: PeerHello | null = null
   let hasEnded = false
 
@@ -67,7 +66,7 @@ function readStream(call: Call, provesPeers: boolean, events: IncomingEvents) {
 
   const greet = (hello: PeerHello | undefined): void => {
     if (hello === undefined) return refuse(status.INVALID_ARGUMENT, 'The first frame has no hello.')
-    // Until it is proved, anybody may have sent this.
+    // The sender is not authenticated yet, so the address is untrusted.
     const address = isAddress(hello.address) ? hello.address : ''
     const trouble = versionTrouble(hello)
     if (trouble !== null) return refuse(status.FAILED_PRECONDITION, trouble, address)

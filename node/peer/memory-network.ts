@@ -57,7 +57,7 @@ export function createMemoryNetwork(): Network {
   }
 }
 
-/** A node, for the others. */
+/** A node as seen by its peers. */
 interface Receiver {
   received(bytes: Uint8Array): void
   /** The node at this address has left. */

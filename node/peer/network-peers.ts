@@ -4,7 +4,7 @@ import type { Network, NetworkEvents } from './network.ts'
 import { onceEach } from './once-reports.ts'
 import type { PeerEvents, PeerMessage, PeerTransportFactory } from './transport.ts'
 
-/** A node's connection to a network, made before there is a node. */
+/** A node's connection to a network, established before the node is created. */
 export type NetworkPeers = Awaited<ReturnType<typeof connectPeers>>
 
 /** Connects the node at `address` to its peers over any network. Messages are dropped until `peers` is called. */
@@ -20,13 +20,13 @@ export async function connectPeers(network: Network, address: string) {
   const link = await network.connect(address, receiver)
   const hello = helloOf(address, false)
   let closing: Promise<void> | null = null
-  /** Closes the connection, also if no node has taken it over. Idempotent. */
+  /** Closes the connection, even if no node has taken ownership of it. Idempotent. */
   const close = () => {
     events = null
     closing ??= link.close()
     return closing
   }
-  /** Creates the one transport on this connection, which closes the connection. */
+  /** Creates the connection's only transport. Closing the transport closes the connection. */
   const peers: PeerTransportFactory = (_, its) => {
     events = its
     const send = (peer: string, message: PeerMessage) => {
@@ -37,7 +37,7 @@ export async function connectPeers(network: Network, address: string) {
   return { peers, close }
 }
 
-/** Each message is a frame with a hello, so that it can be understood without those before it. */
+/** Every message is a frame with a hello, so that it is self-contained. */
 function read(bytes: Uint8Array, misbehaved: PeerEvents['misbehaved']): readonly PeerMessage[] {
   let sender = 'a node'
   try {

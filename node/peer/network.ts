@@ -1,15 +1,15 @@
 /**
- * Carries messages between the nodes of a cluster. The default is gRPC between servers, and memory between nodes of one
- * process. `networkTests` of `decree/conformance` checks an implementation.
+ * Carries messages between the nodes of a cluster. The default is gRPC between servers, and memory between nodes in one
+ * process. Use `networkTests` from `decree/conformance` to test an implementation.
  *
- * Decree's data stays correct if messages are lost, duplicated, delayed or reordered. But a node waits for a timeout
- * after each lost message, and takes a leader for failed whose heartbeats are late. So an implementation must keep these
- * promises:
+ * Decree's data stays correct if messages are lost, duplicated, delayed or reordered. However, each lost message costs
+ * a timeout, and a leader whose heartbeats are late is presumed to have failed. An implementation must therefore
+ * guarantee that:
  *
- * - A message arrives whole and unchanged, or not at all. It has up to 6 MiB.
- * - Messages of the same traffic from one node to another arrive in the order in which they were sent, once each.
- * - Messages are lost only while the receiver cannot be reached, or is so slow that too many are waiting.
- * - Heartbeats never wait behind other messages. See `Traffic`.
+ * - A message arrives complete and unchanged, or not at all. Messages can be up to 6 MiB.
+ * - Messages of the same traffic class from one node to another arrive in order, without duplicates.
+ * - Messages are lost only while the receiver is unreachable, or so slow that too many are queued.
+ * - Heartbeats are never queued behind other messages. See `Traffic`.
  */
 export interface Network {
   /**
@@ -19,13 +19,13 @@ export interface Network {
   connect(address: string, events: NetworkEvents): Link | Promise<Link>
 }
 
-/** What a network tells a node. It calls nothing during `send`, and nothing after `close`. */
+/** Callbacks from the network to a node. They must not be called during `send` or after `close`. */
 export interface NetworkEvents {
   /** A message has arrived. The node keeps the bytes, so they must not change afterwards. */
   received(bytes: Uint8Array): void
   /**
-   * The node at `address` cannot be reached, although messages were sent to it. Call it once, and again only after the
-   * node was reached in between. It saves the others a timeout when the leader ends.
+   * Reports that the node at `address`, to which messages were sent, is unreachable. Call it once, and not again until
+   * that node has been reached. This saves the other nodes a timeout when the leader exits.
    */
   unreachable(address: string): void
 }
@@ -33,13 +33,13 @@ export interface NetworkEvents {
 /** The connection of one node to the network. */
 export interface Link {
   /**
-   * Sends a message to the node at `address`. Returns at once: a message that cannot be sent now waits, or is dropped.
-   * Must not throw. The bytes do not change afterwards.
+   * Sends a message to the node at `address`. Returns immediately: a message that cannot be sent now is queued or
+   * dropped. Must not throw. The caller does not modify the bytes afterwards.
    */
   send(address: string, bytes: Uint8Array, traffic: Traffic): void
   /**
-   * Disconnects the node, which calls nothing more. Messages that were sent may still arrive. When this resolves, another
-   * node can connect at the address.
+   * Disconnects the node, which makes no further calls. Messages already sent may still arrive. Once this resolves,
+   * another node can connect at the same address.
    */
   close(): Promise<void>
 }

@@ -4,13 +4,13 @@ import { loggable } from '../../proto/util/log-text.ts'
 const REPORTS_MAX = 100
 
 /**
- * Passes on reports of misbehaving peers, each sentence once per peer. Without this, a refused peer that reconnects every
+ * Deduplicates reports of misbehaving peers, by peer and message. Otherwise a rejected peer that reconnects every
  * second would be reported each time.
  */
 export function onceEach(tell: (address: string, why: string) => void): (address: string, why: string) => void {
   const told = new Set<string>()
   return (address, why) => {
-    // Both may be what the peer has sent.
+    // Both strings may contain input from the peer.
     const [shownAddress, shownWhy] = [loggable(address), loggable(why)]
     const sentence = `${shownAddress} ${shownWhy}`
     if (told.has(sentence) || told.size >= REPORTS_MAX) return

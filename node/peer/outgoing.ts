@@ -22,11 +22,11 @@ export interface OutgoingEvents {
 export type OutgoingStream = ReturnType<typeof outgoingStream>
 
 /**
- * Opens the stream for one class of traffic to one peer. If it breaks, it is reopened at once, and after failed attempts
- * with pauses of 100 ms to 1 s, without end. Each stream has its own connection, so that streams do not delay each other.
- * Each attempt resolves the peer's host name again, because its address may have changed.
+ * Opens the stream for one traffic class to one peer. A broken stream is reopened immediately, and failed attempts are
+ * retried indefinitely with a backoff of 100 ms to 1 s. Each stream has its own connection, so that streams do not
+ * delay each other. Each attempt resolves the peer's host name again, because its address may have changed.
  *
- * `connect` makes a connection to the peer. `address` is this node's own address, which identifies it to the peer.
+ * `connect` opens a connection to the peer. `address` is this node's address, which identifies it to the peer.
  */
 export function outgoingStream(
   connect: () => OutgoingConnection,
@@ -78,7 +78,7 @@ export function outgoingStream(
     call = own
     own.write(hello)
     triedAtMs = performance.now()
-    // Connecting to an address that is not in use may never fail by itself.
+    // Connecting to an unused address may hang forever.
     timer = setTimeout(() => {
       attemptMs = Math.min(ATTEMPT_MS_MAX, attemptMs * 2)
       own.cancel()
@@ -130,7 +130,7 @@ export function outgoingStream(
     send: (part: Uint8Array): void => {
       if (state === 'failing' || state === 'closed') return
       if (queue.bytes + part.length > bufferBytesMax) return
-      // A small part shares its memory with other messages, and would keep all of that while it waits.
+      // A small part shares its buffer with other messages, and would retain the whole buffer while queued.
       queue.add(queue.bytes > BACKLOG_BYTES ? unshared(part) : part)
       if (state !== 'open') return
       if (isLiveness) queue.flush()
@@ -154,7 +154,7 @@ export function outgoingStream(
       clearTimeout(timer)
       open()
     },
-    /** Ends the stream after all sent messages, but at the latest after `LINGER_MS`. */
+    /** Closes the stream once all messages are sent, waiting at most `LINGER_MS`. */
     close: (): Promise<void> => {
       clearTimeout(timer)
       const wasOpen = state === 'open'
@@ -177,7 +177,7 @@ export function outgoingStream(
   }
 }
 
-/** With these, the peer refuses the stream itself. Any other status is a network failure. */
+/** These statuses mean that the peer rejected the stream. Any other status is a network failure. */
 const REFUSALS: ReadonlySet<status> = new Set([
   status.INVALID_ARGUMENT,
   status.FAILED_PRECONDITION,
@@ -185,10 +185,10 @@ const REFUSALS: ReadonlySet<status> = new Set([
   status.UNIMPLEMENTED,
 ])
 
-/** Writes are reported in a later turn, but heartbeats must also leave during a long one; see `KeepAlive`. */
+/** Writes complete in a later turn, but heartbeats must still go out during a long turn; see `KeepAlive`. */
 const LIVENESS_WRITING_MAX = 16
 
-/** With more than this in its queue, a peer does not keep up. */
+/** A queue larger than this means that the peer is not keeping up. */
 const BACKLOG_BYTES = 16 * 1024
 
 /** Pauses between attempts to open a stream, in ms. The first attempt after a break has no pause. */

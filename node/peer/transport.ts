@@ -5,11 +5,11 @@ import type { FormNews, Message, NodeId } from '../core/index.ts'
 export interface FormMessage extends FormNews {
   /** Null while the receiver's id is unknown. */
   readonly to: NodeId | null
-  /** In an answer to a node that wants to be a member: why it cannot be one yet. Absent if nothing prevents it. */
+  /** In a response to a join request, the reason why the node cannot join yet, if any. */
   readonly refusal?: string
 }
 
-/** What a node tells of itself in its responses to pings; see there. What is absent has the wire's default. */
+/** The status that a node reports in ping responses; see `Pong`. Absent fields have the wire default. */
 export type PeerNews = Readonly<Partial<Omit<Pong, 'sentAtUs' | 'roundTrips' | 'clockMs' | 'expires' | 'tokens'>>>
 
 /** Measures the round trip to a peer. The same type serves for the request and the response. */
@@ -46,7 +46,7 @@ export interface PeerEvents {
  * dropped. Messages of the same class of traffic to the same peer are never reordered.
  */
 export interface PeerTransport {
-  /** Heartbeats and election messages have a stream of their own, so that they never wait behind decrees. */
+  /** Heartbeats and election messages use a dedicated stream, so that they are never queued behind decrees. */
   send(address: string, message: PeerMessage): void
   /** Idempotent. */
   close(): Promise<void>

@@ -1,12 +1,14 @@
 import { PostgresRefusal } from './failures.ts'
 
 /**
- * A comma behind the password and before the path, or in the parameter `host`. With several ports, the text is no URL that could be
- * parsed.
+ * Matches a comma between the password and the path, or in the `host` parameter. A connection string with several ports
+ * cannot be parsed as a URL.
  */
 const SEVERAL_HOSTS = /^\w+:\/\/([^/?]*@)?(?![^/?]*@)[^/?]*,|[?&]host=[^&]*(,|%2C)/i
 
-/** The address in a URL, without user and password, for messages. Throws a `PostgresRefusal` if it is none. */
+/**
+ * Returns a URL's address without user and password, for messages. Throws a `PostgresRefusal` if the URL is invalid.
+ */
 export function addressIn(text: string): string {
   if (SEVERAL_HOSTS.test(text)) {
     throw new PostgresRefusal(

@@ -22,7 +22,7 @@ import { entryOf, toBytes } from './rows.ts'
 /** How long a change of the tokens or modules may take, ms. */
 const CHANGE_MS = 5_000
 
-/** The access tokens as they are now; null: there are none. */
+/** Reads the current access tokens; null if there are none. */
 export async function readTokens(connection: Connection): Promise<Tokens | null> {
   const [row] = await connection.run(connection.statements.entries, [[toBytes(ACCESS_KEY)]])
   const value = row === undefined ? null : entryOf(row).value
@@ -53,7 +53,7 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
 /** Restores some entries of a backup, as `restorePiece` of the executor does; null undoes an unfinished restore. */
 export function restoreTask(piece: RestorePiece | null, respond: Respond): Task {
   return {
-    // The last one is asked for after the first changes.
+    // Prefetch `RESTORED_ACCESS_KEY`, because it is read after the first changes have been made.
     keys: [...(piece === null ? [] : keysIn(piece)), RESTORED_ACCESS_KEY],
     restores: true,
     change: (term) => {
@@ -75,7 +75,7 @@ function keysIn({ patch }: RestorePiece): readonly string[] {
   try {
     return [...decodePatch(patch).entries.keys()]
   } catch {
-    // `restorePiece` says what is wrong.
+    // `restorePiece` reports the error.
     return []
   }
 }

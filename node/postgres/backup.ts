@@ -8,17 +8,17 @@ import type { Connector } from './connector.ts'
 import { endsRange, toBytes, toName, writeState } from './rows.ts'
 import { MODULES_FORMAT } from './statements.ts'
 
-/** Rows of one piece. */
+/** Maximum rows per `BackupPiece`. */
 const ROWS_MAX = 1_000
-/** How long the count of all entries may take, ms. */
+/** Timeout for counting all entries, ms. */
 const COUNT_MS_MAX = 600_000
-/** Entries here belong to no slot, and an entry of a backup must have one. */
+/** Placeholder: entries in PostgreSQL have no slot, but backup entries require one. */
 const SLOT = 1
 
 /**
- * All entries as encoded `BackupPiece`s: first the state, then the entries. They are what the transactions have led to that had
- * been committed when it began, and no other ones. No such transaction has seen anything of the others, so this is the state in
- * which the store would be without them.
+ * Yields the backup as encoded `BackupPiece`s: first the state, then all entries. It reflects exactly the transactions
+ * that had committed when it began. None of them observed an excluded transaction, so this is the state that the store
+ * would have without the excluded ones.
  */
 export async function* readBackup(connector: Connector): AsyncGenerator<Uint8Array> {
   const connection = await connector.connect(false)

@@ -28,9 +28,9 @@ import { FetchedView, memberBelow, NotFetched, Wanted } from './fetched-view.ts'
 import { encodeValue, endsRange, entryOf, splitArrays, toBytes, toName } from './rows.ts'
 import type { Statement } from './statements.ts'
 
-/** What a committed batch has led to. */
+/** The outcome of a committed batch. */
 export interface BatchResult {
-  /** Certain from now on. */
+  /** Responses that are now safe to send. */
   readonly answers: readonly HeldResponse[]
   /** Requests that did not fit, and had no effect. */
   readonly left: readonly Work[]
@@ -40,28 +40,31 @@ export interface BatchResult {
   readonly hasWritten: boolean
 }
 
-/** A change that is no request of a client. */
+/** A change that is not a client request. */
 export interface Task {
-  /** What it will ask for, as far as that is known. */
+  /** The keys that the task is known to read. */
   readonly keys: readonly string[]
-  /** Whether it restores entries, which may have any revisions, and needs to know of earlier restores. */
+  /**
+   * Whether the task restores entries. If so, it may write arbitrary revisions and needs the records of earlier
+   * restores.
+   */
   readonly restores?: boolean
-  /** Called again if it has asked for what was not fetched. It must ask for everything before it changes anything. */
+  /** Retried if it reads data that was not fetched, so it must do all of its reads before changing anything. */
   change(term: Term): void
-  /** On the clock of the requests' deadlines. */
+  /** Uses the same clock as request deadlines. */
   readonly deadlineMs: number
-  /** It did not happen, or that is not known. */
+  /** Called if the change failed or its outcome is unknown. */
   failed(why: string): void
 }
 
 export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logRedacted'> {
   readonly mayWrite: boolean
-  /** Whether it waits until no other batch that waits for its turn is running. */
+  /** Whether the batch waits until no other `inTurn` batch is running. */
   readonly inTurn: boolean
   /** All transactions up to this revision had ended before the batch began. */
   readonly ended: number
   readonly nowMs: number
-  /** The transaction is being committed from now on, so it may have taken effect whatever happens. */
+  /** Called when the commit starts. From then on, the transaction may have taken effect even if an error follows. */
   committing(): void
 }
 
@@ -81,9 +84,9 @@ export class RevisionsBehind extends Error {
   }
 }
 
-/** Tombstones are kept for so long, for watches that continue. */
+/** How long tombstones are retained for watches that resume. */
 const TOMBSTONE_MS = 600_000
-/** Rows of the first piece of a scan. Each further one has four times as many. */
+/** Rows in the first page of a scan. Each subsequent page is four times as large. */
 const PAGE_ROWS = 64
 const PAGE_GROWTH = 4
 /** After programs have run for this time, the remaining requests wait for the next batch. */
@@ -92,11 +95,11 @@ const RUN_MS_MAX = 30
 const EXECUTOR_OPTIONS = { ...DEFAULT_EXECUTOR_OPTIONS, headsBytesMax: Number.POSITIVE_INFINITY }
 
 /**
- * Runs requests as one transaction of the database. The executor's own functions run them, on what was fetched so far. If a
- * program asks for anything else, it ends without effect, and runs again when that is there too.
+ * Runs requests as one database transaction, using the executor's functions on the data fetched so far. A program that
+ * reads anything else is aborted without effect, and retried once that data has been fetched.
  *
- * The first round trip fetches the keys that are known from the programs' texts and parameters, so most batches need two
- * round trips, or one if they only read. Throws what the statements throw; the transaction is then still open.
+ * The first round trip fetches the keys that are known from the programs' texts and parameters, so most batches need
+ * two round trips, or one if they only read. Statement errors propagate and leave the transaction open.
  */
 export async function transact(
   connection: Connection,
@@ -114,7 +117,7 @@ export async function transact(
   }
 }
 
-/** A batch that was committed with its first round trip needs more than that has fetched. */
+/** Thrown when a batch that committed in its first round trip needs data that it did not fetch. */
 class NeedsMore extends Error {
   readonly wanted: Wanted
 
@@ -133,7 +136,7 @@ class Batch {
   readonly #certain: HeldResponse[] = []
   readonly #unparsed = new Map<Work, NotParsed>()
   readonly #ids = new Ids()
-  /** The session of a restore that is under way. */
+  /** The session of the restore in progress. */
   #restoring: unknown = null
   /** Set if the batch sees every transaction up to this revision, and possibly some later ones. */
   #seenAtLeast: number | undefined
@@ -299,7 +302,7 @@ class Batch {
     return (await Promise.all(results)).flat()
   }
 
-  /** Fetches the first piece of the range, or the last one for a scan in reverse. */
+  /** Fetches the first page of the range, or the last page for a reverse scan. */
   async #fetchPage([prefix, from, to = '', isReverse = false]: ScanRange): Promise<void> {
     const { range, rangeBack } = this.#connection.statements
     const rows = PAGE_ROWS * PAGE_GROWTH ** Math.min(4, this.#view.pagesOf(prefix))
@@ -313,8 +316,8 @@ class Batch {
   }
 
   /**
-   * Whoever finds that a key has expired deletes it. So all transactions agree on whether it exists, as they agree on other
-   * writes. No earlier request of the batch has touched the key, because it was not fetched.
+   * Any transaction that finds an expired key deletes it, so transactions agree on whether the key exists, just as for
+   * any other write. No earlier request in the batch can have touched the key, because it had not been fetched.
    */
   #deleteExpired({ layers }: Term, deleted: Set<string>): void {
     const expired = this.#view.expired.filter((key) => !deleted.has(key))
@@ -336,7 +339,7 @@ class Batch {
     const restoring = restore !== null && isUnderWay(restore) ? restore.session : null
     if (restoring !== this.#restoring) sent.push(this.#connection.run(statements.restoring, [restoring]))
     const hasRestored = [...building.sessions.keys()].some((id) => isOfKind('restore', id))
-    // At the begin and at the end, because restored entries have old revisions, by which watches do not find them.
+    // Needed at the start and end of a restore: restored entries have old revisions, so watches would miss them.
     if (hasRestored && (restoring === null || this.#restoring === null)) {
       sent.push(this.#connection.run(statements.continueAbove, [building.revision]))
     }
@@ -381,7 +384,7 @@ class Batch {
   }
 }
 
-/** Transactions that lock the same rows in the same order wait for each other, and never in a circle. */
+/** Sorts rows so that all transactions lock them in the same order, which prevents deadlocks. */
 function inOrder<T>(named: ReadonlyMap<string, T>): readonly (readonly [string, T])[] {
   return [...named].sort(([a], [b]) => (a < b ? -1 : 1))
 }

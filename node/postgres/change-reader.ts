@@ -4,23 +4,23 @@ import { lazyConnection } from './lazy-connection.ts'
 
 type Read = 'changes' | 'names' | 'range'
 
-/** How often something is read, if other transactions are in the way or connections break. */
+/** Maximum attempts per read in case of conflicts or broken connections. */
 const TRIES_MAX = 10
 
 /**
- * Reads what watches need, one request after the other on a connection of its own. Its snapshots are consistent with all
- * transactions. They wait for none, because other applications may have some that take hours.
+ * Runs the queries for watches, one at a time, on a dedicated connection. Its snapshots are consistent with all
+ * transactions. They never wait for one, because other applications may run transactions that take hours.
  */
 export type ChangeReader = ReturnType<typeof changeReader>
 
 export function changeReader(connector: Connector) {
   const { horizons } = connector
   const lazy = lazyConnection(connector, false)
-  /** What was asked for and has not begun. */
+  /** Queued reads that have not started. */
   const waiting = new Map<string, ReturnType<typeof readAgain>>()
   let last: Promise<unknown> = Promise.resolve()
 
-  /** What a snapshot shows. */
+  /** Reads from a single snapshot. */
   const readOnce = async (name: Read, values: readonly unknown[]) => {
     const connection = await lazy.get()
     const { beginReading, horizon, collected, [name]: statement } = connection.statements
@@ -36,7 +36,7 @@ export function changeReader(connector: Connector) {
     connection.check(shown)
     return {
       horizon: horizons.from(shown, floor),
-      /** Who only knows the changes up to an earlier revision cannot be told what has changed since, only what there is. */
+      /** A client at an earlier revision cannot be sent incremental changes, only the full state. */
       forgotten: Math.max(Number(gone?.revision), horizons.since),
       rows,
     }
@@ -66,7 +66,7 @@ export function changeReader(connector: Connector) {
         waiting.delete(name)
         return readAgain(statement, values)
       })
-      // Watches of the same prefix usually ask for the same.
+      // Watches on the same prefix usually issue identical reads.
       waiting.set(name, read)
       last = read.catch(() => undefined)
       return read

@@ -5,38 +5,38 @@ import { type Statement, type Statements, storeIdOf } from './statements.ts'
 
 export type Row = Readonly<Record<string, unknown>>
 
-/** The server that the address has led to. All connections made to it share this, so what one learns, all know. */
+/** State of the server that the address resolved to, shared by all connections to that server. */
 export interface Server {
-  /** A connection was lost, or the server has become read-only. The address may lead to another one by now. */
+  /** A connection was lost or the server became read-only. The address may now point to another server. */
   isLost: boolean
-  /** Whether the revisions of its transactions are above all that were told. */
+  /** Whether its transactions get revisions above all those reported so far. */
   isRaised: boolean
 }
 
-/** The data that is expected, and where it is. */
+/** The expected store's id and address. */
 interface Data {
   readonly store: string
   readonly address: string
 }
 
-/** A statement with a time of its own in which the server must answer, ms. */
+/** A statement with a custom timeout, ms. */
 interface Timed {
   readonly text: string
   readonly query_timeout: number
 }
 
 const CLOSE_MS_MAX = 1_000
-/** How long a connection may be idle before it is used to show the machines on its way that it is needed, ms. */
+/** Idle time after which a keep-alive query is sent, so that intermediaries keep the connection open, ms. */
 const IDLE_MS_MAX = 2_000
-/** A connection from which nothing was heard for so long is not used again, ms: this process was suspended. */
+/** A connection that has been silent for this many ms is not reused: this process must have been suspended. */
 const SILENT_MS_MAX = 5_000
 /** How long the server may take to begin a transaction, ms. This needs no lock and no data. */
 const BEGIN_MS_MAX = 2_000
 
-/** The server has rolled back the transaction after an error, and executes nothing until the client knows. */
+/** The server aborted the transaction after an error, and ignores statements until the client ends it. */
 const ROLLED_BACK = '25P02'
 
-/** A connection to the server. Statements are sent at once, without waiting for the results of earlier ones. */
+/** A pipelined connection to the server: statements are sent without waiting for earlier results. */
 export type Connection = ReturnType<typeof connectionBy>
 
 /** `client` is connected. `acceptsWrites`: false if the server is read-only now. */
@@ -49,13 +49,13 @@ export function connectionBy(
 ) {
   let heardMs = performance.now()
   let [isProbed, isClosing] = [false, false]
-  /** Why the present transaction can only be rolled back, if it can. */
+  /** The error that aborted the current transaction, if any. */
   let failure: unknown = null
 
   const lose = (): void => {
     if (!isClosing) server.isLost = true
   }
-  // The server may end the connection at any time. Without a listener, the process would end, too.
+  // The server may close the connection at any time. Without a listener, that would crash the process.
   client.on('error', lose)
 
   const send = async (statement: Statement | string | Timed, values?: readonly unknown[]) => {
@@ -68,7 +68,7 @@ export function connectionBy(
       const state = sqlStateOf(error)
       if (state === null || failureKindOf(error) === 'lost') lose()
       if (state === null) throw new ConnectionLost(reasonOfFailure(error), { cause: error })
-      // The statements behind one that has failed fail as well, and the caller may learn of them first.
+      // Statements after a failed one fail too, and the caller may see their errors first.
       if (state !== ROLLED_BACK) failure = error
       throw failure ?? error
     }
@@ -81,13 +81,13 @@ export function connectionBy(
     statements,
     acceptsWrites,
     run,
-    /** Whether the next transaction can be expected to reach the server to which the address leads. */
+    /** Whether the next transaction can be expected to reach the server that the address points to. */
     get isUsable(): boolean {
       return !server.isLost && performance.now() - heardMs < SILENT_MS_MAX
     },
     /**
-     * Throws if the tables were replaced by those of another store, or if the server has become read-only: then the data
-     * may have moved to another one. `row` has `store` as read from the tables, and `reading`.
+     * Throws if the tables now belong to another store, or if the server has become read-only, in which case the data
+     * may have moved to another server. Takes a row with `store`, as read from the tables, and `reading`.
      */
     check: ({ store, reading }: Row = {}): void => {
       if (reading === true && acceptsWrites) {
@@ -104,21 +104,21 @@ export function connectionBy(
       const heard = (): void => {
         isProbed = false
       }
-      // What is wrong is known by `isUsable` then.
+      // A failure is reported through `isUsable`.
       run('').then(heard, heard)
     },
-    /** Begins a transaction. That shows at no cost whether the connection still leads to a server. */
+    /** Begins a transaction, which doubles as a free liveness check of the connection. */
     begin: (text: string): Promise<readonly Row[]> => run({ text, query_timeout: BEGIN_MS_MAX }),
-    /** Ends a transaction. Throws if it was rolled back instead, as the server does after an error. */
+    /** Commits the transaction. Throws if the server rolled it back instead, as it does after an error. */
     commit: async (): Promise<void> => {
       const { command } = await send('COMMIT')
       if (command !== 'COMMIT') throw failure ?? new Error(`the server answered COMMIT with ${command}`)
     },
-    /** A server that does not react is not waited for. */
+    /** Closes the connection without waiting for an unresponsive server. */
     close: async (): Promise<void> => {
       isClosing = true
       await Promise.race([client.end(), pause(CLOSE_MS_MAX, undefined, { ref: false })])
-      // Otherwise a connection without another end would keep the process alive.
+      // Otherwise a half-open connection would keep the process alive.
       client.connection.stream.destroy()
     },
   }

@@ -7,54 +7,54 @@ import { Horizons } from './horizons.ts'
 import { type Engine, MODULES_FORMAT, REVISIONS, type Statements, statementsFor, storeIdOf } from './statements.ts'
 
 export interface ConnectorOptions {
-  /** `postgres://user:password@host:port/database`, perhaps with `?schema=name`. */
+  /** `postgres://user:password@host:port/database`, optionally with `?schema=name`. */
   readonly url: string
   /** The schema of the tables. Default: that of the URL, or `decree`. */
   readonly schema?: string | undefined
   /** How long `open` tries to connect, ms. Default 5,000. */
   readonly connectMs?: number | undefined
-  /** Receives what operators should know, as a sentence. */
+  /** Receives warnings for operators, as complete sentences. */
   readonly warn?: (warning: string) => void
-  /** For tests: a number of revisions for each transaction other than `REVISIONS`, and another engine than the server is. */
+  /** For tests: override `REVISIONS` (revisions per transaction) and the detected engine. */
   readonly revisions?: number
   readonly engine?: Engine
 }
 
-/** Since this version, transactions have ids of 64 bits that statements can ask for. */
+/** The first version that exposes 64-bit transaction ids to SQL. */
 const VERSION_MIN = 130_000
 const OPEN_MS = 5_000
 /** How long one attempt to connect may take, and the pause before the next one, ms. */
 const CONNECT_MS_MAX = 5_000
 const PAUSE_MS = 100
-/** How long the server may take to send anything that it was asked for. Then the connection is given up. */
+/** The connection is dropped if the server takes longer than this to respond. */
 const SILENCE_MS_MAX = 10_000
 /**
- * Revisions that are raised are raised by so many transactions more. Other processes may have been told of later ones on the
- * server from which the data has come.
+ * Safety margin for raising revisions, in transactions. Other processes may have seen later revisions on the server
+ * that the data came from.
  */
 const SPARE = 100_000
 /** How long a pooler may take to provide another connection, ms. */
 const POOLER_MS_MAX = 1_000
-/** Others may be creating the same tables. */
+/** Other processes may be creating the same tables concurrently. */
 const CREATE_TRIES = 8
 const CREATE_MS = 200
 /** How long a schema change may take, ms. A distributed database waits for all of its servers. */
 const SCHEMA_CHANGE_MS_MAX = 60_000
 
-/** A schema of a database where the data is. It makes connections to it. */
+/** Opens connections to the database schema that holds the data. */
 export class Connector {
   /** The server without user and password, for messages. */
   readonly address: string
   readonly horizons = new Horizons()
   readonly #options: ConnectorOptions
   readonly #Client: typeof Client
-  /** Names the data; null before the first connection. */
+  /** The store's id; null before the first connection. */
   #store: string | null = null
-  /** What the server is. Known after the first connection. */
+  /** The server's database engine. Known after the first connection. */
   engine: Engine = 'postgres'
   #server: Server = { isLost: false, isRaised: false }
 
-  /** Throws a `PostgresRefusal` if the URL is none, or if the package for PostgreSQL is missing. */
+  /** Throws a `PostgresRefusal` if the URL is invalid or the PostgreSQL driver is not installed. */
   static async at(options: ConnectorOptions): Promise<Connector> {
     const address = addressIn(options.url)
     return new Connector(options, address, await loadClient())
@@ -66,12 +66,12 @@ export class Connector {
     this.#Client = client
   }
 
-  /** The name of the data. Known after the first connection. */
+  /** The store's id. Known after the first connection. */
   get store(): string {
     return this.#store ?? ''
   }
 
-  /** As `connect`, and tries again for a while if the server is not there yet: it may be starting. */
+  /** Like `connect`, but retries for a while if the server is unreachable, since it may be starting. */
   async open(): Promise<Connection> {
     const { connectMs = OPEN_MS } = this.#options
     const deadlineMs = performance.now() + connectMs
@@ -91,10 +91,10 @@ export class Connector {
   }
 
   /**
-   * Connects, and checks that the server can be used. The first connection also creates the tables, if there are none.
-   * `mayWrite`: refuses a server that is read-only. `connectMs`: how long that may take.
+   * Connects and checks that the server is usable. The first connection also creates the tables if they are missing. If
+   * `mayWrite` is set, a read-only server is rejected. `connectMs` is the connection timeout.
    *
-   * Throws a `PostgresRefusal`, or `ConnectionLost` if the server was lost in the meantime.
+   * Throws a `PostgresRefusal`, or `ConnectionLost` if the connection breaks in the meantime.
    */
   async connect(mayWrite: boolean, connectMs = CONNECT_MS_MAX): Promise<Connection> {
     if (this.#server.isLost) this.#server = { isLost: false, isRaised: false }
@@ -126,7 +126,7 @@ export class Connector {
       query_timeout: silenceMs,
       keepAlive: true,
     })
-    // The rejected promises tell the same. Without a listener, the process would end.
+    // Errors are also reported through rejected promises. Without a listener, the process would crash.
     client.on('error', () => undefined)
     return client
   }
@@ -149,7 +149,9 @@ export class Connector {
     return connection
   }
 
-  /** Makes revisions rise on a server to which the data was copied from another one. `seen`: a revision that an entry has. */
+  /**
+   * Keeps revisions increasing after the data was copied from another server. `seen` is a revision found in an entry.
+   */
   async raise(connection: Connection, seen = 0): Promise<void> {
     const { behind, raise, continueAbove } = connection.statements
     if (behind === null) return void (await connection.run(continueAbove, [seen]))
@@ -180,7 +182,7 @@ export class Connector {
       const why = 'default_transaction_read_only is on. Turn it off for this user'
       throw this.#refusal('invalid_argument', ` accepts no writes: ${why}.`)
     }
-    // A pooler makes up the number that it tells its clients.
+    // A pooler reports a fake process id to its clients.
     const told = (client as Client & { readonly processID: number | null }).processID
     if (this.#store === null && pid !== told && (await this.#isShared(client))) {
       const remedy = 'Set its pool_mode to session'
@@ -196,11 +198,11 @@ export class Connector {
   }
 
   /**
-   * Whether a pooler gives the server's connection behind `client` to others between two transactions. Settings and prepared
-   * statements would get lost.
+   * Whether a pooler reassigns `client`'s server connection to other clients between transactions, which would lose
+   * settings and prepared statements.
    */
   async #isShared(client: Client): Promise<boolean> {
-    // Some poolers reserve a connection as soon as it has settings of its own.
+    // Some poolers pin a connection once it has session-level settings.
     await client.query(`SET application_name = 'decree'`)
     const other = this.#newClient(POOLER_MS_MAX, POOLER_MS_MAX)
     const processOf = async (one: Client) => (await one.query('SELECT pg_backend_pid() AS pid')).rows[0]?.pid
@@ -217,7 +219,7 @@ export class Connector {
     }
   }
 
-  /** Creates the tables if they are missing. Returns the name of the store. */
+  /** Creates the tables if they are missing. Returns the store's id. */
   async #storeAt(connection: Connection, statements: Statements): Promise<string> {
     for (let tries = 1; ; tries += 1) {
       try {
@@ -226,14 +228,14 @@ export class Connector {
       } catch (error) {
         if (!MISSING.has(sqlStateOf(error) ?? '')) throw error
       }
-      // Tables that vanish are not created again as if they were new.
+      // Do not silently recreate tables that have disappeared.
       if (this.#store !== null) {
         throw new PostgresRefusal('closed', `The tables in ${this.address} are gone. Restore them, or connect anew.`)
       }
       try {
         for (const text of statements.create) await connection.run({ text, query_timeout: SCHEMA_CHANGE_MS_MAX })
       } catch (error) {
-        // Two that create the same at the same time get all kinds of errors, if the engine cannot let them take turns.
+        // Concurrent creation fails with a variety of errors on engines that cannot serialize it.
         if (sqlStateOf(error) === NOT_ALLOWED || tries === CREATE_TRIES) throw error
         await pause(Math.random() * CREATE_MS)
       }
@@ -248,7 +250,7 @@ export class Connector {
     )
   }
 
-  /** `what` follows the address. */
+  /** The message is the address followed by `what`. */
   #refusal(code: PostgresRefusal['code'], what: string, cause?: unknown): PostgresRefusal {
     return new PostgresRefusal(code, `${this.address}${what}`, cause)
   }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Contention } from './contention.ts'
 
-/** How many batches take turns from now on, if none conflicts. */
+/** Counts how many more batches are serialized if none conflicts. */
 function turns(contention: Contention): number {
   let count = 0
   for (; contention.isHigh; count += 1) contention.committed()

@@ -1,14 +1,15 @@
-/** How many batches take turns after the first conflict, and after many. */
+/** The number of batches that are serialized after the first conflict, and after repeated conflicts. */
 const SPAN_MIN = 8
 const SPAN_MAX = 512
 
 /**
- * Decides whether batches take turns with those of other servers from their beginning. After a conflict, a batch must run again,
- * so while conflicts are frequent, waiting costs less. From time to time it is tried without.
+ * Decides whether batches are serialized with those of other servers from their first attempt. A conflict forces a
+ * batch to run again, so waiting is cheaper while conflicts are frequent. Running without serialization is retried
+ * periodically.
  */
 export class Contention {
   #span = SPAN_MIN / 2
-  /** So many batches still take turns. */
+  /** The number of batches still to be serialized. */
   #left = 0
 
   get isHigh(): boolean {

@@ -51,9 +51,9 @@ import { type Sweeper, sweeper } from './sweeper.ts'
 import { type PostgresWatches, postgresWatches } from './watches.ts'
 
 export interface EngineOptions extends ConnectorOptions {
-  /** `host:port` that the status tells; empty: it has none. */
+  /** The `host:port` reported in the status; empty if there is none. */
   readonly address?: string
-  /** Receives defects, and errors of the database that no retry can help. */
+  /** Receives internal errors and non-retryable database errors. */
   readonly troubled?: (error: unknown) => void
   /** Logs the details of a failure that its caller may not see. */
   readonly logRedacted?: (failure: RedactedFailure) => void
@@ -67,8 +67,8 @@ const NO_MEMBERS = 'This server keeps its data in PostgreSQL and has no members.
 const TICK_MS = 20
 
 /**
- * Runs requests on a database, as a node runs them on its cluster. It has no state of its own: any number of engines can work
- * on the same data. `Connector` says which databases can be used.
+ * Runs requests on a database, as a node runs them on its cluster. The engine is stateless, so any number of engines
+ * can share the same data. See `Connector` for the supported databases.
  */
 export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly watches: PostgresWatches
@@ -93,7 +93,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   static async open(options: EngineOptions): Promise<PostgresEngine> {
     const connector = await Connector.at(options)
     const connection = await connector.open()
-    // Before anybody is served. What a transaction has seen is known if there were two.
+    // Before serving clients, record two horizons: it takes two to determine what a transaction has seen.
     for (let count = 0; count < 2; count += 1) await measure(connection, connector.horizons)
     return new PostgresEngine(options, connector, connection, await readTokens(connection))
   }
@@ -198,7 +198,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     return token !== undefined && isValid(token, Date.now) ? token : null
   }
 
-  /** The database decides, and it answers. */
+  /** Never null, because the database takes the place of the leader. */
   get leader(): object {
     return this.#connector
   }
@@ -207,7 +207,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     const { address = '' } = this.#options
     const { id } = this
     const { entries = 0, sessions = 0, bytes = 0 } = (await this.#sweeper.usage()) ?? {}
-    // As a cluster of one node, which it is for its clients.
+    // Report a single-node cluster, which is how the engine appears to clients.
     return {
       version: VERSION,
       id,
@@ -247,7 +247,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     }
   }
 
-  /** Answers what has arrived, and ends the connections. Idempotent. */
+  /** Responds to pending requests and closes the connections. Idempotent. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop()
     return this.#stopped
@@ -267,8 +267,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   /**
-   * Watches begin at the revision of an empty program. Writes that are called later must not be below it, and they can overtake
-   * it, because they have another connection. Then the answer is what was known before.
+   * Watches start at the revision of an empty program, so writes submitted later must not get a lower revision. They
+   * use another connection and can overtake the program. If that may have happened, respond with the revision known
+   * beforehand.
    */
   #beforeLaterWrites(respond: Respond): Respond {
     const begun = this.#writes.begun()
@@ -286,7 +287,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     lane.push(work)
   }
 
-  /** The requests that have waited for the parser go on. */
+  /** Resumes the requests that were waiting for the parser. */
   #parsed(outcome: ParseOutcome | null): void {
     for (const waiting of this.#preparation.parsed(outcome)) {
       this.#room.leave(waiting.request.session, waiting.bytes)

@@ -3,8 +3,8 @@ import type { Program, ProgramView, RunOptions, Value } from '../../lang/index.t
 import type { Layers } from '../exec/index.ts'
 
 /**
- * Runs a program as if everything that was not fetched were absent, so that the view notes all that it needs. Its result
- * is dropped. Without that, a program that computes a thousand keys would need a thousand round trips.
+ * Dry-runs a program, treating unfetched data as absent, so that the view records everything the program needs. The
+ * result is discarded. Without this, a program that computes a thousand keys would need a thousand round trips.
  */
 export function explore(
   program: Program,
@@ -32,17 +32,17 @@ export function explore(
   try {
     program.run(view, parameters, options)
   } catch {
-    // Absent entries may cause errors that the program does not have. If it has one, it fails again when it really runs.
+    // Absent entries may cause spurious errors. A real error will recur in the actual run.
   }
 }
 
-/** The random ids that programs ask for. A program that runs again gets the same ones, so that it asks for the same keys. */
+/** Generates random ids for programs. A retried program gets the same ids, so that it accesses the same keys. */
 export class Ids {
   readonly #ids = new WeakMap<object, string[]>()
   #current: string[] = []
   #next = 0
 
-  /** The program of this request begins. */
+  /** Call before running the request's program. */
   begin(request: object): void {
     this.#current = this.#ids.get(request) ?? []
     this.#ids.set(request, this.#current)

@@ -18,21 +18,24 @@ export class ConnectionLost extends Error {
 }
 
 /**
- * What an error of a statement means for its transaction:
+ * What a statement's error means for its transaction:
  *
- * - `conflict`: it had no effect, because another one was in its way. It should run again.
- * - `lost`: the connection has broken. If the transaction was being committed, it may have taken effect.
- * - `failed`: it had no effect, and running it again would fail as well.
+ * - `conflict`: the transaction conflicted with another and had no effect. It should be retried.
+ * - `lost`: the connection broke. If the transaction was being committed, it may have taken effect.
+ * - `failed`: the transaction had no effect, and a retry would fail too.
  */
 export type FailureKind = 'conflict' | 'lost' | 'failed'
 
-/** SQLSTATE codes: serialization failure, deadlock, lock not available, unique violation (two that insert the same key). */
+/**
+ * SQLSTATE codes: serialization failure, deadlock, lock not available, unique violation (concurrent inserts of the same
+ * key).
+ */
 const CONFLICTS: ReadonlySet<string> = new Set(['40001', '40P01', '55P03', '23505'])
 
 /**
- * Codes and classes of codes: connection exception; the server shuts down, has crashed, or ends the connection; too many
- * connections; the transaction was idle for too long, so the server has ended the connection; this server has become a
- * standby; a prepared statement that a pooler's server does not know; result unknown (CockroachDB).
+ * SQLSTATE codes and classes: connection exception; server shutdown, crash or terminated connection; too many
+ * connections; idle-in-transaction timeout; the server has become a standby; prepared statement unknown to a pooler's
+ * server; result unknown (CockroachDB).
  */
 const LOSSES: readonly string[] = ['08', '57P', '53300', '25P03', '25006', '26000', '40003']
 
@@ -40,7 +43,7 @@ export function failureKindOf(error: unknown): FailureKind {
   if (error instanceof ConnectionLost) return 'lost'
   if (error instanceof PostgresRefusal) return error.code === 'unreachable' ? 'lost' : 'failed'
   const code = sqlStateOf(error)
-  // A defect of Decree.
+  // A bug in Decree.
   if (code === null) return 'failed'
   if (CONFLICTS.has(code)) return 'conflict'
   return LOSSES.some((loss) => code.startsWith(loss)) ? 'lost' : 'failed'
@@ -53,8 +56,8 @@ export function sqlStateOf(error: unknown): string | null {
 }
 
 /**
- * Whether a connection failed because of TLS: a certificate, a file with one, or a server without TLS. Trying again does not help.
- * Errors of the network have codes without an underscore, or tell the system call.
+ * Whether a connection failed because of TLS: a bad certificate, an unreadable certificate file, or a server without
+ * TLS. Retrying does not help. Network errors either have codes without an underscore or name a system call.
  */
 export function isOfTls(error: unknown): boolean {
   if (!(error instanceof Error)) return false
@@ -63,9 +66,9 @@ export function isOfTls(error: unknown): boolean {
   return code?.includes('_') === true || /not support SSL/.test(error.message)
 }
 
-/** As a part of a sentence, without a period. */
+/** Describes the error as a sentence fragment, without a final period. */
 export function reasonOfFailure(error: unknown): string {
-  // A failure to connect to each of several addresses has no message of its own.
+  // When connecting fails for each of several addresses, the `AggregateError` has no message.
   const first = error instanceof AggregateError ? (error.errors[0] as unknown) : error
   return reasonOf(first).replace(/\.$/, '')
 }

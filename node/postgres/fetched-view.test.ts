@@ -4,7 +4,7 @@ import { FetchedView, NotFetched, type Wanted } from './fetched-view.ts'
 
 const entryOf = (revision: number) => ({ slot: 1, revision, version: 0, value: 'v' })
 
-/** What the view lacks for `use`; null: nothing. */
+/** Returns what must still be fetched for `use`, or null. */
 function lackOf(view: FetchedView, use: () => unknown): Wanted | null {
   try {
     use()

@@ -7,10 +7,10 @@ import { type Entry, type Held, type ReadView, type Session, StoreError } from '
 export class Wanted {
   readonly keys = new Set<string>()
   readonly sessions = new Set<string>()
-  /** What is left of each scan, by its text. */
+  /** The unfetched remainder of each scan, keyed by its string form. */
   readonly scans = new Map<string, ScanRange>()
 
-  /** Adds what another one wants, and returns this one. */
+  /** Merges another `Wanted` into this one and returns `this`. */
   with({ keys, sessions, scans }: Wanted): this {
     for (const key of keys) this.keys.add(key)
     for (const session of sessions) this.sessions.add(session)
@@ -24,12 +24,12 @@ export class Wanted {
 }
 
 /**
- * Something was asked for that was not fetched yet. The executor lets errors of the store pass, so the program ends without
- * effect, and runs again when it is there.
+ * Thrown on access to data that has not been fetched yet. The executor propagates store errors, so the program is
+ * aborted without effect, and is retried once the data is available.
  */
 export class NotFetched extends StoreError {}
 
-/** All entries with a prefix from `from` on up to before `to`, in key order. */
+/** All entries with a given prefix in the range [`from`, `to`), in key order. */
 interface Page {
   readonly from: string
   readonly to: string
@@ -43,9 +43,9 @@ export function memberBelow(level: number): string | null {
   return level > 1 ? 'a cluster that keeps its data in PostgreSQL' : null
 }
 
-/** The part of the state that a transaction of the database has fetched, for the executor. */
+/** The executor's view of the state that a database transaction has fetched. */
 export class FetchedView implements ReadView {
-  /** What was asked for and not found since the last `takeWanted`. */
+  /** Unfetched data accessed since the last `takeWanted`. */
   #wanted = new Wanted()
   /** Entries by key; undefined: there is none. */
   readonly #entries = new Map<string, Entry | undefined>()
@@ -89,7 +89,7 @@ export class FetchedView implements ReadView {
     this.#restores = found.map(([id, { timeMs }]) => [id, timeMs])
   }
 
-  /** As `session`; also undefined if it was not fetched, because it was opened by this transaction. */
+  /** Like `session`, but returns undefined for a session that was not fetched because this transaction opened it. */
   earlierSession(id: string): Session | undefined {
     return this.#sessions.get(id)
   }
@@ -100,7 +100,7 @@ export class FetchedView implements ReadView {
     return wanted
   }
 
-  /** How many pages of a scan there are. */
+  /** The number of pages fetched for a prefix. */
   pagesOf(prefix: string): number {
     return this.#pages.get(prefix)?.length ?? 0
   }
@@ -153,7 +153,7 @@ export class FetchedView implements ReadView {
     return this.#sessions.get(id)
   }
 
-  /** Only restores look for sessions, and only for those of restores. */
+  /** Only restores enumerate sessions, and they need only restore sessions. */
   sessionTimes(): Iterable<readonly [string, number]> {
     return this.#restores
   }

@@ -10,7 +10,7 @@ const row = (ended: number, next: number, running: readonly number[] = []) => ({
 
 test('a transaction has seen what had ended before it began, but perhaps not the last moment before its number', () => {
   const horizons = new Horizons()
-  // The revisions of the transactions that had ended, and that begin next.
+  // Revisions of the last finished transaction and of the next one to begin.
   for (const [ended, next] of [
     [1, 2],
     [2, 3],
@@ -28,7 +28,7 @@ test('a transaction has seen what had ended before it began, but perhaps not the
   expect(seenBy(3)).toEqual({ ended: REVISIONS - 1, unseen: unseen(3) })
   expect(seenBy(10)).toMatchObject({ ended: 2 * REVISIONS - 1 })
   expect(horizons.highest).toBe(4 * REVISIONS - 1)
-  // A program that has only read has the last revision of a transaction, and had seen everything up to it.
+  // A read-only program reports the last revision of a transaction, and has seen everything up to it.
   expect(horizons.knownAt(2 * REVISIONS - 1)).toEqual({ ended: 2 * REVISIONS - 1, unseen: [allFrom(2 * REVISIONS)] })
 })
 
@@ -38,7 +38,7 @@ test('a transaction of another application hides nothing', () => {
   const before = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)
   const ownRange = [own, own + REVISIONS - 1]
   expect(before.unseen).toEqual([[foreign, foreign + REVISIONS - 1], ownRange, allFrom(next)])
-  // Some transaction may be an old one, so the database is asked whose it is.
+  // A transaction may be long-running, so the database must be queried for its owner.
   expect(horizons.add(before)).toBe(true)
   horizons.raise(own)
   const after = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)

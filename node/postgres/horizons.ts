@@ -1,23 +1,26 @@
 import type { Connection, Row } from './connection.ts'
 import { REVISIONS } from './statements.ts'
 
-/** Revisions from the first to the last one. */
+/** An inclusive range of revisions. */
 export type Range = readonly [first: number, last: number]
 
-/** How far transactions had come when a snapshot was taken. They are numbered when they begin, and may end in any order. */
+/**
+ * The progress of transactions as of a snapshot. Transactions are numbered when they begin, and may finish in any
+ * order.
+ */
 export interface Horizon {
   /** All transactions up to this revision had ended. */
   readonly ended: number
-  /** All transactions from this revision on had not begun. */
+  /** No transaction at or above this revision had begun. */
   readonly next: number
-  /** The transactions that the snapshot does not show. */
+  /** The transactions that are not visible in the snapshot. */
   readonly unseen: readonly Range[]
 }
 
-/** The changes that somebody knows: all that are not in `unseen`. */
+/** The changes that a reader has seen: all except those in `unseen`. */
 export type Known = Pick<Horizon, 'ended' | 'unseen'>
 
-/** Horizons that are remembered: those of ten minutes. */
+/** The number of horizons retained: ten minutes' worth. */
 const HORIZONS_MAX = 1_200
 
 /** This revision and all later ones. */
@@ -25,7 +28,7 @@ export function allFrom(revision: number): Range {
   return [revision, Number.MAX_SAFE_INTEGER]
 }
 
-/** What is known of the order in which transactions have ended. */
+/** Tracks the order in which transactions have finished. */
 export class Horizons {
   readonly #horizons: Horizon[] = []
   #floor = 0
@@ -33,14 +36,14 @@ export class Horizons {
   #since = 0
 
   /**
-   * All transactions of the store below this revision have ended. Those of other applications, also in other databases of the
-   * server, may be running for hours.
+   * All of the store's transactions below this revision have finished. Other applications' transactions, including
+   * those in other databases on the server, may keep running for hours.
    */
   get floor(): number {
     return this.#floor
   }
 
-  /** No higher revision was told. */
+  /** Upper bound on the revisions reported so far. */
   get highest(): number {
     return this.#highest
   }
@@ -51,19 +54,19 @@ export class Horizons {
   }
 
   /**
-   * Revisions below this one are those of another server, whose data has moved. The present server may have given lower ones to
-   * later changes, so nothing follows from them.
+   * Revisions below this one come from the server that the data was moved from. The current server may have assigned
+   * lower revisions to later changes, so they imply no ordering.
    */
   get since(): number {
     return this.#since
   }
 
-  /** The server has not reached `highest`. */
+  /** Called when the server's revisions turn out to be below `highest`. */
   restart(): void {
     this.#since = this.#highest + 1
   }
 
-  /** `row`: what `Statements.horizon` returns. `floor`: as it was before the statement was sent. */
+  /** `row` is the result of `Statements.horizon`. `floor` must have been read before that statement was sent. */
   from(row: Row | undefined, floor: number): Horizon {
     const running = Array.isArray(row?.running) ? row.running.map(Number) : []
     const next = Number(row?.next)
@@ -84,13 +87,13 @@ export class Horizons {
     this.#floor = Math.max(this.#floor, floor)
   }
 
-  /** What a client knows that has the state after this revision; null: that is not remembered. */
+  /** Returns the changes seen by a client whose state is at `revision`, or null if that is not on record. */
   knownAt(revision: number): Known | null {
     const first = revision - (revision % REVISIONS)
-    // The revision at which a program has read tells what it has seen. That of a transaction only tells when it began.
+    // A read's revision identifies what it has seen. A write transaction's revision only shows when it began.
     if (revision === first + REVISIONS - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ next }) => next <= first)
-    // A transaction takes its snapshot a moment before its number, and the horizon may lie between the two.
+    // A transaction takes its snapshot just before it gets its number, and the horizon may fall in between.
     const seen = this.#horizons[index - 1]
     if (seen === undefined) return null
     const earlier = seen.unseen.map(([from, to]): Range => [from, Math.min(to, first - 1)])
@@ -98,13 +101,13 @@ export class Horizons {
   }
 }
 
-/** Remembers how far transactions have come. */
+/** Records the current horizon. */
 export async function measure(connection: Connection, horizons: Horizons): Promise<void> {
   const { horizon, floor } = connection.statements
   if (horizon === null || floor === null) return
   const [row] = await connection.run(horizon)
   connection.check(row)
   const isWaiting = horizons.add(horizons.from(row, horizons.floor))
-  // Most of the time, there is no old transaction that must be looked at.
+  // Usually there is no long-running transaction to examine.
   if (isWaiting) horizons.raise(Number((await connection.run(floor))[0]?.floor))
 }

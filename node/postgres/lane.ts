@@ -23,32 +23,32 @@ export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted'> {
   readonly room: WaitingRoom
   answer(answer: HeldResponse): void
   committed(done: BatchResult): void
-  /** Requests that read only have found that they must write. */
+  /** Receives read-only requests that turned out to need a write. */
   passOn(works: readonly Work[]): void
-  /** A defect, or an error of the database that no retry can help. */
+  /** Reports an internal error or a non-retryable database error. */
   troubled(error: unknown): void
 }
 
 interface Attempt {
   readonly works: readonly Work[]
   readonly tasks: readonly Task[]
-  /** Whether an earlier attempt may have taken effect. The results of sessions tell it to the next one. */
+  /** Whether an earlier attempt may have taken effect. The next attempt finds out from the sessions' results. */
   readonly mayBeCommitted: boolean
 }
 
-/** Pauses before the next attempt grow up to these. */
+/** Maximum backoff between attempts. */
 const CONFLICT_MS_MAX = 64
 const LOST_MS_MAX = 500
-/** What a response may take on its way to the caller. */
+/** Time allowed for a response to reach the caller. */
 const ANSWER_MS = 50
 
 /**
- * Runs requests on one connection, batch after batch. A batch contains all requests that have arrived during the one before.
- * It is repeated until it is committed or the deadlines of its requests have passed.
+ * Runs requests on one connection, one batch at a time. A batch contains all requests that arrived during the previous
+ * one. It is retried until it commits or its requests' deadlines pass.
  */
 export type Lane = ReturnType<typeof openLane>
 
-/** `first`: the connection to begin with; null: connects when there is a request. `batchMax`: for tests. */
+/** `first` is the initial connection; if null, the lane connects on demand. `batchMax` is for tests. */
 export function openLane(
   host: LaneHost,
   mayWrite: boolean,
@@ -69,13 +69,13 @@ export function openLane(
   const work = (): void => {
     working ??= workOff().finally(() => {
       working = null
-      // Something may have arrived just before.
+      // More work may have arrived just as the loop finished.
       if (queue.length + waiting.length > 0) work()
     })
   }
 
   const workOff = async (): Promise<void> => {
-    // Requests that arrive in the same turn of the event loop go together.
+    // Batch the requests that arrive in the same turn of the event loop.
     await nextTurn()
     while (queue.length + waiting.length > 0) {
       begun += 1
@@ -134,7 +134,7 @@ export function openLane(
     }
   }
 
-  /** One request may be the reason, so the others are tried without it. */
+  /** A single request may have caused the failure, so split the batch and retry the parts. */
   const fail = async ({ works, tasks, mayBeCommitted }: Attempt, error: unknown): Promise<void> => {
     if (works.length + tasks.length > 1 && !(error instanceof PostgresRefusal)) {
       const half = Math.ceil(works.length / 2)
@@ -152,7 +152,7 @@ export function openLane(
 
   /** Answers the requests whose deadlines have passed, and returns the others. `isAgain`: an attempt has failed. */
   const unexpired = ({ works, tasks, mayBeCommitted }: Attempt, isAgain: boolean): Attempt => {
-    // Callers should learn what is wrong before they give up.
+    // Respond early enough for callers to receive the cause before they time out.
     const nowMs = performance.now() + (isAgain ? ANSWER_MS : 0)
     const isLate = ({ deadlineMs }: { readonly deadlineMs: number }) => deadlineMs < nowMs || (isAgain && isClosed)
     for (const { request, respond } of works) {
@@ -168,7 +168,7 @@ export function openLane(
 
   const timeout = (): Response => failed('timeout', `the deadline passed before the request was executed: ${trouble}`)
 
-  /** Returns false if the connection turns out to be broken. Its transaction ends with it. */
+  /** Returns false if the connection turns out to be broken, which also ends its transaction. */
   const succeeds = async (act: Promise<unknown>): Promise<boolean> => {
     try {
       await act

@@ -2,8 +2,8 @@ import type { Connection } from './connection.ts'
 import type { Connector } from './connector.ts'
 
 /**
- * The connection of one part of an engine. It is made when it is needed, and again when it can be used no longer. `connection`:
- * to begin with.
+ * A connection for one component of an engine. It is opened on demand and reopened when it becomes unusable.
+ * `connection` is the initial connection.
  */
 export function lazyConnection(connector: Connector, mayWrite: boolean, connection: Connection | null = null) {
   let held = connection
@@ -17,14 +17,14 @@ export function lazyConnection(connector: Connector, mayWrite: boolean, connecti
     held: (): Connection | null => held,
     /** Call it before each transaction. Throws what `Connector.connect` throws. */
     get: async (): Promise<Connection> => {
-      // Data that moves is read-only at its old place. So the address must be followed each time.
+      // While data is being moved, the old server is read-only, so reconnect each time to follow the address.
       if (held?.isUsable && held.acceptsWrites) return held
       void close()
       held = await connector.connect(mayWrite)
       return held
     },
     keepAlive: (): void => held?.keepAlive(),
-    /** Nobody waits until the connection is closed, which takes longest if it is broken. */
+    /** Closes the connection in the background, since closing a broken connection is slow. */
     drop: (): void => void close(),
     close,
   }

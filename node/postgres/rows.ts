@@ -13,7 +13,10 @@ const ARRAYS_BYTES_MAX = 4 * 1024 * 1024
 /** Half the maximum length of a number and its separator as text. */
 const CELL_BYTES = 10
 
-/** Names as bytes, which every engine sorts as programs do, whatever the encoding and collation of the database. */
+/**
+ * Encodes a name as bytes, which every engine sorts as programs do, regardless of the database's encoding and
+ * collation.
+ */
 export function toBytes(name: string): Buffer {
   return Buffer.from(name, 'utf8')
 }
@@ -38,7 +41,7 @@ export function entryOf({ value, version, revision, expires }: Row): Entry {
   return expires === null || value === null ? entry : { ...entry, expiresMs: Number(expires) }
 }
 
-/** Whether a range ends with these rows, of which at most `rowsMax` were asked for. See `Statements.range`. */
+/** Whether these are the last rows of a range, given a limit of `rowsMax`. See `Statements.range`. */
 export function endsRange(rows: readonly Row[], rowsMax: number): boolean {
   const bytes = rows.reduce((sum, { value }) => sum + (Buffer.isBuffer(value) ? value.length : 0), 0)
   return rows.length < rowsMax && bytes < RANGE_BYTES

@@ -6,10 +6,13 @@ export interface Statement {
   readonly text: string
 }
 
-/** The engines that differ. Any other one that speaks the protocol is treated as `cockroach`, which needs the least. */
+/**
+ * The engines that need different SQL. Any other wire-compatible engine is treated as `cockroach`, which requires the
+ * fewest features.
+ */
 export type Engine = 'postgres' | 'cockroach' | 'yugabyte'
 
-/** The number of the format of the tables. */
+/** The version of the table format. */
 const FORMAT = 1
 /** The format since the first stored module or call grant. Older servers would drop the grants when they rewrite the tokens. */
 export const MODULES_FORMAT = 2
@@ -24,7 +27,7 @@ export function storeIdOf(column: unknown): string {
   return String(column).replace(MODULES_SUFFIX, '')
 }
 
-/** How many revisions each transaction of the database has, for the requests that it contains. */
+/** The number of revisions that each database transaction reserves for its requests. */
 export const REVISIONS = 1_024
 
 /**
@@ -34,15 +37,18 @@ export const REVISIONS = 1_024
  */
 const DISTRIBUTED_FIRST = 520
 
-/** More transactions than begin while another one runs. The revision of a snapshot is that of the oldest one under way. */
+/**
+ * Exceeds the number of transactions that can begin while another is running. A snapshot's revision is that of the
+ * oldest running transaction.
+ */
 const CONCURRENT_MAX = 1_000_000
 
-/** A range is cut behind the entry with which its values reach this size. */
+/** A range is truncated after the entry that brings its values to this total size. */
 export const RANGE_BYTES = 4 * 1024 * 1024
 
 const READING = 'BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY'
 
-/** Names the lock under which tables are created. Any number that other programs are unlikely to use. */
+/** Key of the lock held while creating tables. Any number that other applications are unlikely to use. */
 const LOCK = 0x6465_6372_6565
 
 /** While this setting is on, YugabyteDB orders a new table by a hash of its primary key, so a range scan reads all rows. */
@@ -71,7 +77,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   const isYugabyte = engine === 'yugabyte'
   const sequence = name('revisions')
   const onlyPostgres = <T>(statement: T): T | null => (isPostgres ? statement : null)
-  // The revision that is left out is that of transactions that write nothing.
+  // The skipped revision is reserved for transactions that write nothing.
   const first = Math.min(revisions - 1, isPostgres ? 1 : DISTRIBUTED_FIRST)
   const ms = `${millisecondsOf('clock_timestamp()')} AS ms`
   // Unlike `clock_timestamp()`, this is constant during a statement, so it can bound an index scan.
@@ -115,9 +121,9 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ? `SELECT 1 FROM pg_indexes WHERE schemaname = ${literal(schema)} AND tablename = 'entries' AND indexdef LIKE '%(key HASH)%'`
       : null,
     /**
-     * `$1`: a revision. Returns `missing`: by how much those of this server are behind it, or behind those of the data. Data that
-     * was copied from another server has revisions that this one has not reached. The names of clients' sessions are revisions,
-     * too. Null: the counter of revisions is part of the data, and is copied with it.
+     * `$1`: a revision. Returns `missing`: how far this server's revisions lag behind `$1` or behind those in the data.
+     * Data copied from another server contains revisions that this server has not reached. Client session names are
+     * revisions too. Null on engines where the revision counter is part of the data and is copied with it.
      */
     behind: onlyPostgres(
       prepared(`SELECT greatest(
@@ -128,9 +134,12 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     ),
     /** `$1`: how much to add to all later revisions. */
     raise: prepared(`UPDATE ${meta} SET base = base + $1::int8`),
-    /** `$1`: the session of a restore that is under way, in which no program runs; null: there is none. */
+    /** `$1`: the session of the restore in progress, or null if there is none. No program runs during a restore. */
     restoring: prepared(`UPDATE ${meta} SET restoring = $1::text`),
-    /** `$1`: a revision. All later ones are higher, and whoever watches and knows no later one gets all entries. */
+    /**
+     * `$1`: a revision. Makes all future revisions higher. Watchers that have not seen a later revision receive all
+     * entries again.
+     */
     continueAbove: prepared(
       isPostgres
         ? `WITH told AS (UPDATE ${name('collected')} SET revision = greatest(revision, $1::int8))
@@ -148,11 +157,12 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     beginBackup: [
       'SET idle_in_transaction_session_timeout = 90000',
       ...(isPostgres || isYugabyte ? ['SET enable_seqscan = on'] : []),
-      // It shows what was committed when it began, and waits for nobody. A serializable one would conflict with writers.
-      // On YugabyteDB, DEFERRABLE waits out the clock skew, so that concurrent writes cannot cause a read restart error.
+      // The transaction sees what had committed when it began, and never blocks. A serializable one would conflict with
+      // writers. On YugabyteDB, DEFERRABLE waits out the clock skew, so that concurrent writes cannot cause a read
+      // restart error.
       isPostgres ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY' : isYugabyte ? `${READING} DEFERRABLE` : READING,
     ],
-    /** Returns the number of `entries`, that of those `expiring`, the highest `revision`, and the time, `ms`. */
+    /** Returns the counts `entries` and `expiring`, the highest `revision`, and the time as `ms`. */
     contents: `SELECT count(*) AS entries, count(expires) AS expiring, coalesce(max(revision), 0) AS revision, ${ms}
       FROM ${entries} WHERE value IS NOT NULL`,
     settings: [
@@ -160,22 +170,24 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       'SET idle_in_transaction_session_timeout = 10000',
       // A scan of the whole table would conflict with every transaction that writes.
       ...(isPostgres || isYugabyte ? ['SET enable_seqscan = off'] : []),
-      // Statements that must scan a table all the same seem expensive then, and would be compiled each time.
+      // Disabling sequential scans inflates the estimated cost of statements that still need one, which would trigger
+      // JIT compilation on every run.
       ...(isPostgres ? ['SET jit = off'] : []),
     ],
     /**
-     * Begins a serializable transaction, which on one primary server of PostgreSQL is strictly serializable: The proof of
-     * serializability forbids cycles in which a transaction sees an earlier one, or is not seen by a later one. That a
-     * transaction ended before another began has the same effect as being seen by it, because a snapshot contains everything
-     * that was committed before. So the proof covers real time as well.
+     * Begins a serializable transaction. On a single PostgreSQL primary it is also strictly serializable. The proof of
+     * serializability rules out cycles in which each transaction either sees its predecessor or is not seen by it. A
+     * transaction that finished before another began is in effect seen by it, because a snapshot contains everything
+     * committed earlier. The proof therefore covers real-time order as well.
      */
     begin: 'BEGIN ISOLATION LEVEL SERIALIZABLE',
     beginReading: READING,
-    /** Makes the transaction wait for its turn. Must come first in it. */
+    /** Makes the transaction wait for its turn. Must be its first statement. */
     takeTurn: onlyPostgres(`LOCK TABLE ${name('turn')} IN EXCLUSIVE MODE`),
     /**
-     * Returns `store`, `restoring`, `ms`, the server's time, `revision`, a new number for this transaction, and `reading`, whether
-     * the server has become read-only. On PostgreSQL, `xmin` and `xmax` are the bounds of the snapshot, as revisions.
+     * Returns `store`, `restoring`, `ms` (the server's time), `revision` (a new number for this transaction) and
+     * `reading` (whether the server has become read-only). On PostgreSQL, `xmin` and `xmax` are the snapshot's bounds,
+     * as revisions.
      */
     head: prepared(
       isPostgres
@@ -184,7 +196,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           `UPDATE ${meta} SET base = greatest(base + 1, nextval(${literal(sequence)})) WHERE id = 1
             RETURNING ${ms}, store, restoring, base * ${revisions} + ${first} AS revision`,
     ),
-    /** The same, but all transactions with revisions below `revision` have ended, and this one sees them. */
+    /** Like `head`, but all transactions below `revision` have finished and are visible to this one. */
     readingHead: prepared(
       isPostgres
         ? `SELECT ${ms}, store, ${reading}, restoring, ${snapshot}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision
@@ -193,14 +205,14 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     ),
     /** `$1`: keys. */
     entries: prepared(`SELECT key, value, version, revision, expires FROM ${entries} WHERE key = ANY($1::bytea[])`),
-    /** `$1`: the first key; `$2`: the key behind the last one; `$3`: number of rows. See `RANGE_BYTES`. */
+    /** `$1`: the first key; `$2`: the exclusive end key; `$3`: row limit. See `RANGE_BYTES`. */
     range: prepared(rangeOf(entries, 'key')),
-    /** The same from the last key to the first. */
+    /** Like `range`, in descending key order. */
     rangeBack: prepared(rangeOf(entries, 'key DESC')),
     /**
-     * `$1` and `$2`: the first and last revisions of some ranges; `$3` and `$4`: another revision and a key; `$5` and `$6`: a range
-     * of keys; `$7`: number of rows. Returns the entries with revisions in the ranges that come behind `$3` and `$4`, and
-     * tombstones, in the order of their revisions.
+     * Returns the entries and tombstones whose revisions are in the given ranges, in revision order. `$1` and `$2`: the
+     * first and last revisions of the ranges; `$3` and `$4`: the revision and key to resume after; `$5` and `$6`: a key
+     * range; `$7`: row limit.
      */
     changes: onlyPostgres(
       prepared(`SELECT changed.* FROM unnest($1::int8[], $2::int8[]) AS unseen (first, last), LATERAL (
@@ -209,15 +221,15 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
               AND key >= $5::bytea AND key < $6::bytea ORDER BY revision, key LIMIT $7::int8) AS changed
           ORDER BY revision, key LIMIT $7::int8`),
     ),
-    /** `$1` and `$2`: likewise; `$3`: number of rows. Returns the keys with revisions in the ranges. */
+    /** `$1` and `$2`: as in `changes`; `$3`: row limit. Returns the keys whose revisions are in the ranges. */
     names: onlyPostgres(
       prepared(`SELECT key FROM unnest($1::int8[], $2::int8[]) AS unseen (first, last), LATERAL (
             SELECT key FROM ${entries} WHERE revision BETWEEN first AND last ORDER BY revision LIMIT $3::int8) AS changed
           LIMIT $3::int8`),
     ),
     /**
-     * Returns `store`, `revision` and `reading` as `readingHead`; `next`, below which no later transaction will have its revision;
-     * and the first revisions of the transactions `running`.
+     * Returns `store`, `revision` and `reading` as in `readingHead`, `next` (a lower bound on the revisions of future
+     * transactions) and `running` (the first revision of each running transaction).
      */
     horizon: onlyPostgres(
       prepared(`SELECT store, ${reading}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision,
@@ -226,9 +238,9 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           FROM ${meta} WHERE id = 1`),
     ),
     /**
-     * Returns `floor`: all transactions below this revision have ended, or belong to other applications. A transaction of a store
-     * reads its table `meta` before it gets its number, and keeps the lock until it ends. Locks are read after the snapshot was
-     * taken, so a transaction without any may also have ended in between.
+     * Returns `floor`: all transactions below this revision have finished or belong to other applications. A store's
+     * transaction reads `meta` before it gets its number, and holds that table's lock until it finishes. Locks are read
+     * after the snapshot is taken, so a transaction with no locks may also have finished in between.
      */
     floor: onlyPostgres(
       prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (
@@ -269,13 +281,13 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       UPDATE ${name('collected')} AS c SET revision = greatest(c.revision, total.revision)
       FROM (SELECT max(revision) AS revision, count(*) AS dropped FROM gone) AS total WHERE total.dropped > 0
       RETURNING total.dropped`),
-    /** `$1`: for how long clients' sessions may be idle, ms; `$2`: the same for sessions of one request. */
+    /** `$1`: idle timeout for client sessions, ms; `$2`: idle timeout for one-request sessions. */
     dropSessions: prepared(`DELETE FROM ${sessions}
         WHERE NOT (id >= 'b'::bytea AND id < 'c'::bytea) AND changed < ${now} - CASE WHEN id >= 's'::bytea AND id < 't'::bytea THEN $1::int8 ELSE $2::int8 END`),
   }
 }
 
-/** A statement is named after its text, so that a name never means two. */
+/** Derives the name from the text, so that different statements never share a name. */
 function prepared(text: string): Statement {
   return { name: `decree ${hash('sha256', text, 'hex').slice(0, 16)}`, text }
 }
@@ -300,12 +312,12 @@ function countOf(table: string, condition: string): string {
     ELSE (SELECT reltuples::int8 FROM pg_class WHERE oid = ${literal(table)}::regclass) END`
 }
 
-/** As a string constant of SQL. */
+/** Quotes an SQL string literal. */
 function literal(text: string): string {
   return `'${text.replaceAll("'", "''")}'`
 }
 
-/** As an identifier of SQL. */
+/** Quotes an SQL identifier. */
 export function quoted(identifier: string): string {
   return `"${identifier.replaceAll('"', '""')}"`
 }

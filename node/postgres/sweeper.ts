@@ -8,21 +8,21 @@ import type { Lane } from './lane.ts'
 import { lazyConnection } from './lazy-connection.ts'
 import { toName } from './rows.ts'
 
-/** How often expired keys are deleted, so that watches learn of it. Transactions do not see them in any case. */
+/** How often expired keys are deleted, so that watches are notified. Transactions never see them anyway. */
 const EXPIRED_MS = 500
 /** How often old records are dropped. */
 const RECORDS_MS = 60_000
-/** Maximum number of expired keys that are deleted at once. */
+/** Maximum number of expired keys deleted per sweep. */
 const EXPIRED_MAX = 500
 /** Maximum number of tombstones that one statement drops, so that it finishes in time even after a mass deletion. */
 const TOMBSTONES_MAX = 10_000
 
-/** For how long an answer of `usage` is good. */
+/** How long the result of `usage` is cached. */
 const USAGE_MS = 1_000
 
 /**
- * Looks after the data twice a second: learns of changed access tokens, and deletes what has expired: keys, tombstones and
- * sessions. Each engine does it for all others. Errors need no attention, because the next time it is tried again.
+ * Runs maintenance twice a second: picks up changed access tokens, and deletes expired keys, tombstones and sessions.
+ * Every engine sweeps the whole store. Errors can be ignored, because the next sweep retries.
  */
 export type Sweeper = ReturnType<typeof sweeper>
 
@@ -30,7 +30,7 @@ export type Sweeper = ReturnType<typeof sweeper>
 export function sweeper(connector: Connector, writes: Lane, hasRead: (tokens: Tokens | null) => void) {
   const lazy = lazyConnection(connector, false)
   let nextMs = performance.now()
-  // Spread over time, because all engines do the same.
+  // Add jitter, because every engine does the same work.
   let nextRecordsMs = performance.now() + Math.random() * RECORDS_MS
   let isBusy = false
   let usage: ReturnType<typeof readUsage> = Promise.resolve(null)
@@ -62,7 +62,7 @@ export function sweeper(connector: Connector, writes: Lane, hasRead: (tokens: To
   }
 
   return {
-    /** How much there is, as of a moment ago. Null: not known. */
+    /** Recent usage statistics; null if unknown. */
     usage: () => {
       const connection = lazy.held()
       if (connection !== null && performance.now() - usedMs >= USAGE_MS) {
@@ -88,7 +88,7 @@ export function sweeper(connector: Connector, writes: Lane, hasRead: (tokens: To
   }
 }
 
-/** Null: the engine does not tell. */
+/** Returns null if the database engine does not report usage. */
 async function readUsage(connection: Connection) {
   if (connection.statements.usage === null) return null
   const [row] = await connection.run(connection.statements.usage)

@@ -8,12 +8,13 @@ import type { Row } from './connection.ts'
 import type { Horizon, Known, Range } from './horizons.ts'
 import { endsRange, toBytes, toName, writeState } from './rows.ts'
 
-/** Rows of one piece of a batch. */
+/** Maximum rows per chunk of a batch. */
 const ROWS_MAX = 1_000
 
 /**
- * A client's interest in the keys with a prefix. Each batch leads to a state that is consistent with all transactions. A large
- * one is read in pieces that show different states; then its last piece has everything that has changed since the first.
+ * A client's watch on a key prefix. Applying a batch yields a state that is consistent with all transactions. A large
+ * batch is read in chunks from different snapshots, and its last chunk contains everything that has changed since the
+ * first.
  */
 export type PostgresWatch = ReturnType<typeof postgresWatch>
 
@@ -27,13 +28,13 @@ export function postgresWatch(
 ) {
   let piece: Batch | null = null
   let isReading = false
-  /** Whether something has changed since the last look. */
+  /** Whether anything has changed since the last read. */
   let isDue = false
-  /** Ends the wait for changes; null: the watch does not wait. */
+  /** Wakes the watch; null if it is not waiting for changes. */
   let stopWaiting: (() => void) | null = null
   let isClosed = false
 
-  /** `last`: the change behind which to go on. */
+  /** `last` is the change to resume after. */
   const changesIn = (ranges: readonly Range[], last?: Row) => {
     const from = toBytes(later(prefix, FIRST_NAMED))
     const behind = [Number(last?.revision ?? 0), last?.key ?? Buffer.alloc(0)]
@@ -41,8 +42,8 @@ export function postgresWatch(
   }
 
   /**
-   * The changes that are not known, as one batch. Returns what is known then; null: all entries must be read, because some
-   * deletions are forgotten. `mustTell`: sends a batch even without changes.
+   * Yields the changes not covered by `before` as one batch, and returns what the client has then seen. Returns null if
+   * all entries must be read because some tombstones are gone. `mustTell` sends a batch even if nothing has changed.
    */
   async function* changes(before: Known, mustTell: boolean): AsyncGenerator<Batch, Known | null> {
     let known = before
@@ -79,7 +80,7 @@ export function postgresWatch(
   }
 
   async function* follow(): AsyncGenerator<Batch, void> {
-    // A client that wants changes from now on knows everything up to now.
+    // A client that only wants future changes is treated as having seen everything so far.
     const now = async (): Promise<Known> => (await changesIn([])).horizon
     let known = after === null ? await now() : after === 0 ? null : reader.horizons.knownAt(after)
     if (known !== null) known = yield* changes(known, true)
@@ -133,14 +134,14 @@ export function postgresWatch(
     read: (): Progress => {
       const next = piece
       piece = null
-      // The next piece is read while this one is sent.
+      // Prefetch the next chunk while this one is sent.
       if (!isReading && !isClosed) readPiece()
       return next === null ? 'idle' : new EncodedBatches([next])
     },
   } satisfies StreamedWatch & Record<string, unknown>
 }
 
-/** As values of a statement. */
+/** Converts ranges to statement parameters. */
 export function columnsOf(ranges: readonly Range[]): readonly (readonly number[])[] {
   return [ranges.map(([first]) => first), ranges.map(([, last]) => last)]
 }

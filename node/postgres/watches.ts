@@ -6,11 +6,11 @@ import { allFrom, type Known } from './horizons.ts'
 import { toName } from './rows.ts'
 import { columnsOf, type PostgresWatch, postgresWatch } from './watch.ts'
 
-/** How often the database is asked for changes while somebody watches, ms. Own changes are looked for at once. */
+/** Polling interval while there are watches, ms. This engine's own writes trigger a poll immediately. */
 const POLL_MS = 100
-/** Signs of life. Clients expect one every second. */
+/** Heartbeat interval. Clients expect one every second. */
 const BEAT_MS = 900
-/** If more keys have changed, every watch looks for itself. */
+/** If more keys than this have changed, every watch is woken to run its own query. */
 const NAMES_MAX = 1_000
 
 const NO_ORDER =
@@ -25,7 +25,7 @@ export function postgresWatches(connector: Connector) {
   const work = new SlicedWork()
   const streams = new Set<WatchStream<PostgresWatch>>()
   const watches = new Set<PostgresWatch>()
-  /** What all watches have been told to look for. */
+  /** The changes that watches have already been woken for. */
   let known: Known = { ended: 0, unseen: [allFrom(0)] }
   let [nextPollMs, nextBeatMs] = [0, 0]
   let isPolling = false
@@ -44,7 +44,7 @@ export function postgresWatches(connector: Connector) {
     await: () => undefined,
   }
 
-  /** Ends all calls, so that their clients turn to other servers, or try again. */
+  /** Terminates all streams, so that their clients retry or switch to another server. */
   const refuse = (why: string): void => {
     const ended = [...streams]
     streams.clear()

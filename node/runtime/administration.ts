@@ -6,11 +6,11 @@ import type { Log } from '../engine/event-log.ts'
 import { after } from '../shared/event-loop.ts'
 import type { Store } from '../store/index.ts'
 
-/** Time limit for the successor of a leader to take over and to be heard of, in ms. */
+/** Timeout for the successor to take over and for this node to learn of it, ms. */
 const TRANSFER_MS_MAX = 2_000
 const POLL_MS = 5
 
-/** Carries out what operators ask of a node. All but backups needs the leader. */
+/** Handles administrative requests. Everything except backups requires the leader. */
 export function administer(engine: Engine, store: Store, log: Log): AdminHandler {
   const leader = (): string => engine.leader?.address ?? ''
   return {
@@ -21,7 +21,7 @@ export function administer(engine: Engine, store: Store, log: Log): AdminHandler
       if (answer.type !== 'refused') return { leader: leader(), why: '', temporary: false }
       return { leader: leader(), why: answer.why, temporary: answer.isTemporary }
     },
-    // This, `manageModules` and `restore` resolve when the outcome is certain, or this node leads no longer.
+    // This, `manageModules` and `restore` resolve once the outcome is certain or this node loses the leadership.
     changeTokens: (request, caller) =>
       new Promise((resolve) => {
         engine.changeTokens(request, caller, (response) => resolve(tokensResponse(leader(), response)))
@@ -40,7 +40,7 @@ export function administer(engine: Engine, store: Store, log: Log): AdminHandler
   }
 }
 
-/** Meanwhile the node accepts requests, and redirects them once the new leader is known. */
+/** During the transfer the node still accepts requests, and redirects them once the new leader is known. */
 async function transfer(engine: Engine, to: string, log: Log): Promise<HandOffResponse> {
   const own = engine.leader?.address ?? ''
   const refuse = (why: string): HandOffResponse => ({ leader: engine.leader?.address ?? '', why })

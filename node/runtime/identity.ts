@@ -16,9 +16,9 @@ export function sha256(text: string): string {
 }
 
 /**
- * Compares the members in the data directory with the addresses in `--node-ips`. The members hold; addresses that are
- * not among them are logged. If no other member is named, although others are, the data belongs to another cluster:
- * throws an Error. `self`: this node, as the data has it.
+ * Compares the members in the data directory with the addresses in `--node-ips`. The stored members take precedence,
+ * and unknown addresses are logged. If the list has unknown addresses and none of the other members, the data belongs
+ * to another cluster and an Error is thrown. `self` is this node as recorded in the data.
  */
 export function checkMembership(
   { members }: Config,
@@ -30,7 +30,7 @@ export function checkMembership(
   if (strangers.length === 0) return
   const said = `--node-ips names ${addresses.join(' ')}, but the data is of the cluster of ${known.join(' ')}`
   const hasCommon = known.some((each) => each !== self.address && addresses.includes(each))
-  // A node alone has no other member to name, and after a move the others may have moved, too.
+  // A sole member has no other members to list, and if this node has moved, the others may have moved too.
   if (!hasCommon && members.length > 1 && self.address === address) {
     throw new Error(`This data belongs to another cluster: ${said}.`)
   }

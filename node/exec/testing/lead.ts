@@ -20,7 +20,7 @@ export interface Lead {
   readonly jobs: ParseJob[]
   /** The failures that were logged instead of returned. */
   readonly redacted: RedactedFailure[]
-  /** Submits a program, in a session of its own unless one is given. The returned list receives the responses. */
+  /** Submits a program, in a new session unless one is given. The returned list receives the responses. */
   submit(text: string, session?: string): readonly Response[]
   /** Chooses and merges the batch that has been built; if there is none, confirms the waiting reads. `inFlight` runs before the choice. */
   decree(inFlight?: () => void): Promise<void>

@@ -23,7 +23,7 @@ export class LoneCluster {
   knowsClocks = true
   servedMs = Number.POSITIVE_INFINITY
   isStorageSlow = false
-  /** A member that knows no feature, or has not told yet. */
+  /** A member that supports no features, or has not reported its level yet. */
   lagging: LaggingMember | null = null
   /** The slot of the latest batch. Its body is in `inFlight` until it is chosen. */
   slot = 0

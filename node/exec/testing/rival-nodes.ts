@@ -31,7 +31,7 @@ interface Rival {
   heard: number
   /** Its decree in flight. */
   flight: Decree | null
-  /** Rounds started in its present term. `passed`: a majority has answered. */
+  /** Rounds started in its current term. `passed`: a majority has responded. */
   rounds: { readonly round: number; passed: boolean }[]
 }
 
