@@ -40,8 +40,8 @@ export async function runRounds(
 }
 
 /**
- * Measures the first seconds of each contestant, under a name that says so. Nothing else may have run before, and the
- * plan must have one workload and one number of callers.
+ * Measures the first seconds of each contestant and labels the results accordingly. Must run before any other workload.
+ * The plan must specify exactly one workload and one caller count.
  */
 export async function runYoung(
   contestants: readonly Contestant[],
@@ -91,7 +91,7 @@ export function ratiosOf(all: readonly Series[]): readonly Ratio[] {
 /** If other processes take more than this share of the CPU time, the report mentions it. */
 const OTHERS_MAX = 0.1
 
-/** The results of rounds, with sentences about what the rows do not contain. */
+/** Summarizes the rounds, with notes on anything that the table does not show. */
 export function figuresFindings(
   series: readonly Series[],
   contestants: readonly Contestant[],
@@ -113,7 +113,7 @@ export function figuresFindings(
   return { figures, tables: [figuresTable(figures)], notes: [...notes, ...failedCalls(contestants)], failures: [] }
 }
 
-/** A sentence for each kind of error that calls have failed with. */
+/** Returns one message per error code with which calls failed. */
 export function failedCalls(contestants: readonly Contestant[]): readonly string[] {
   return contestants.flatMap(({ name, callers }) =>
     [...callers.failures].map(([code, count]) => `Calls that failed, ${name}, ${code}: ${count}.`),

@@ -6,7 +6,7 @@ import { type Column, type Findings, type Say, tableOf } from './report.ts'
 import type { Stage } from './stage.ts'
 
 const TOKENS = [100, 1_000, limits.programTokensMax]
-/** Long, so that a slow first run is a figure and no failure. */
+/** Generous, so that a slow first run is measured instead of timing out. */
 const TIMEOUT_MS = 60_000
 
 const NOTES = [
@@ -29,8 +29,8 @@ const CONDITIONS = [
 const recordOf = (n: number) => `"user/${n}" {name: "User ${n}", age: ${20 + (n % 50)}, tags: ["new"]}`
 
 /**
- * The program of each kind with `count` records or rules. A node parses statements of one structure only once, so `import` is its easiest
- * case.
+ * Generates each kind of program with `count` records or rules. A node parses structurally identical statements only
+ * once, so `import` is the best case.
  */
 const PROGRAMS: Readonly<Record<string, (count: number) => string>> = {
   import: (count) => linesOf(count, (n) => `put ${recordOf(n)};`),
@@ -74,9 +74,9 @@ export async function firstRuns(stage: Stage, rounds: number, say: Say): Promise
   return { tables: [tableOf(1, COLUMNS, programs)], notes: NOTES, failures: [] }
 }
 
-/** The largest one that fits. */
+/** Returns the largest program with at most `tokensMax` tokens. */
 function programOf(textOf: (count: number) => string, tokensMax: number): string {
-  // Each line alone, because a whole text beyond the limit is refused.
+  // Scan line by line, because the scanner rejects a text that exceeds the limit.
   const tokensOf = (count: number) =>
     textOf(count)
       .split('\n')
@@ -86,7 +86,7 @@ function programOf(textOf: (count: number) => string, tokensMax: number): string
   return textOf(count)
 }
 
-/** Adds the time of each run to those of the program. */
+/** Appends the durations of the two runs to `firstMs` and `secondMs`. */
 async function runTwice(servers: readonly string[], { text, firstMs, secondMs }: Timed): Promise<void> {
   await using db = await connect({ servers, timeoutMs: TIMEOUT_MS })
   await db.put('order', ORDER)

@@ -32,7 +32,8 @@ export function costsOf(figures: readonly Figures[]): readonly Cost[] {
 }
 
 /**
- * Compares the rows that both runs have. `all`: a sentence for each. `dearer`: those whose cost has increased too much.
+ * Compares the rows present in both runs. `all` contains one message per row, and `dearer` the messages for rows whose
+ * cost increased too much.
  */
 export function compareCosts(
   was: readonly Cost[],

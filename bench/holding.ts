@@ -22,12 +22,12 @@ export function holdingOf({ nodes }: DecreeSystem): Holding {
   }
 }
 
-/** The memory of each node without the pages of its files; null: not available. */
+/** Returns each node's memory usage excluding file-backed pages, or null where unavailable. */
 export function ownBytes({ memory }: Holding): readonly (number | null)[] {
   return memory.map((one) => one?.ownBytes ?? null)
 }
 
-/** Kills all nodes and starts them again. Returns the time in seconds until one leads. */
+/** Kills and restarts all nodes. Returns the time in seconds until a leader is elected. */
 export async function restartAll(system: DecreeSystem): Promise<number> {
   await system.nodes.killAll()
   const startedMs = performance.now()
@@ -36,7 +36,7 @@ export async function restartAll(system: DecreeSystem): Promise<number> {
   return (performance.now() - startedMs) / 1_000
 }
 
-/** A sentence for each node that holds more memory than is `allowed` in addition to what it had. */
+/** Returns a message for each node whose memory usage grew by more than `allowed`. */
 export function grown(
   was: readonly (number | null)[],
   is: readonly (number | null)[],

@@ -14,16 +14,16 @@ const NOTE =
   'Each system runs alone. % of a core is the mean of its nodes. Memory is that of each node at the end; own: the ' +
   'resident memory without the pages of files, such as the executable, which processes share.'
 
-/** What the nodes of a system use without work. Null: not available. */
+/** Resource usage of a system's idle nodes. Unavailable values are null. */
 interface Rest {
   readonly name: string
   readonly title: string
-  /** Of each node: its share of one core, from 0 to 1. */
+  /** Each node's CPU usage as a fraction of one core, from 0 to 1. */
   readonly shares: readonly (number | null)[]
   readonly memory: readonly (Memory | null)[]
 }
 
-/** What nodes without work use, beside etcd; and how long new nodes take for their first program. */
+/** Compares idle resource usage with etcd, and measures how long new nodes take to run their first program. */
 export async function idle(stage: Stage, options: Options, say: Say): Promise<Findings> {
   const rests = [await rest('decree', await stage.system(), options, say)]
   const etcd = await stage.etcdSystem()
@@ -36,7 +36,7 @@ export async function idle(stage: Stage, options: Options, say: Say): Promise<Fi
   }
 }
 
-/** Leaves the system alone, because even a request for its status is work, and then stops it. */
+/** Measures the idle system, then stops it. Sends no requests, because even a status request causes work. */
 async function rest(name: string, system: System, { warmUp, seconds }: Times, say: Say): Promise<Rest> {
   say(`without work: ${name}`)
   await pause(warmUp * 1_000)

@@ -7,8 +7,8 @@ import type { Findings, Say } from './report.ts'
 import type { Stage } from './stage.ts'
 
 /**
- * Loads as many keys as possible within the time limit, restarts the nodes and measures. Throws an Error if a response
- * contradicts another one.
+ * Loads as many keys as possible within the time limit, restarts the nodes and runs the measurement. Throws an Error if
+ * responses are inconsistent.
  */
 export async function large(stage: Stage, options: Options, say: Say): Promise<Findings> {
   const system = await stage.system()

@@ -43,7 +43,7 @@ const YOUNG =
   `connected and filled the keys, up to ${KEYS_AT_ONCE} in a call. Callers of etcd have also read the keys' revisions.`
 
 /**
- * `npm run bench`. Exit status: 0 done, 1 failed, 2 wrong usage, or 128 plus the number of the signal that ended it.
+ * `npm run bench`. Exit status: 0 success, 1 failure, 2 usage error, or 128 plus the number of the terminating signal.
  */
 async function main(): Promise<void> {
   const args = process.argv.slice(2)
@@ -68,7 +68,7 @@ async function main(): Promise<void> {
     if (options.output !== undefined) await write(report, options.output)
     if (report.failures.length > 0) process.exitCode = 1
   } catch (error) {
-    // After an interrupt, errors are a consequence of ending the processes.
+    // Errors after an interrupt are a side effect of stopping the processes.
     if (isInterrupted) return
     process.stderr.write(`The benchmark failed: ${error instanceof Error ? error.message : String(error)}\n`)
     process.exitCode = 1
@@ -78,7 +78,7 @@ async function main(): Promise<void> {
 }
 
 /**
- * Runs the benchmark that the options select. Throws an Error if a response contradicts another one, or a process ends
+ * Runs the benchmark that the options select. Throws an Error if responses are inconsistent or a process exits
  * unexpectedly.
  */
 async function bench(stage: Stage, options: Options, command: string, say: Say): Promise<Report> {

@@ -6,20 +6,20 @@ import { loadAverage, machineTime, processorTimeUs } from '../test/harness/proce
 import { difference, percentile, ratio, sum } from '../test/harness/statistics.ts'
 import type { Progress, System } from '../test/harness/systems/system.ts'
 
-/** The results of a run. Null: not available. */
+/** The results of a run. Unavailable values are null. */
 export interface Run {
   readonly transactionsPerSecond: number
   readonly p50Ms: number
   readonly p99Ms: number
   readonly p999Ms: number
-  /** CPU time per transaction in microseconds: of all load processes together. */
+  /** CPU time per transaction in microseconds, summed over all load processes. */
   readonly clientUs: number | null
-  /** Of all servers together. */
+  /** Likewise, summed over all servers. */
   readonly serversUs: number | null
-  /** Of all processes together. */
+  /** Likewise, summed over all processes. */
   readonly processorUs: number | null
   readonly slotsPerSecond: number | null
-  /** Writing transactions per slot. */
+  /** Write transactions per slot. */
   readonly batch: number | null
   /** Share of the CPU time that other guests of the host took, from 0 to 1. */
   readonly steal: number | null
@@ -29,11 +29,11 @@ export interface Run {
   readonly load: number | null
 }
 
-/** A task of which results are kept. */
+/** A task whose results are recorded. */
 export type Measured = Task & { readonly workload: Workload }
 
 export interface Times {
-  /** In seconds: the warm-up, and the measurement. */
+  /** Durations of the warm-up and the measurement, in seconds. */
   readonly warmUp: number
   readonly seconds: number
 }
@@ -47,7 +47,10 @@ interface Usage {
   readonly machine: ReturnType<typeof machineTime>
 }
 
-/** Runs callers for the warm-up and the measurement. Throws an Error if no call ended, or a response contradicts another one. */
+/**
+ * Runs the callers through the warm-up and the measurement. Throws an Error if no call completed or responses are
+ * inconsistent.
+ */
 export async function measure(
   system: System,
   callers: Callers,
@@ -59,7 +62,7 @@ export async function measure(
     await pause(warmUp * 1_000)
   }
   const before = await usageOf(system, (await callers.look()).processorUs)
-  // Without a warm-up the very first calls count too, which are the slowest.
+  // Without a warm-up, the measurement includes the very first calls, which are the slowest.
   if (warmUp === 0) await callers.start(task)
   await pause(seconds * 1_000)
   const { latenciesMs, processorUs } = await callers.look()

@@ -12,14 +12,14 @@ import type { Options } from './options.ts'
 import { type Column, type Findings, type Say, tableOf } from './report.ts'
 import type { Stage } from './stage.ts'
 
-/** Number of keys, which are overwritten again and again. */
+/** Number of keys. Each is overwritten repeatedly. */
 const KEYS = 10_000
 const VALUE = 'v'.repeat(1_000)
 /** Records are kept for ten minutes after the last request. */
 const REST_MS_MAX = 20 * 60_000
 const REPORTS = 10
 const WARM_UP = 200_000
-/** Number of sessions left by the warm-up, which last for an hour. */
+/** Number of sessions left over from the warm-up. They expire after an hour. */
 const OTHERS = 2
 /** Memory that any process keeps after many requests: compiled code, and heap that V8 does not return. */
 const MEMORY_BYTES = 32 * 1024 ** 2
@@ -32,11 +32,11 @@ const START_SECONDS = 0.5
 interface Seen extends Holding {
   readonly when: string
   readonly records: number
-  /** Time from the start of all nodes, after all were killed, until one led; null: they were not restarted. */
+  /** Time until a leader was elected after all nodes were killed and restarted. Null if there was no restart. */
   readonly startSeconds: number | null
 }
 
-/** Sends single requests with `Execute`, and measures what is left of them when their records have expired. */
+/** Sends one-shot requests with `Execute`, and measures the resources still held after their records expire. */
 export async function oneShots(stage: Stage, options: Options, say: Say): Promise<Findings> {
   const callers = Math.max(...options.callers)
   const system = await stage.system()
@@ -73,7 +73,7 @@ const COLUMNS: readonly Column<Seen>[] = [
   ['start, s', ({ startSeconds }) => startSeconds?.toFixed(2) ?? '-'],
 ]
 
-/** Performs similar work that leaves no records, so that the processes to be compared have all done some. */
+/** Performs similar work that leaves no records, so that only warmed-up processes are compared. */
 async function warmUp(system: DecreeSystem, callers: number): Promise<void> {
   await using db = await connect({ servers: system.addresses })
   let next = 0
@@ -100,7 +100,7 @@ async function ask(system: DecreeSystem, count: number, callers: number, say: Sa
   for (const client of clients.values()) client.close()
 }
 
-/** Returns false if the node does not lead. */
+/** Returns false if the node is not the leader. */
 async function put(client: StoreClient | undefined, key: string): Promise<boolean> {
   if (client === undefined) return false
   const parameters = [

@@ -15,10 +15,14 @@ import {
 import { type Cost, readCosts } from './guard.ts'
 
 /**
- * Systems that Decree can be compared with; `etcd-clients`: two clients of etcd, each on etcd and on Decree; `tls` and
- * `tokens`: Decree itself, with these; `slow-disk`: on disks that take longer to sync; `decree-redis`: with its data in
- * Redis; `decree-postgres` and `decree-postgres-2`: one and two of its servers on PostgreSQL. `strings`: Decree
- * with documents stored as JSON text; `reads`: Decree with updates that return the old document.
+ * Systems that Decree can be compared with.
+ * - `etcd-clients`: two etcd clients, each run against both etcd and Decree.
+ * - `tls`, `tokens`: Decree with that feature enabled.
+ * - `slow-disk`: Decree on disks that take longer to sync.
+ * - `decree-redis`: Decree with its data in Redis.
+ * - `decree-postgres`, `decree-postgres-2`: one or two Decree servers on PostgreSQL.
+ * - `strings`: Decree with documents stored as JSON text.
+ * - `reads`: Decree with updates that return the old document.
  */
 const PEERS = [
   'etcd',
@@ -36,14 +40,14 @@ const PEERS = [
 ] as const
 export type Peer = (typeof PEERS)[number]
 
-/** What is measured in place of rounds, by the option that selects it. */
+/** Options that select a different benchmark instead of the usual rounds. */
 const MODES = ['soak', 'overload', 'queue', 'oneShots', 'replace', 'backup', 'loadMinutes'] as const
 export type Mode = 'rounds' | (typeof NAMED)[number] | (typeof MODES)[number]
 
-/** What is measured in place of workloads, by name. */
+/** Benchmarks that are selected by name, in place of a workload. */
 const NAMED = ['watch', 'http', 'idle', 'documents', 'modules'] as const
 
-/** The options that were given. */
+/** The options specified on the command line. */
 interface Given {
   readonly callers?: readonly number[]
   readonly rounds?: number
@@ -52,13 +56,13 @@ interface Given {
   readonly valueBytes?: number
   /** If set, values are documents with this many rows. */
   readonly rows?: number
-  /** In seconds: the warm-up, and the measurement. */
+  /** Durations of the warm-up and the measurement, in seconds. */
   readonly warmUp?: number
   readonly seconds?: number
-  /** In seconds: how long the new processes are measured, before the first warm-up. */
+  /** How long to measure the newly started processes before the first warm-up, in seconds. */
   readonly young?: number
   readonly compare?: readonly Peer[]
-  /** How long, in seconds. */
+  /** Duration in seconds. */
   readonly soak?: number
   readonly overload?: boolean
   /** Number of jobs. */
@@ -93,16 +97,17 @@ const DEFAULTS = {
 }
 const QUICK = { warmUp: 1, seconds: 3, rounds: 1 }
 /**
- * The number of callers is that of the peak. The overload needs two processes, because one could not run so many callers.
+ * `callers` applies to the peak measurement. The overload phase needs two processes, because one cannot run that many
+ * callers.
  */
 const OVERLOAD = { callers: [256], loadProcesses: 2, seconds: 20 }
 const WATCH = { callers: [256], compare: ['etcd'] as const }
 const HTTP = { callers: [1, 64] }
-/** Long enough for each node to lead twice, and for processor time that Linux counts in steps of 10 ms. */
+/** Long enough for each node to lead twice, and to measure CPU time, which Linux counts in 10 ms ticks. */
 const IDLE = { seconds: 30, compare: ['etcd'] as const }
 const DOCUMENTS = { callers: [64], keys: 500, rows: 50, compare: ['strings', 'etcd'] as const }
 const MODULES = { callers: [64], rounds: 12, warmUp: 3, seconds: 1 }
-/** Where a mode has other defaults. */
+/** Per-mode overrides of the defaults. */
 const DEFAULTS_OF: Partial<Record<Mode, Given>> = {
   documents: DOCUMENTS,
   overload: OVERLOAD,
@@ -121,7 +126,7 @@ export type Options = Given &
 
 const KEYS_MAX = 100_000_000
 
-/** Throws `UsageError`, also for `--help`. `args`: the arguments without the program's name. */
+/** Throws `UsageError` for invalid arguments and for `--help`. `args` excludes the executable's name. */
 export async function parseOptions(args: readonly string[]): Promise<Options> {
   let names: readonly string[] = []
   const command = new Command('npm run bench --')
@@ -225,7 +230,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
   return options
 }
 
-/** A mode as it is typed. */
+/** Formats a mode as it is written on the command line. */
 function shown(mode: Mode): string {
   return NAMED.some((name) => name === mode)
     ? mode
@@ -251,7 +256,7 @@ function workloadsNamed(given: readonly string[], known: readonly Workload[]): r
   })
 }
 
-/** A sentence about options that exclude each other; null: there are none. */
+/** Returns an error message if any options conflict, otherwise null. */
 function contradiction(options: Options, { watchers, watchConnections, valueBytes }: Given): string | null {
   const { mode, compare, workloads, callers, keys, against, young, rows } = options
   const hasRounds = mode === 'rounds' || mode === 'documents'

@@ -28,7 +28,7 @@ const TIMEOUT_MS = 30_000
 /** Pause until recent writes have been merged into the tables. */
 const REST_MS = 500
 
-/** The results after a part of the jobs. */
+/** The results after one portion of the jobs. */
 interface Period extends Holding {
   readonly jobs: number
   readonly perSecond: number
@@ -66,7 +66,7 @@ export async function queue(stage: Stage, { callers, queue: jobs = 0 }: Options,
   return { tables: [tableOf(0, columnsOf(periods), periods)], notes: [], failures: judge(periods) }
 }
 
-/** Returns a sentence for each violated condition. */
+/** Returns one message per failed check. */
 function judge(periods: readonly Period[]): readonly string[] {
   const [first, last] = [periods[1], periods.at(-1)]
   if (first === undefined || last === undefined) return ['It was too short to judge.']

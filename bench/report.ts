@@ -7,7 +7,7 @@ import type { Run } from './measure.ts'
 /** Reports progress. */
 export type Say = (what: string) => void
 
-/** A column of a table: what stands above it, and the cell of a row. */
+/** A table column: its heading, and a function that returns a row's cell. */
 export type Column<Row> = readonly [head: string, cellOf: (row: Row) => string | number]
 
 /** The first `labels` columns contain words, the others numbers. */
@@ -28,7 +28,7 @@ export type Figures = Subject & {
   readonly [Measure in keyof Run]: null extends Run[Measure] ? Spread | null : Spread
 } & { readonly rounds: number }
 
-/** How many times as fast Decree is as another system: calculated for each round, then summarized. */
+/** Decree's performance relative to another system, calculated per round and then summarized. */
 export interface Ratio {
   readonly workload: Workload
   readonly callers: number
@@ -44,13 +44,13 @@ export interface Ratio {
 
 /** The results of a benchmark. */
 export interface Findings {
-  /** Of rounds, which can be compared with those of other runs. */
+  /** Results of the rounds, comparable across runs. */
   readonly figures?: readonly Figures[]
   readonly ratios?: readonly Ratio[]
   readonly tables: readonly Table[]
-  /** Sentences that are needed to interpret the numbers. */
+  /** Notes needed to interpret the numbers. */
   readonly notes: readonly string[]
-  /** A sentence for each violated condition. If there are any, the benchmark has failed. */
+  /** One message per failed check. The benchmark fails if there are any. */
   readonly failures: readonly string[]
 }
 
@@ -66,7 +66,7 @@ export function pageOf({ machine, workload, tables, notes, failures }: Report): 
   return { facts: [machine, workload], parts: tables, notes: [...notes, ...failures] }
 }
 
-/** The report for Markdown. `plot`: the file with the plot, next to the report; null: there is none. */
+/** The Markdown report. `plot` is the plot file in the report's directory, or null if there is none. */
 export function pageWith(plot: string | null, report: Report): Page {
   const { machine, workload, command, tables, notes, failures } = report
   return {

@@ -26,7 +26,7 @@ const UPDATES = {
   reads: "decree + reads: an update returns the old document, which is the library's default.",
 }
 
-/** How Decree is used in another way, for `--compare`. */
+/** Descriptions of the Decree configurations available for `--compare`. */
 const WAYS = {
   tls: 'all connections use TLS.',
   tokens: 'callers have an access token for all keys.',
@@ -34,49 +34,52 @@ const WAYS = {
   'slow-disk': 'each sync takes 3 ms longer.',
 }
 
-/** A system together with the callers that are used for it, which check every response: one row of the results. */
+/** A system and its callers, which check every response. Corresponds to one row of the results. */
 export interface Contestant<S extends System = System> {
   /** As shown in tables. */
   readonly name: string
   readonly system: S
   readonly workloads: readonly Workload[]
-  /** Sentences about the client, and about differences that limit a comparison. */
+  /** Notes on the client, and on differences that limit comparability. */
   readonly remarks: readonly string[]
   readonly callers: Callers
-  /** Throws an Error if a response contradicts another one. */
+  /** Throws an Error if responses are inconsistent. */
   run(task: Measured, times: Times): Promise<Run>
-  /** Starts a process for watches, which knows these servers. Only Decree uses several connections. The caller must end it. */
+  /**
+   * Starts a watcher process for these servers. Only Decree uses multiple connections. The caller must stop the
+   * process.
+   */
   startWatchers(addresses: readonly string[], connections: number): Promise<Callers>
 }
 
 type Entry<S extends System> = Pick<Contestant<S>, 'name' | 'system' | 'workloads' | 'remarks'> &
   Pick<Setup, 'driver' | 'connections'>
 
-/** Creates the systems and contestants of a benchmark, and ends them. */
+/** Starts and stops the systems and contestants of a benchmark. */
 export class Stage {
-  /** Sentences about systems that do not take part, with the reason. */
+  /** Notes explaining why systems were skipped. */
   readonly absent: string[] = []
   readonly #options: Options
-  /** For everything that was started: resolves with a function that ends it. */
+  /** One promise per started resource, resolving to its cleanup function. */
   readonly #ends: Promise<() => Promise<void>>[] = []
 
   constructor(options: Options) {
     this.#options = options
   }
 
-  /** Starts servers of Decree, without callers. */
+  /** Starts Decree servers without callers. */
   system(way?: Way, options?: readonly string[]): Promise<DecreeSystem> {
     return this.#keep(DecreeSystem.start(way, options), (system) => system.stop())
   }
 
-  /** Starts callers for a system of Decree. Default: a new one. */
+  /** Starts callers for a Decree cluster, by default a new one. */
   async decree(system?: DecreeSystem, keys?: Partial<KeyOptions>): Promise<Contestant<DecreeSystem>> {
     const remarks = ['Decree by its public library.', ...this.#updateRemarks('decree')]
     const entry = { name: 'decree', driver: 'decree', workloads: ALL, remarks } as const
     return this.#enter({ ...entry, system: system ?? (await this.system()) }, keys)
   }
 
-  /** Starts the systems for the comparison that are installed. */
+  /** Starts the comparison systems, skipping any that are not installed. */
   async others(): Promise<readonly Contestant[]> {
     const all: Contestant[] = []
     for (const name of this.#options.compare) all.push(...(await this.#other(name)))
@@ -124,9 +127,9 @@ export class Stage {
     })
   }
 
-  /** Ends all processes and removes their data. Idempotent. */
+  /** Stops all processes and removes their data. Idempotent. */
   async end(): Promise<void> {
-    // Callers were started after the systems that they use.
+    // Stop in reverse order, because callers were started after the systems that they use.
     const ends = (await Promise.allSettled(this.#ends.splice(0))).toReversed()
     for (const end of ends) if (end.status === 'fulfilled') await end.value()
   }
@@ -134,7 +137,7 @@ export class Stage {
   async #other(name: Peer): Promise<readonly Contestant[]> {
     switch (name) {
       case 'etcd': {
-        // Its contestant is one of those of `etcd-clients`.
+        // `etcd-clients` already includes this contestant.
         const light = this.#options.compare.includes('etcd-clients') ? null : await this.etcd()
         return light === null ? [] : [light]
       }
@@ -220,7 +223,7 @@ export class Stage {
     const system = await this.#keep(starting, (started) => started.stop())
     const name = count === 1 ? 'decree + postgres' : `decree + postgres, ${count} servers`
     const remarks = [`${name}: by Decree's public library; callers use the gateways in turn, on the same keys.`]
-    // The gateways' callers see no order in which the transactions of both have run.
+    // With two gateways, the callers cannot observe the global transaction order.
     const workloads = count === 1 ? ALL : NO_PROGRAMS
     const connections = addresses.map((address) => [address])
     return [await this.#enter({ name, system, driver: 'decree', connections, workloads, remarks })]
@@ -272,7 +275,7 @@ export class Stage {
 
   async #keep<T>(starting: Promise<T>, end: (started: T) => Promise<void>): Promise<T> {
     const ending = starting.then((started) => () => end(started))
-    // The failure is reported to whoever waits for `starting`.
+    // The failure is reported to the code that awaits `starting`.
     ending.catch(() => undefined)
     this.#ends.push(ending)
     return starting

@@ -15,35 +15,38 @@ import { type Contestant, OVERLOAD_MS_MAX, type Stage } from './stage.ts'
 
 // Benchmarks that first find the peak, and then keep the callers at one load for several periods.
 
-/** Interval in ms at which memory is measured. The median counts, because garbage collection makes the values vary. */
+/** Memory sampling interval in ms. The median is used, because garbage collection makes the samples vary. */
 const LOOK_MS = 250
 const RESTORE_MS_MAX = 30 * 60_000
 
 /** Maximum length of the period that a row covers in a soak. In a short soak it is a tenth of the duration. */
 const SOAK_PERIOD_SECONDS_MAX = 60
 const PERIODS = 10
-/** Share of the peak in a soak. */
+/** Load during a soak, as a fraction of peak throughput. */
 const SOAK_SHARE = 0.8
 /** Maximum ratio of the last period's p99 to that of the second. */
 const SOAK_SLOWER_MAX = 1.3
-/** Accepted growth of a node's memory from the second period to the last; the variation caused by garbage collection. */
+/**
+ * Allowed growth of a node's memory from the second period to the last. Covers the variation caused by garbage
+ * collection.
+ */
 const soakGrowth = (bytes: number) => Math.max(bytes * 0.1, 16 * 1024 ** 2)
 
-/** Factor by which the callers of an overload exceed those of the peak. */
+/** Number of callers under overload, as a multiple of the number at the peak. */
 const OVERLOAD_TIMES = 20
 /** The share of the peak throughput that must still be reached. */
 const GOODPUT_MIN = 0.8
 /** Accepted growth of a node's memory from the first half to the second, comparing the maxima. */
 const overloadGrowth = (bytes: number) => Math.max(bytes * 0.15, 48 * 1024 ** 2)
 
-/** Share of the peak while the cluster does other work, so that there is room for it. */
+/** Load as a fraction of peak throughput, leaving capacity for the cluster's background work. */
 const DISTURBED_SHARE = 0.25
-/** Time without other work before and after it. */
+/** Quiet time before and after the background work. */
 const QUIET_SECONDS = 10
 /** Maximum ratio of the callers' p99 during the work to that before it. */
 const DISTURBED_SLOWER_MAX = 2
 
-/** What callers noticed in one period. */
+/** What the callers observed in one period. */
 export interface Period {
   readonly seconds: number
   readonly calls: number
@@ -56,7 +59,7 @@ export interface Period {
 
 type Side = Contestant<DecreeSystem>
 
-/** Callers send 80 % of the peak. */
+/** Runs the callers at 80% of peak throughput. */
 export async function soak(stage: Stage, options: Options, say: Say): Promise<Findings> {
   const { soak: seconds = 0 } = options
   const side = await filled(stage)
@@ -76,7 +79,7 @@ export async function soak(stage: Stage, options: Options, say: Say): Promise<Fi
   return { tables: [periodsTable(periods)], notes, failures: judgeSoak(periods, side.callers.failures) }
 }
 
-/** Returns a sentence for each violated condition. */
+/** Returns one message per failed check. */
 export function judgeSoak(periods: readonly Period[], failed: ReadonlyMap<string, number>): readonly string[] {
   const wrong = [...failed].map(([code, count]) => `Calls failed with ${code}: ${count}.`)
   const [, second] = periods
@@ -102,7 +105,7 @@ export interface Overload {
   readonly periods: readonly Period[]
   /** Number of failed calls by error code. */
   readonly failures: ReadonlyMap<string, number>
-  /** Number of failed calls that may have had their effect. */
+  /** Number of failed calls that may have taken effect. */
   readonly doubts: number
   readonly leaderChanged: boolean
 }
@@ -142,7 +145,7 @@ export async function overload(stage: Stage, options: Options, say: Say): Promis
   return { tables: [periodsTable(periods)], notes: overloadNotes(done), failures: judgeOverload(done) }
 }
 
-/** Returns a sentence for each violated condition. */
+/** Returns one message per failed check. */
 export function judgeOverload(done: Overload): readonly string[] {
   const { peakPerSecond, periods, doubts, leaderChanged } = done
   const wrong: string[] = []
@@ -173,11 +176,11 @@ export async function replace(stage: Stage, options: Options, say: Say): Promise
   return disturb(stage, options, say, 'a node is replaced', (system) => system.replaceFollower())
 }
 
-/** A backup is made, and restored into a new system. */
+/** Takes a backup and restores it into a new cluster. */
 export async function backup(stage: Stage, options: Options, say: Say): Promise<Findings> {
   let file = ''
   const findings = await disturb(stage, options, say, 'a backup is made', async (system) => {
-    // It is removed with the system.
+    // The file is removed along with the system's directory.
     file = join(system.nodes.directory, 'backup.gz')
     await runClient(system, ['backup', file])
   })
@@ -196,7 +199,7 @@ async function runClient({ addresses }: DecreeSystem, args: readonly string[]): 
   if (status !== 0) throw new Error(`client ${args[0]} ended with exit status ${status}: ${stderr}`)
 }
 
-/** Does the `work` while callers run at a constant rate. `when` names it. */
+/** Performs `work` while callers run at a constant rate. `when` is its label. */
 async function disturb(
   stage: Stage,
   options: Options,
@@ -219,7 +222,7 @@ async function disturb(
   }
 }
 
-/** Returns a sentence for each violated condition. */
+/** Returns one message per failed check. */
 export function judgeDisturbance(before: Period, during: Period, failed: ReadonlyMap<string, number>): string[] {
   const wrong = [...failed].map(([code, count]) => `Calls failed with ${code}: ${count}.`)
   // Written as a negation, so that it also fails if there were no calls and p99 is NaN.
@@ -230,7 +233,7 @@ export function judgeDisturbance(before: Period, during: Period, failed: Readonl
 }
 
 async function filled(stage: Stage): Promise<Side> {
-  // Without planned hand-overs, a new term means that the load has cost a leader its place.
+  // With scheduled handoffs disabled, a new term means that the load caused a leader change.
   const side = await stage.decree(await stage.system('plain', ['--rotate', 'off']))
   await side.callers.fill()
   return side
@@ -255,7 +258,7 @@ async function begin(
   await callers.look()
 }
 
-/** What callers notice until the work is done. `all`: gets the latency of each call, too. */
+/** Measures the callers until `work` completes. Each call's latency is also appended to `all`. */
 async function observe(
   { system, callers }: Side,
   name: string,
@@ -300,7 +303,10 @@ async function verify({ callers }: Side, say: Say): Promise<void> {
   await callers.verify()
 }
 
-/** `names`: of the periods, which then have no memory. Default: the time since the first one began. */
+/**
+ * If `names` is set, it labels the periods and the memory columns are omitted. By default, periods are labeled with the
+ * elapsed time.
+ */
 function periodsTable(periods: readonly Period[], names?: readonly string[]): Table {
   const nodes = periods[0]?.resident.map((_, n) => `node ${n + 1} MiB`) ?? []
   let end = 0
@@ -327,7 +333,7 @@ function shareOf({ peakPerSecond, periods }: Overload): string {
   return `${percent.toFixed(0)} % of the peak of ${peakPerSecond.toFixed(0)}/s`
 }
 
-/** The most memory of each node. */
+/** Returns each node's peak memory usage. */
 function most(periods: readonly Period[]): readonly (number | null)[] {
   const nodes = periods[0]?.resident ?? []
   return nodes.map((_, n) => {

@@ -9,7 +9,7 @@ import {
 } from '../proto/transport/tls/credentials.ts'
 import { checkObject, invalid } from './arguments.ts'
 
-/** What a client proves to the servers. */
+/** How a client authenticates to the servers. */
 export interface AccessOptions {
   /**
    * Connects over TLS. Files are read again for each new connection, so that renewed certificates are used without a
@@ -17,16 +17,16 @@ export interface AccessOptions {
    */
   readonly tls?: TlsOptions | undefined
   /**
-   * The access token, if the cluster requires one; or a function that returns the present one, for tokens that are replaced
-   * while the program runs.
+   * The access token, if the cluster requires one. If tokens are rotated while the application runs, pass a function
+   * that returns the current token.
    */
   readonly token?: string | TokenSource | undefined
 }
 
-/** Returns the present access token. Spaces and line ends around it do not matter. */
+/** Returns the current access token. Surrounding whitespace is ignored. */
 export type TokenSource = () => string | Promise<string>
 
-/** Returns what the function returns. Its errors are rethrown unchanged. */
+/** Fetches the token from `source`. Errors from `source` propagate unchanged. */
 export async function tokenFrom(source: TokenSource): Promise<string> {
   const token: unknown = await source()
   if (typeof token === 'string') return token.trim()
@@ -36,8 +36,8 @@ export async function tokenFrom(source: TokenSource): Promise<string> {
 const NAMES: TlsNames = { ca: 'tls.ca', cert: 'tls.cert', key: 'tls.key' }
 
 /**
- * The credentials for channels to servers. Throws a DecreeError `invalid_argument` if a certificate or the token is
- * wrong. A function must be replaced by what it returns. `names` are used in error messages.
+ * Returns the credentials for channels to servers. Throws a DecreeError `invalid_argument` if a certificate or the
+ * token is invalid. The caller must resolve a token function first. `names` are used in error messages.
  */
 export function credentialsOf({ tls, token }: AccessOptions, names: TlsNames = NAMES): ChannelCredentials {
   if (token !== undefined && (typeof token !== 'string' || !/^[\x21-\x7e]+$/.test(token))) {

@@ -3,14 +3,14 @@ import { DecreeError } from './errors.ts'
 
 // Checks for callers without type checking. Each throws `invalid_argument`.
 
-/** Names that callers of other libraries use for options with these names. */
+/** Option names familiar from other libraries, each paired with Decree's equivalent. */
 const MISTAKEN = [
   ['timeout', 'timeoutMs'],
   ['ttl', 'ttlMs'],
 ] as const
 const warned = new Set<string>()
 
-/** Tells developers once that an option has no effect. An error would break programs that run. */
+/** Warns once that an option has no effect. Throwing would break working applications. */
 function warn(name: string, meant: string): void {
   if (warned.has(name)) return
   warned.add(name)
@@ -85,7 +85,7 @@ export function invalid(message: string): DecreeError {
   return new DecreeError('invalid_argument', message)
 }
 
-/** A value as messages show it: strings have quotes, so that they are not taken for numbers. */
+/** Formats a value for an error message. Strings are quoted to distinguish them from numbers. */
 export function shownArgument(value: unknown): string {
   return typeof value === 'string' ? `the string ${JSON.stringify(value)}` : String(value)
 }

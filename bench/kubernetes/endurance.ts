@@ -16,14 +16,14 @@ export interface EnduranceOptions {
   readonly minutes: number
   /** Half of them are configmaps, and half are events. */
   readonly objects: number
-  /** The most changes per second, of all writers together. */
+  /** Maximum changes per second across all writers. */
   readonly rate: number
-  /** One for each minute, in turn. */
+  /** Injected in rotation, one per minute. */
   readonly faults: readonly FaultName[]
 }
 
 const WRITERS_PER_RESOURCE = 8
-/** Each minute has a calm part, a fault, and time to recover. */
+/** Each minute consists of a fault-free period, a fault, and time to recover. */
 const CALM_MS = 30_000
 const FAULT_MS = 12_000
 const MINUTE_MS = 60_000
@@ -59,12 +59,12 @@ interface Minute {
   readonly fault: string
   readonly writes: number
   readonly retries: number
-  /** Consistent lists in the calm part: those that the cache served, and those for which it fell back to the store. */
+  /** Consistent lists in the fault-free period, split into cache hits and fallbacks to the store. */
   readonly cached: number
   readonly calmFallbacks: number
   readonly faultFallbacks: number
   readonly expirations: number
-  /** Of each node at the end of the calm part, without mapped files. */
+  /** Each node's memory usage at the end of the fault-free period, excluding mapped files. */
   readonly memoryMiB: readonly number[]
 }
 
@@ -177,7 +177,7 @@ async function runMinute(
   )
 
   const fault = faults[(number - 1) % faults.length] ?? 'none'
-  // The first node is never killed alone, so that its memory can be followed for longer.
+  // The first node is never killed alone, so that its memory usage can be tracked over a longer period.
   const index = fault === 'kill' ? 1 + (Math.floor((number - 1) / faults.length) % 2) : number % addresses.length
   const replicas = 1 + (number % 5)
   await cluster.client().send('PATCH', `${DEPLOYMENTS}/web`, { spec: { replicas } })
@@ -200,7 +200,7 @@ async function runMinute(
   }
 }
 
-/** Compares the lists of both API servers, and all mirrors, with what the writers know. Returns a sentence for each difference. */
+/** Compares both API servers' lists and all mirrors with the writers' state. Returns one message per difference. */
 async function verify(
   cluster: Kubernetes,
   writers: readonly Writer[],
@@ -232,7 +232,7 @@ async function verify(
 const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments'
 const PODS = '/api/v1/namespaces/default/pods'
 
-/** Its pods stay pending, so the image does not have to exist. */
+/** The deployment's pods stay pending, so the image does not have to exist. */
 async function createDeployment(client: KubeClient): Promise<void> {
   const labels = { app: 'web' }
   const template = { metadata: { labels }, spec: { containers: [{ name: 'web', image: 'none' }] } }

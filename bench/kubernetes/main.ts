@@ -24,7 +24,7 @@ interface Job extends Files {
 }
 
 const args = process.argv.slice(2)
-// After an early end, pending requests must not keep the process alive.
+// Exit explicitly, so that pending requests cannot keep the process alive after an aborted run.
 process.exit(await main(await parseJob().catch(exitWithUsage)))
 
 /** Exit status: 0 done, 1 a check or a process failed, 2 wrong usage. */
@@ -51,7 +51,7 @@ async function main({ run, output, logs }: Job): Promise<number> {
     return problems.length === 0 ? 0 : 1
   } finally {
     for (const [store, starting] of clusters) {
-      // A cluster that has failed to start has stopped itself, and `run` has the error.
+      // A cluster that failed to start has already stopped itself, and the error was propagated to `run`.
       const cluster = await starting.catch(() => null)
       await cluster?.stop()
       if (logs === undefined) continue
@@ -65,7 +65,7 @@ function say(line: string): void {
   process.stderr.write(`${line}\n`)
 }
 
-/** Throws `UsageError`, also for `--help`. */
+/** Throws `UsageError` for invalid arguments and for `--help`. */
 async function parseJob(): Promise<Job> {
   let job: Job | undefined
   const program = new Command('npm run kubernetes --').description(

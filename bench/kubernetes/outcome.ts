@@ -6,6 +6,6 @@ export type StartCluster = (options: KubernetesOptions) => Promise<Kubernetes>
 
 /** The report of a command. */
 export interface Outcome extends Page {
-  /** A sentence for each violated condition. If there are any, the command has failed. */
+  /** One message per failed check. The command fails if there are any. */
   readonly problems: readonly string[]
 }

@@ -12,7 +12,7 @@ import type { Outcome, StartCluster } from './outcome.ts'
 
 export interface SpeedOptions {
   readonly workloads: readonly Workload[]
-  /** Of each workload on each store in each round. */
+  /** Measurement time per workload, store and round. */
   readonly seconds: number
   readonly warmUp: number
   readonly rounds: number
@@ -22,7 +22,7 @@ export interface SpeedOptions {
   readonly objects: number
 }
 
-/** What one caller repeats. */
+/** The operation that one caller runs in a loop. */
 type Operation = () => Promise<unknown>
 
 /** Creates what a workload needs in a new namespace, and returns an operation for each caller. */
@@ -80,7 +80,7 @@ function watching(resource: Resource): Prepare {
       if (value === undefined) throw new Error(`the watch of ${resource} has ended`)
       return value.type === 'BOOKMARK' ? nextChange() : value.object
     }
-    // The operation ends with the event, which may arrive before the response to the update.
+    // The operation completes when the event arrives, which may be before the response to the update.
     const change = async () => {
       const arrived = nextChange()
       known = await Promise.race([arrived, collection.update(client, known).then(() => arrived)])
@@ -105,7 +105,7 @@ interface Run {
   readonly perSecond: number
   readonly p50: number
   readonly p99: number
-  /** CPU time of the store's three processes for each operation. Null: not available. */
+  /** CPU time per operation, summed over the store's three processes. Null if unavailable. */
   readonly storeUs: number | null
   readonly load: number | null
 }
@@ -167,7 +167,7 @@ export async function compareSpeed(
     }
   }
   for (let round = 0; round < options.rounds; round += 1) {
-    // Neither store is always the first.
+    // Alternate which store runs first.
     for (const row of round % 2 === 0 ? rows : rows.toReversed()) {
       await measure(row, options.warmUp)
       const run = await measure(row, options.seconds)

@@ -14,17 +14,19 @@ export type Calls = 'one' | 'two'
  * successful calls.
  */
 const PATIENT_MS = 60_000
-/** Calls of the control per second. It should show the machine's pauses without adding load. */
+/** The control caller's rate in calls per second. It should reveal machine stalls without adding load. */
 const CONTROL_RATE = 300
 
-/** The callers of a trial. Each has a process of its own, so that losing a node delays only the callers that use it. */
+/**
+ * The callers of a trial. Each runs in a separate process, so that losing a node delays only the callers that use it.
+ */
 export class TrialCallers {
-  /** For each node a caller that uses only this one, then the one that knows all, then the control. */
+  /** In order: one caller pinned to each node, the caller that uses all nodes, and the control caller. */
   readonly #callers: readonly Callers[]
   readonly #echo: Listener
   readonly #answersMs: number[][]
 
-  /** Resolves when all callers are making calls. Each increments a counter of its own. */
+  /** Resolves when all callers are making calls. Each increments a separate counter. */
   static async start(system: System, network: Network, calls: Calls): Promise<TrialCallers> {
     const workload = calls === 'one' ? 'increment' : 'get-and-put'
     const start = async (servers: readonly string[], name: string): Promise<Callers> => {
@@ -60,7 +62,7 @@ export class TrialCallers {
     for (const times of this.#answersMs) times.length = 0
   }
 
-  /** Throws an Error if a counter contradicts what its caller was told. */
+  /** Throws an Error if a counter is inconsistent with the responses that its caller received. */
   async verify(): Promise<void> {
     for (const callers of this.#callers.slice(0, -1)) {
       await callers.stop()
@@ -74,7 +76,7 @@ export class TrialCallers {
   }
 }
 
-/** Starts a caller whose waits are those of the machine: for the processor and for the disk. */
+/** Starts the control caller, whose latency reflects only the machine's CPU and disk delays. */
 export async function startControl(): Promise<{ readonly echo: Listener; readonly control: Callers }> {
   const echo = await startEcho()
   const keys = { keys: 1, valueBytes: 16, hasAccounts: false, prefix: '' }

@@ -8,7 +8,7 @@ export type Role = 'leader' | 'follower'
 /** Repairs a fault. */
 type Repair = () => Promise<unknown>
 
-/** A fault of one node, until it is repaired. */
+/** A fault that affects one node until it is repaired. */
 export interface Fault {
   readonly name: FaultName
   /** The name in reports. */
@@ -16,15 +16,15 @@ export interface Fault {
   readonly needs?: Ability
   strike(system: System, node: string): Repair
   /**
-   * The longest acceptable wait, in ms, of a caller that knows all nodes, if the fault affects the leader; null: no
-   * bound.
+   * The longest acceptable wait in ms for a caller that uses all nodes, when the fault affects the leader. Null means
+   * unbounded.
    */
   readonly leaderMsMax: number | null
 }
 
 export type FaultName = 'nothing' | 'kill' | 'isolation' | 'cut' | 'stop' | 'disk'
 
-/** The same if the fault affects a follower, and when any node returns, in ms. */
+/** The longest acceptable waits in ms when the fault affects a follower, and when any node rejoins. */
 export const FOLLOWER_MS_MAX = 20
 export const RETURN_MS_MAX = 20
 /** Share of the trials that must be within a bound. */

@@ -43,7 +43,7 @@ interface Options extends NetworkOptions {
   readonly members?: boolean
   /** Number of watchers that follow changes while nodes are killed, instead of faults. */
   readonly watchers?: number
-  /** For how long nodes are killed, with `watchers`. */
+  /** Duration of the node-killing phase when `watchers` is set. */
   readonly seconds: number
   /** Path of the report in Markdown, without extension. */
   readonly output?: string
@@ -56,12 +56,14 @@ const count = wholeNumber(1, 1_000)
 
 const args = process.argv.slice(2)
 const options = await parseOptions(args).catch(exitWithUsage)
-// After an early end, pending operations must not keep the process alive.
+// Exit explicitly, so that pending operations cannot keep the process alive after an aborted run.
 process.exit(await main())
 
 /**
- * Exit status: 0 done, 1 a counter, a history or a watcher's copy was wrong, or restarts or changes of the members exceeded a bound,
- * 2 wrong usage.
+ * Exit status:
+ * - 0: success.
+ * - 1: a counter, a history or a watcher's copy was wrong, or restarts or membership changes exceeded a bound.
+ * - 2: usage error.
  */
 async function main(): Promise<number> {
   const { tries, faults, roles, calls, compare } = options
@@ -115,7 +117,7 @@ async function members(stop: AbortSignal): Promise<number> {
   return areWithinBounds(result) ? 0 : 1
 }
 
-/** Exit status: 0 every watcher was right, 1 otherwise. */
+/** Exit status: 0 if every watcher's copy was correct, 1 otherwise. */
 async function watchers(stop: AbortSignal, count: number): Promise<number> {
   const { seconds, server } = options
   const result = await runWatchers({ watchers: count, seconds, server }, stop, say)
@@ -125,13 +127,13 @@ async function watchers(stop: AbortSignal, count: number): Promise<number> {
 }
 
 function factsWith(network: string): readonly string[] {
-  // Without the option that was added for the namespaces.
+  // Omit the option that was added to run inside the namespaces.
   const at = args.indexOf('--inside')
   const command = ['npm run perseus --', ...(at < 0 ? args : args.toSpliced(at, 2))].join(' ')
   return [`Machine: ${machineLine()}`, `Network: ${network}`, `Command: \`${command}\``]
 }
 
-/** Prints a report, and writes it to a file if that is wanted. */
+/** Prints a report, and writes it to a file if requested. */
 function tell(page: Page): void {
   process.stdout.write(`${asText(page)}\n`)
   if (options.output !== undefined) writeFileSync(`${options.output}.md`, asMarkdown(page))
@@ -165,8 +167,8 @@ async function pass(stop: AbortSignal, calls: Calls, tries: number, make: (netwo
 }
 
 /**
- * The sequence of trials: `tries` times every fault, for a leader and for a follower. The affected follower changes
- * from try to try.
+ * Yields the trials: each fault `tries` times, on both the leader and a follower. The affected follower changes with
+ * each try.
  */
 function* plan(
   system: System,
@@ -193,7 +195,7 @@ function say(line: string): void {
   process.stderr.write(`${line}\n`)
 }
 
-/** Throws `UsageError`, also for `--help`. */
+/** Throws `UsageError` for invalid arguments and for `--help`. */
 async function parseOptions(args: readonly string[]): Promise<Options> {
   const command = new Command('npm run perseus --')
     .description(

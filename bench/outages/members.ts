@@ -43,32 +43,32 @@ const CALM_MS = 1_000
 const CHANGING = { timeoutMs: 30_000, confirm: () => true }
 const MANNERS = { clients: 4, lanes: 4, timeoutMs: 30_000, thinkMs: 30 }
 
-/** One change of the members. */
+/** One membership change. */
 export interface Step {
   readonly what: string
-  /** Number of members after it. */
+  /** Number of members after the change. */
   readonly members: number
   readonly tookMs: number
   /** The longest time without an answered call, and the longest call. */
   readonly pauseMs: number
   readonly callMs: number
-  /** The longest wait of the control caller during that pause, which the machine alone has caused. */
+  /** The control caller's longest wait during that pause, which is attributable to the machine alone. */
   readonly machineMs: number
 }
 
 export interface Changes {
   readonly steps: readonly Step[]
   readonly calls: number
-  /** A sentence for each failed call. */
+  /** One message per failed call. */
   readonly failures: readonly string[]
-  /** Sentences about violations found by the checkers, and about nodes and changes that failed. */
+  /** Messages describing violations found by the checkers, node failures and failed membership changes. */
   readonly problems: readonly string[]
 }
 
 /**
- * Grows a cluster from one node to five, removes the leader and another node, and replaces the founders that are left.
- * Meanwhile, callers that were given only the first node make calls, which the checkers judge at the end. `tell` is
- * called after each change. Aborting `stop` ends it early with an error.
+ * Grows a cluster from one node to five, removes the leader and another node, and replaces the remaining founders.
+ * Callers configured with only the first node's address run throughout, and the checkers verify their calls at the end.
+ * `tell` is called after each change. Aborting `stop` cancels the run with an error.
  */
 export async function runMembers(
   options: readonly string[],
@@ -84,7 +84,7 @@ export async function runMembers(
   const { record } = clients
   const cluster = new ProcessCluster([first], () => ({ prefix: [], options }))
   let machine: Awaited<ReturnType<typeof startControl>> | undefined
-  /** The calls of the control. */
+  /** Time spans of the control caller's calls. */
   const waits: Span[] = []
   const problems: string[] = []
   const steps: Step[] = []
@@ -148,7 +148,7 @@ export async function runMembers(
   return { steps, calls: record.counts.calls, failures, problems }
 }
 
-/** The members of the cluster and the changes that they go through. */
+/** Tracks the cluster's members and performs the membership changes. */
 class Tour {
   members: readonly string[]
   readonly #cluster: ProcessCluster
@@ -170,7 +170,10 @@ class Tour {
     while (this.#founders().length > 0) yield () => this.#change('replace', this.#founders()[0])
   }
 
-  /** Waits until all removed nodes have ended. Throws an Error if another one has, or one with another status. */
+  /**
+   * Waits until all removed nodes have exited. Throws an Error if any other node exited or an exit status is
+   * unexpected.
+   */
   async checkEnds(): Promise<void> {
     const expected = this.#removed.map((address) => `${address} ended by itself: exit status 2`)
     await waitFor('the removed nodes to end', () => this.#cluster.strays.length >= expected.length)
@@ -178,7 +181,7 @@ class Tour {
     if (wrong.length > 0) throw new Error(wrong.join('; '))
   }
 
-  /** `old` is the member that leaves. Returns what has happened. */
+  /** `old` is the member that leaves. Returns a description of the change. */
   async #change(type: 'add' | 'remove' | 'replace', old = ''): Promise<string> {
     const address = type === 'remove' ? old : await this.#startNew()
     const leads = type !== 'add' && (await this.#leader()) === old ? ', which leads,' : ''
@@ -214,7 +217,7 @@ class Tour {
   }
 }
 
-/** The duration in ms of the longest call that was answered at the event with the number `from` or later. */
+/** Returns the duration in ms of the longest call answered at or after event index `from`. */
 export function longestCallMs(events: readonly (Event | EndEvent)[], from: number): number {
   const began = new Map<number | string, number>()
   let longest = 0
@@ -235,7 +238,7 @@ function failuresIn(events: readonly (Event | EndEvent)[]): readonly string[] {
   )
 }
 
-/** Whether no call failed or was wrong, and no pause was too long without the machine's part in it. */
+/** Whether all calls succeeded with correct results and no pause was too long, discounting machine stalls. */
 export function areWithinBounds({ steps, failures, problems }: Changes): boolean {
   return failures.length + problems.length === 0 && steps.every((step) => ownPauseMs(step) <= PAUSE_MS_MAX)
 }
@@ -265,7 +268,7 @@ export function tableOfMembers({ steps }: Changes): Table {
   )
 }
 
-/** Sentences with the information that the table does not contain. */
+/** Returns notes that supplement the table. */
 export function sentencesOfMembers({ steps, calls, failures, problems }: Changes): readonly string[] {
   const longest = Math.max(0, ...steps.map(({ pauseMs }) => pauseMs))
   return [

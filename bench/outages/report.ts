@@ -11,7 +11,7 @@ export interface Pass {
   readonly system: string
   readonly calls: Calls
   readonly trials: readonly Trial[]
-  /** Sentences about faults that were left out. */
+  /** Notes on the faults that were skipped. */
   readonly skipped: readonly string[]
 }
 
@@ -71,7 +71,7 @@ export function pageOf(facts: readonly string[], passes: readonly Pass[], notes:
   }
 }
 
-/** The trials with one fault of one role. */
+/** The trials for one combination of fault and role. */
 interface Group {
   readonly fault: Fault
   readonly role: Role
@@ -129,8 +129,9 @@ function spreadOf(pass: Pass): Table {
 }
 
 /**
- * Six cells about waits: their number, minimum, median, p95 and maximum in ms, the bound, and how many were within it. `max` is
- * null if there is no bound. Says so if less than the share `withinMin` was within it.
+ * Formats waits as table cells: the count, the minimum, median, p95 and maximum in ms, the bound, and how many waits
+ * were within it. `max` is null if there is no bound. Flags the result if the fraction within the bound is below
+ * `withinMin`.
  */
 export function spread(waits: readonly number[], max: number | null, withinMin = 0): Cells {
   const { count, min, median, p95, max: longest } = distributionOf(waits)

@@ -17,7 +17,7 @@ const SHARE_OF_PEAK = 0.5
 const ROLLING_MS_MAX = 150
 const WARM_UP_MS = 3_000
 const PEAK_MS = 3_000
-/** Time observed before each stop, and after a node has ended or caught up, in ms. */
+/** Observation time before each stop, and after a node has exited or caught up, in ms. */
 const CALM_MS = 1_000
 const TAIL_MS = 500
 const CATCH_UP_MS_MAX = 60_000
@@ -31,7 +31,7 @@ export interface Restart {
   readonly calmMs: number
   readonly stopMs: number
   readonly startMs: number
-  /** Time from SIGTERM to the end of the process, and from its start until it had caught up, in ms. */
+  /** Time from SIGTERM until the process exited, and from its start until it caught up, in ms. */
   readonly goneAfterMs: number
   readonly caughtUpAfterMs: number
 }
@@ -47,9 +47,9 @@ export interface Rolling {
 }
 
 /**
- * Restarts all nodes one after the other, `rounds` times, under load. The next node is the leader, unless it has
- * already been restarted in this round, so that most of the stopped nodes are leaders. `tell` is called after each
- * restart. Throws an Error if a counter is wrong.
+ * Restarts all nodes one at a time under load, `rounds` times. The leader goes next unless it has already been
+ * restarted in this round, so that most stopped nodes are leaders. `tell` is called after each restart. Throws an Error
+ * if a counter is wrong.
  */
 export async function runRolling(
   nodes: Nodes,
@@ -185,7 +185,7 @@ export function tableOfRolling({ restarts }: Rolling): Table {
   }
 }
 
-/** Sentences with the information that the table does not contain. */
+/** Returns notes that supplement the table. */
 export function sentencesOfRolling(rolling: Rolling): readonly string[] {
   const { restarts, calls, peakPerSecond, perSecond, failures } = rolling
   const longest = Math.max(...restarts.flatMap(({ stopMs, startMs }) => [stopMs, startMs]))

@@ -7,14 +7,14 @@ import { Nodes } from '../../test/harness/network/nodes.ts'
 import { EtcdNodes } from '../../test/harness/systems/etcd.ts'
 import type { Processes } from '../../test/support/cluster.ts'
 
-/** Three nodes of a system, and what can happen to them. Nodes are identified by their address for clients. */
+/** A three-node system that supports fault injection. Nodes are identified by their client address. */
 export interface System {
   /** The name with the version. */
   readonly title: string
   readonly driver: Setup['driver']
   readonly nodes: readonly string[]
   readonly processes: Processes
-  /** The faults that are impossible with this system or on this machine, each with the reason as a sentence. */
+  /** Faults that this system or machine does not support, each with an explanation. */
   readonly cannot: ReadonlyMap<Ability, string>
   /** Starts a node, and resolves when it listens. */
   start(node: string): Promise<void>
@@ -22,7 +22,7 @@ export interface System {
   settled(): Promise<string>
   /** Isolates the node from the other nodes and, with `fromCallers`, from the callers. */
   cut(node: string, fromCallers: boolean): Mend
-  /** Ends all processes and removes their data. */
+  /** Stops all processes and removes their data. */
   end(): Promise<void>
 }
 
@@ -32,8 +32,8 @@ export type Ability = 'cut' | 'fillDisk'
 const DISK_BYTES = 64 * 1024 * 1024
 
 /**
- * Decree with default settings, apart from `options`. `ownDisks`: each node's data is stored in a small in-memory file system of
- * its own, so that it can be filled. This needs root.
+ * Decree with default settings, apart from `options`. With `ownDisks`, each node stores its data in a separate small
+ * in-memory file system that can be filled up. This requires root.
  */
 export function decreeOn(network: Network, options: readonly string[], ownDisks: boolean): System {
   const nodes = new Nodes(network, options)

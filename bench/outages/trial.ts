@@ -18,7 +18,7 @@ const RESUME_MS_MAX = 60_000
 export interface Measured extends Outages {
   /** The longest time in which the caller that knows all nodes received no response. */
   readonly libraryMs: number
-  /** The same for the control, which shows the influence of the machine. */
+  /** The same measure for the control caller, which reveals machine stalls. */
   readonly machineMs: number
 }
 
@@ -46,7 +46,7 @@ export async function runTrial(
   await answered(callers, clockMs())
   await callers.forget()
   await sleep(CALM_MS)
-  // The leader may have changed meanwhile.
+  // The leader may have changed in the meantime.
   const leads = await system.settled().catch(() => leader)
   const followers = system.nodes.filter((node) => node !== leads)
   const node = choice.role === 'leader' ? leads : (followers[choice.which % followers.length] ?? '')
@@ -76,7 +76,7 @@ export async function runTrial(
   }
 }
 
-/** Resolves when each caller, or only this one, has received a response after this time. */
+/** Resolves when every caller (or just caller `only`) has received a response after `afterMs`. */
 async function answered(callers: TrialCallers, afterMs: number, only?: number): Promise<void> {
   const isAnswered = async () =>
     (await callers.answersMs()).every((times, n) => (only ?? n) !== n || (times.at(-1) ?? 0) > afterMs)

@@ -10,15 +10,15 @@ import { besideOf, callersOf, moveApart, REGIONS, ROUND_TRIPS_MS } from './regio
 
 /** Maximum correction of a delay in ms. Larger differences are caused by a busy machine. */
 const OWN_MS_MAX = 1
-/** Calls per second, and for how long. The longest round trip must fit in between. */
+/** Calls per second, and the measurement duration. The interval between calls must exceed the longest round trip. */
 const RATE = 5
 const LOOK_MS = 5_000
 
 /** The measured distances between the regions. */
 export interface Distances {
   /**
-   * For each entry of `ROUND_TRIPS_MS`, the median time in ms that proxies and processes add. The delays are reduced by
-   * it.
+   * For each entry of `ROUND_TRIPS_MS`, the median overhead of proxies and processes in ms. It is subtracted from the
+   * injected delays.
    */
   readonly ownMs: readonly number[]
   /** The resulting round trips, in ms. */

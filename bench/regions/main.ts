@@ -16,21 +16,23 @@ import { measureDistances } from './distances.ts'
 import { besideOf, callersOf, moveApart, REGIONS } from './regions.ts'
 import { pageOf, type Run } from './report.ts'
 
-/** Duration in ms of the phase in which callers and servers are close to each other, to warm them up like long-running processes. */
+/**
+ * Duration in ms of the phase without injected delays, which warms up callers and servers like long-running processes.
+ */
 const NEAR_MS = 6_000
-/** Time limit in ms within which the servers have chosen the place of their leader. */
+/** Maximum time in ms for the servers to choose the leader's region. */
 const CHOICE_MS_MAX = 25_000
 const CALL_MS_MAX = 10_000
-/** A stopping leader hands over to the next node in a fixed order, so two hand-overs are normally enough. */
+/** A stopping leader hands off to the next node in a fixed order, so two handoffs are normally enough. */
 const HAND_OVERS_MAX = 10
 
 /** The leader's region by index, or `nearest` if the servers choose it. */
 type Placement = number | 'nearest'
 
 interface Options {
-  /** The places of the leader, one after the other. */
+  /** The leader placements to measure, in order. */
   readonly leader: readonly Placement[]
-  /** Whether the callers of one region run at a time, not all together. */
+  /** Whether to run one region's callers at a time instead of all concurrently. */
   readonly alone?: boolean
   /** Whether callers contact the leader directly. Default: they use the node in their region. */
   readonly direct?: boolean
@@ -44,7 +46,7 @@ const NAMES: readonly string[] = REGIONS.map(({ name }) => name)
 
 const args = process.argv.slice(2)
 const options = await parseOptions(args).catch(exitWithUsage)
-// After an early end, pending operations must not keep the process alive.
+// Exit explicitly, so that pending operations cannot keep the process alive after an aborted run.
 process.exit(isLinux() ? await main() : 2)
 
 /** Exit status: 0 done, 1 a counter was wrong, 2 wrong usage. */
@@ -81,7 +83,7 @@ async function experiment(network: Network, nodes: Nodes): Promise<void> {
 }
 
 async function run(network: Network, nodes: Nodes, ownMs: readonly number[], placement: Placement): Promise<Run> {
-  // If the servers choose the leader's place, start in the worst region, so that they must move it.
+  // If the servers choose the leader's region, start in the worst one, so that they must move the leader.
   await placeLeader(nodes, network.addresses[placement === 'nearest' ? REGIONS.length - 1 : placement] ?? '')
   const warmUpMs = Math.max(options.warmUp * 1_000, placement === 'nearest' ? CHOICE_MS_MAX : 0)
   const all = [...REGIONS.keys()]
@@ -96,7 +98,7 @@ async function run(network: Network, nodes: Nodes, ownMs: readonly number[], pla
     for (const look of await Promise.all(callers.map((each) => each.look()))) latenciesMs.push(look.latenciesMs)
     mend()
     for (const each of callers) {
-      // Throws an Error if the counter contradicts what the caller was told.
+      // Throws an Error if the counter is inconsistent with the responses that the caller received.
       await each.stop()
       await each.verify()
       await each.end()
@@ -106,7 +108,7 @@ async function run(network: Network, nodes: Nodes, ownMs: readonly number[], pla
   return { leader, isNearest: placement === 'nearest', latenciesMs, load: loadavg()[0] ?? 0 }
 }
 
-/** Starts a caller that increments a counter of its own, in a process by which the network identifies its region. */
+/** Starts a caller that increments a dedicated counter. The network identifies the caller's region by its process. */
 async function startCaller(network: Network, region: number): Promise<Callers> {
   // The nearest server comes first, as users would configure it. Its address is the one behind the proxy, so that there
   // is no proxy between a caller and the node in its region.
@@ -120,8 +122,8 @@ async function startCaller(network: Network, region: number): Promise<Callers> {
 }
 
 /**
- * Makes leaders hand over until `wanted` leads. Must be called while the nodes are close to each other, because a
- * hand-over skips distant nodes.
+ * Forces handoffs until `wanted` is the leader. Must be called while no delays are injected, because a handoff skips
+ * distant nodes.
  */
 async function placeLeader(nodes: Nodes, wanted: string): Promise<void> {
   for (let times = 0; times < HAND_OVERS_MAX; times += 1) {
@@ -133,7 +135,7 @@ async function placeLeader(nodes: Nodes, wanted: string): Promise<void> {
   throw new Error(`after ${HAND_OVERS_MAX} hand-overs ${wanted} does not lead`)
 }
 
-/** Throws `UsageError`, also for `--help`. */
+/** Throws `UsageError` for invalid arguments and for `--help`. */
 async function parseOptions(args: readonly string[]): Promise<Options> {
   const command = new Command('npm run wan --')
     .description(

@@ -8,7 +8,7 @@ export interface Region {
    * ms.
    */
   readonly paper: { readonly gryadka: number; readonly etcd: number; readonly mongodb: number }
-  /** Target for the latency of an increment in this region with the leader in the best place, in ms. */
+  /** Target latency in ms of an increment in this region, with optimal leader placement. */
   readonly wantedMsMax: number
 }
 

@@ -4,13 +4,13 @@ import { type Column, tableOf } from '../report.ts'
 import type { Distances } from './distances.ts'
 import { REGIONS, type Region, ROUND_TRIPS_MS } from './regions.ts'
 
-/** The results for one place of the leader. */
+/** The results for one leader placement. */
 export interface Run {
   /** Index of the region in which the leader was at the end. */
   readonly leader: number
   /** Whether the servers chose the region themselves. */
   readonly isNearest: boolean
-  /** Of the measured increments, by region. */
+  /** Latencies of the measured increments, by region. */
   readonly latenciesMs: readonly Float64Array[]
   readonly load: number
 }

@@ -14,7 +14,7 @@ async function wan(args: readonly string[]) {
 
 describe('npm run wan', { timeout: 120_000 }, () => {
   test('puts the leader where it is wanted, and distances between regions show in the latencies', async () => {
-    // Not all callers at the same time, because their slots would delay each other in an unpredictable way.
+    // Run the callers one at a time, because their slots would delay each other unpredictably.
     const options = ['--direct', '--alone', '--warm-up', '1', '--seconds', '3']
     const { status, out } = await wan(['--leader', 'West US 2', ...options])
     expect(status).toBe(0)

@@ -8,14 +8,14 @@ import { leaderOf, statusOf } from '../../test/support/status.ts'
 import { waitFor } from '../../test/support/wait.ts'
 import { type Counts, type Entry, Watcher } from './watcher.ts'
 
-/** The watchers are spread over so many connections, and these over the nodes. */
+/** Number of connections that the watchers share. The connections are spread over the nodes. */
 const CONNECTIONS = 10
 /** Each group of keys has a writer, and most watchers follow one group. */
 const GROUPS = 50
 const KEYS = 10
-/** One watcher of so many follows all groups. */
+/** One in this many watchers follows all groups. */
 const FOLLOWS_ALL = 50
-/** One watcher of so many leaves now and then, and continues later. */
+/** One in this many watchers occasionally stops watching and resumes later. */
 const LEAVES = 10
 /** Time between two transactions of a writer. */
 const THINK_MS = 250
@@ -53,20 +53,19 @@ interface Watched {
   readonly watchers: number
   readonly kills: number
   readonly writes: number
-  /** Without the first batch of each watcher. */
+  /** Excludes each watcher's first batch. */
   readonly batches: Readonly<Counts>
   /** The longest time between two batches of a watcher that never left. */
   readonly silenceMs: number
   /** The longest time between two answers to a writer. */
   readonly pauseMs: number
-  /** Sentences about watchers that differ from the store, or were told something wrong, and about failed calls. */
+  /** Messages describing failed calls, and watchers that diverged from the store or received incorrect data. */
   readonly problems: readonly string[]
 }
 
 /**
- * Kills nodes and starts them again, one at a time, while writers change keys and watchers follow them. In the end, each
- * watcher must have the entries of the store. `tell` is called after each kill. Aborting `stop` ends it early with an
- * error.
+ * Kills and restarts nodes one at a time while writers change keys and watchers follow them. At the end, each watcher's
+ * copy must match the store. `tell` is called after each kill. Aborting `stop` cancels the run with an error.
  */
 export async function runWatchers(plan: Plan, stop: AbortSignal, tell: (line: string) => void): Promise<Watched> {
   const cluster = await ProcessCluster.start(3, plan.server)
@@ -104,7 +103,7 @@ async function run(
     )
   })
   const followed = Promise.all(watchers.map((watcher) => watcher.follow()))
-  // An error of a watcher ends everything.
+  // Any watcher error aborts the run.
   const broken = new Promise<never>((_, reject) => {
     followed.catch(reject)
     stop.addEventListener('abort', () => reject(stop.reason))
@@ -164,7 +163,7 @@ async function read(db: Database): Promise<ReadonlyMap<string, Entry>> {
   return entries
 }
 
-/** Kills nodes, of which every second one leads. Returns how many. */
+/** Kills nodes, picking the leader every second time. Returns the number of kills. */
 async function killInTurn(
   cluster: ProcessCluster,
   seconds: number,
@@ -189,7 +188,7 @@ async function killInTurn(
   return kills
 }
 
-/** Changes the keys of every group, each by a writer with one transaction after the other, until `isOver`. */
+/** Runs one writer per group until `isOver` returns true. Each writer issues its transactions sequentially. */
 async function write(
   databaseOf: (group: number) => Database,
   random: Random,
@@ -236,7 +235,7 @@ export function tableOfWatched(watched: Watched): Table {
   }
 }
 
-/** Sentences with the information that the table does not contain. */
+/** Returns notes that supplement the table. */
 export function sentencesOfWatched({ problems }: Watched): readonly string[] {
   if (problems.length === 0) return ['In the end, every watcher had the entries of the store.']
   return [`Problems: ${problems.length}.`, ...problems.slice(0, 20)]

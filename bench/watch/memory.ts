@@ -7,9 +7,9 @@ import type { DecreeSystem } from '../../test/harness/systems/decree.ts'
 import { tableOf } from '../report.ts'
 
 const WATCHES = 10_000
-/** The watches in one call, and in several, as from many clients. */
+/** Number of calls that carry the watches: either one, or many to simulate many clients. */
 const CALLS = [1, 1_000]
-/** Garbage collection makes the values vary, so the lowest one within this time counts. */
+/** Garbage collection makes the samples vary, so the minimum is used. */
 const LOOKS = 20
 const LOOK_MS = 500
 
@@ -28,7 +28,7 @@ export async function measureWatchMemory(
 ): Promise<readonly WatchMemory[]> {
   const [follower = ''] = await system.watchersAddresses()
   const measured: WatchMemory[] = []
-  // What a node needs for the first watches at all does not count.
+  // Exclude the one-time allocations for a node's first watches.
   await (await open(follower, WATCHES, 1))()
   for (const calls of CALLS) {
     const beforeBytes = await lowest(system, follower)
@@ -41,7 +41,7 @@ export async function measureWatchMemory(
   return measured
 }
 
-/** Begins watches, and resolves when all have begun. Returns a function that ends them. */
+/** Opens watches and resolves when all have started. Returns a function that closes them. */
 async function open(address: string, watches: number, calls: number): Promise<() => Promise<void>> {
   const client = new StoreClient(address, credentials.createInsecure())
   const each = watches / calls

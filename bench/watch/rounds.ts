@@ -22,7 +22,7 @@ const NOTES = [
     'prefers; with etcd from the leader, which is faster than a follower.',
 ]
 
-/** Writes per second for the latency without load. */
+/** Write rate for measuring latency on an unloaded system. */
 const FEW_PER_SECOND = 100
 /** How long the last changes may take to reach all watchers, in ms. */
 const LAST_MS_MAX = 120_000
@@ -30,7 +30,7 @@ const LAST_MS_MAX = 120_000
 /** A contestant whose system has watches. */
 type Side = Contestant<WatchableSystem>
 
-/** How fast changes reach watchers, beside etcd; and the memory that watches take. */
+/** Measures how quickly changes reach watchers compared with etcd, and how much memory watches use. */
 export async function watch(stage: Stage, options: Options, say: Say): Promise<Findings> {
   const system = await stage.system()
   const memory = await measureWatchMemory(system, say)
@@ -50,11 +50,11 @@ export async function watch(stage: Stage, options: Options, say: Say): Promise<F
 /** What watchers received in one run. */
 interface WatchRun {
   readonly writesPerSecond: number
-  /** Of all watchers together. */
+  /** Summed over all watchers. */
   readonly changesPerSecond: number
-  /** Share of the batches in which changes were left out that later ones have replaced, from 0 to 1. */
+  /** Fraction of batches that omitted superseded changes, from 0 to 1. */
   readonly merged: number
-  /** Time until the slowest watcher has the change: since the writer has sent it, and since the writer has its response. */
+  /** Time until the slowest watcher receives the change, measured from the write request and from its response. */
   readonly sinceSent: Latency
   readonly sinceResponse: Latency
 }
@@ -70,7 +70,7 @@ interface WatchSeries {
   readonly runs: readonly WatchRun[]
 }
 
-/** In each round: one watcher with few writes, and all watchers with as many writes as the system can do. */
+/** Each round measures one watcher at a low write rate, and all watchers at the maximum write rate. */
 async function runWatchRounds(
   sides: readonly Side[],
   { callers, rounds, watchers, watchConnections, ...times }: Options,
@@ -133,8 +133,8 @@ async function runWatches(
 }
 
 /**
- * A watcher has a write when the first batch arrives that leads to its revision or a later one. `writes` are in the order of
- * their revisions. `arrivals`: pairs of revision and time.
+ * A write counts as delivered when the first batch at or beyond its revision arrives. `writes` is sorted by revision.
+ * `arrivals` contains pairs of revision and time.
  */
 export function latenciesOf(
   writes: readonly TimedCall[],

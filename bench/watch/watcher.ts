@@ -2,9 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Database, Value, WatchBatch, WatchChange } from '../../client/index.ts'
 import type { Random } from '../../test/support/random.ts'
 
-/** The longest time for which a watcher leaves. */
+/** The longest time that a watcher stays away before resuming. */
 const AWAY_MS_MAX = 5_000
-/** How likely it is to leave after a batch. */
+/** Probability that a watcher leaves after a batch. */
 const LEAVES = 0.02
 
 /** An entry as a watcher or the store knows it. */
@@ -18,12 +18,12 @@ export interface Counts {
 }
 
 /**
- * A watcher's own copy of the keys with a prefix, which it makes from the batches alone. The numbers in these keys add up
- * to 0 after each transaction, so a batch that has only a part of a transaction is noticed.
+ * A watcher's copy of the keys under a prefix, built solely from the batches. The values sum to 0 after each
+ * transaction, so a batch that contains a partial transaction is detected.
  */
 export class Copy {
   counts: Counts = { ordinary: 0, merged: 0, reset: 0 }
-  /** Sentences about batches that contradict what a watch promises. */
+  /** Messages describing batches that violate the watch guarantees. */
   readonly problems: string[] = []
   readonly entries = new Map<string, Entry>()
   /** The copy is the state after this revision. */
@@ -49,7 +49,7 @@ export class Copy {
     if (this.#sum !== 0) this.#wrong(revision, `has a part of a transaction: the numbers add up to ${this.#sum}`)
   }
 
-  /** A sentence about the first difference from the entries of the store; null: there is none. */
+  /** Describes the first difference from the store's entries, or returns null if they match. */
   differenceFrom(stored: ReadonlyMap<string, Entry>): string | null {
     for (const key of new Set([...stored.keys(), ...this.entries.keys()])) {
       const [own, other] = [this.entries.get(key), stored.get(key)].map(shown)
@@ -71,10 +71,10 @@ function shown(entry: Entry | undefined): string {
   return entry === undefined ? 'absent' : `${entry.value} (version ${entry.version}, revision ${entry.revision})`
 }
 
-/** Follows the keys with a prefix until it sees the last one, and copies them. */
+/** Watches and copies the keys under a prefix until `lastKey` appears. */
 export class Watcher {
   readonly prefix: string
-  /** It does not count the first batch, which has all entries. */
+  /** The copy's counts exclude the first batch, which contains all entries. */
   readonly copy = new Copy()
   hasBegun = false
   readonly #db: Database

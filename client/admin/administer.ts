@@ -24,25 +24,27 @@ import { type AddedToken, addToken, listTokens, type NewToken, revokeToken, type
 
 /** Which cluster to administer, and how to reach it. */
 export interface AdminOptions extends AccessOptions {
-  /** `ip`, `host` or `ip:port` (default port 50051) of one or more nodes. The others are learned from them. */
+  /**
+   * `ip`, `host` or `ip:port` (default port 50051) of one or more nodes. The remaining nodes are discovered from them.
+   */
   readonly servers: string | readonly string[]
 }
 
 /** Options of `Admin.status`. */
 export interface StatusOptions extends CallOptions {
-  /** Also compares the data of the nodes, each of which reads all of it. Default false. */
+  /** Also compares the nodes' data, which requires each node to read all of its data. Default false. */
   readonly hash?: boolean | undefined
 }
 
 /** Options of `Admin.doctor`. */
 export interface DoctorOptions extends CallOptions {
-  /** The directory of `client backup --every`, to examine whether the latest backup is too old. */
+  /** The directory that `client backup --every` writes to. Used to check whether the latest backup is too old. */
   readonly backups?: string | undefined
 }
 
 /** Options of `Admin.handOff`. */
 export interface HandOffOptions extends CallOptions {
-  /** The address of the member that should lead. Default: any other one than now. */
+  /** The address of the member that should become leader. Default: any member other than the current leader. */
   readonly to?: string | undefined
 }
 
@@ -53,64 +55,73 @@ export interface RestoreOptions extends CallOptions {
 
 /** Options of `Admin.restorePrefix`. */
 export interface RestorePrefixOptions extends CallOptions, PrefixMode {
-  /** Receives how many keys are compared. */
+  /** Called with the number of keys compared so far. */
   readonly onProgress?: ((compared: number) => void) | undefined
 }
 
 /** Options of `Admin.backup`. */
 export interface BackupOptions extends RestoreOptions {
   /**
-   * Also saves from a cluster without a majority: what the most complete node has, which may lack the last writes. Default
-   * false.
+   * Allows backing up a cluster that has no majority. The backup comes from the most up-to-date node and may be missing
+   * the latest writes. Default false.
    */
   readonly survivors?: boolean | undefined
 }
 
 /**
- * What operators do with a cluster. Each method connects by itself, so there is nothing to close.
+ * Administrative operations on a cluster. Each method manages its own connections, so there is nothing to close.
  *
- * Methods throw `DecreeError`: `invalid_argument` for an invalid argument, and if the cluster refuses the request;
- * `unreachable` if there is no leader, such as without a majority; `not_allowed` if the token is not that of an administrator;
- * `timeout`; `cancelled`. `outcome` says whether a change may have been made all the same.
+ * Methods throw `DecreeError` with one of these codes:
+ * - `invalid_argument`: an argument is invalid, or the cluster rejected the request.
+ * - `unreachable`: there is no leader, for example because there is no majority.
+ * - `not_allowed`: the token is not an administrator token.
+ * - `timeout` or `cancelled`.
+ *
+ * The error's `outcome` indicates whether the change may have been applied anyway.
  */
 export interface Admin {
   /** Describes the cluster and each node. Nodes that do not respond within `timeoutMs` (default 2,000) are shown as such. */
   status(options?: StatusOptions): Promise<ClusterStatus>
-  /** Looks for what is wrong, and says what to do. `timeoutMs` is as for `status`. */
+  /** Diagnoses problems and suggests remedies. `timeoutMs` works as in `status`. */
   doctor(options?: DoctorOptions): Promise<Examination>
   /** Transfers the leadership to another member. `timeoutMs` (default 4,000) is how long each node may take to respond. */
   handOff(options?: HandOffOptions): Promise<HandOff>
-  /** Whether the cluster goes on if the member at this address stops now. `timeoutMs` is as for `status`. */
+  /**
+   * Checks whether the cluster stays available if the member at this address stops now. `timeoutMs` works as in
+   * `status`.
+   */
   readyToStop(address: string, options?: CallOptions): Promise<Readiness>
   readonly members: AdminMembers
   readonly tokens: AdminTokens
   readonly modules: AdminModules
   /**
-   * Saves all entries, as they are at one moment, with the tokens and modules. `to`: the path of a file, which exists only when it
-   * is complete; or a stream, which is ended.
+   * Saves a point-in-time snapshot of all entries, tokens and modules. `to` is a file path or a stream. A file appears
+   * only once it is complete. A stream is ended afterwards.
    */
   backup(to: string | Writable, options?: BackupOptions): Promise<Backup>
   /**
-   * Restores the backup in a file into a cluster without entries. If that was interrupted, the same call continues it; programs
-   * cannot run before it is complete. `timeoutMs` (default 30,000) is how long the cluster may have no leader meanwhile.
+   * Restores a backup file into an empty cluster. Repeat the call to resume an interrupted restore. Programs cannot run
+   * until the restore is complete. `timeoutMs` (default 30,000) is how long the cluster may be without a leader during
+   * the restore.
    */
   restore(file: string, options?: RestoreOptions): Promise<{ readonly entries: number }>
   /**
-   * Writes the entries of a backup whose keys start with `prefix` and that the cluster lacks, while others use it. An entry that
-   * somebody writes meanwhile is left as it is. Needs only a token that may read and write the prefix. May be interrupted and
-   * repeated. `timeoutMs` (default 60,000) applies to each transaction.
+   * Restores the backup's entries under `prefix` that are missing from the cluster, while the cluster remains in use.
+   * Entries written concurrently are left unchanged. Requires only a token that can read and write the prefix. Safe to
+   * interrupt and repeat. `timeoutMs` (default 60,000) applies to each transaction.
    */
   restorePrefix(file: string, prefix: string, options?: RestorePrefixOptions): Promise<PrefixRestored>
 }
 
-/** The members of a cluster. Changes resolve when they are complete. The same call again continues to wait for a change. */
+/**
+ * Cluster membership. A call resolves when its change is complete. Repeating the call resumes waiting for that change.
+ */
 export interface AdminMembers {
   list(options?: CallOptions): Promise<MemberList>
-  /** Makes a node a member that runs and belongs to no cluster. */
+  /** Adds a node as a member. The node must be running and must not belong to a cluster. */
   add(address: string, options?: ChangeMembersOptions): Promise<MembersChange>
   /**
-   * Puts the new node at `by` in the place of a member. With the same address, it takes the place of the node that has lost its
-   * disk there.
+   * Replaces a member with the new node at `by`. Pass the same address twice to replace a node that has lost its disk.
    */
   replace(member: string, by: string, options?: ChangeMembersOptions): Promise<MembersChange>
   /** Removes a member, or cancels its addition. */
@@ -120,15 +131,17 @@ export interface AdminMembers {
 /** The access tokens of a cluster. `timeoutMs` (default 10,000) is how long to wait for a leader. */
 export interface AdminTokens {
   list(options?: CallOptions): Promise<readonly Token[]>
-  /** Adds a token, and returns its secret. From the first token on, every request to the cluster needs one. */
+  /**
+   * Adds a token and returns its secret. Once the first token is added, every request to the cluster requires a token.
+   */
   add(token: NewToken, options?: CallOptions): Promise<AddedToken>
-  /** Ends the validity of a token, and the connections of its holders. */
+  /** Revokes a token and closes the connections that use it. */
   revoke(name: string, options?: CallOptions): Promise<void>
 }
 
 /**
- * Administers a cluster. Takes what `connect` takes, also from the environment. Connects to nobody yet. Throws
- * `DecreeError` `invalid_argument` for an invalid option.
+ * Returns an admin client for a cluster, without connecting yet. Accepts the same arguments and environment variables
+ * as `connect`. Throws `DecreeError` `invalid_argument` for an invalid option.
  */
 export function administer(): Admin
 export function administer(options: AdminOptions | AdminOptions['servers'] | Omit<AdminOptions, 'servers'>): Admin
@@ -179,7 +192,7 @@ export function administer(...args: readonly Given<AdminOptions>[]): Admin {
   }
 }
 
-/** `host:port` of the node that a caller names. Throws `invalid_argument`. */
+/** Normalizes a node address to `host:port`. Throws `invalid_argument`. */
 export function nodeAddress(text: string): string {
   if (typeof text !== 'string') throw invalid(`the address of a node must be text, not ${shownArgument(text)}`)
   const [address = '', ...more] = parseAddresses([text])

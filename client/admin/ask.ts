@@ -7,10 +7,10 @@ import { unary } from '../session/unary.ts'
 
 /** How operators reach a cluster. */
 export interface ClusterAccess {
-  /** `host:port` of the nodes to start from. The others are learned from them. */
+  /** `host:port` of the seed nodes, from which the remaining nodes are discovered. */
   readonly servers: readonly string[]
   readonly credentials: ChannelCredentials
-  /** When it fires, all requests end at once, as if no server could be reached. */
+  /** Aborting fails all requests immediately, as if no server were reachable. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -31,13 +31,13 @@ export interface AbsentNode {
   readonly why: string
 }
 
-/** A server that gave no status. */
+/** A server that returned no status. */
 export interface NoStatus extends AbsentNode {
-  /** Something answers there, but refuses this command, or is refused by it: a token or a certificate is wrong. */
+  /** The server is reachable, but one side rejected the other's token or certificate. */
   readonly isRefusal?: boolean
   /** The node has responded with UNAUTHENTICATED: it does not accept the caller's token or certificate. */
   readonly isUnauthenticated?: boolean
-  /** The machine answers that nothing listens at this address. */
+  /** The host refused the connection: nothing is listening at this address. */
   readonly isStopped?: boolean
 }
 
@@ -49,7 +49,7 @@ export interface AskOptions {
 }
 
 interface RequestOptions extends AskOptions {
-  /** Also request what each node is busy with, and its recent events. */
+  /** Also request each node's current activity and recent events. */
   readonly load?: boolean
 }
 
@@ -71,7 +71,7 @@ export async function askStatus(
   }
   const servers = oncePerNode([...found.values()]).sort((a, b) => (a.address < b.address ? -1 : 1))
   if (!hash) return servers
-  // All hashes are requested at once, because only states at the same slot can be compared.
+  // Request all hashes concurrently, because only states at the same slot can be compared.
   return Promise.all(
     servers.map(async (server) => {
       if (!server.reached) return server
@@ -81,7 +81,10 @@ export async function askStatus(
   )
 }
 
-/** The addresses of all nodes that a node names: the members, a new one, and those that a node without a cluster waits for. */
+/**
+ * Returns all node addresses in a status: the members, a joining node, and the peers that a node without a cluster is
+ * waiting for.
+ */
 export function namedBy({ cluster, members, change, process }: StatusResponse): readonly string[] {
   const awaited = cluster === '' ? (process?.settings?.nodeIps ?? []) : []
   const added = change?.add === undefined ? [] : [change.add]
@@ -89,8 +92,8 @@ export function namedBy({ cluster, members, change, process }: StatusResponse): 
 }
 
 /**
- * Removes duplicates of nodes that were reached by several addresses. The address that the node uses is kept, unless it cannot
- * be reached from here.
+ * Deduplicates nodes that were reached at several addresses. Prefers the address that the node itself reports, unless
+ * that address is unreachable from here.
  */
 export function oncePerNode(servers: readonly ServerStatus[]): ServerStatus[] {
   const names = new Map<string, string>()
@@ -116,7 +119,7 @@ export async function askOne(
   return askBy(client, address, options, signal).finally(() => client.close())
 }
 
-/** As `askOne`, with a connection that is used again. */
+/** Like `askOne`, but reuses a connection. */
 export async function askBy(
   client: StoreClient,
   address: string,
@@ -133,7 +136,7 @@ export async function askBy(
 }
 
 function kindOf({ code, details }: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
-  // A node that is cut off may not know the access token, and says so with a code of its own.
+  // A partitioned node may not know the access token, and reports this with a different code.
   const isAboutAccess =
     code === codes.UNAUTHENTICATED || code === codes.PERMISSION_DENIED || /access token/.test(details)
   return {
@@ -143,12 +146,12 @@ function kindOf({ code, details }: ServiceError): Pick<NoStatus, 'isRefusal' | '
   }
 }
 
-/** How a server that gave no status is shown in tables. */
+/** Formats a server that returned no status for display in tables. */
 export function absenceText({ why, isRefusal = false }: NoStatus): string {
   return `${isRefusal ? 'refused' : 'unreachable'}: ${why}`
 }
 
-/** The same for programs. */
+/** The machine-readable counterpart of `absenceText`. */
 export function absenceOf({ address, reached, why }: NoStatus): AbsentNode {
   return { address, reached, why }
 }

@@ -1,25 +1,26 @@
-/** How the programs of Decree are called where commands are suggested. */
+/** The executable names used in suggested commands. */
 let programs = { client: 'decree-client', server: 'decree-server' }
 
-/** From now on, commands are suggested with these programs. */
+/** Sets the executable names used in suggested commands. */
 export function suggestAs(given: typeof programs): void {
   programs = given
 }
 
-/** A command line that asks these servers; if there are none, one that asks no server. */
+/** Builds a client command line for these servers. Omits `--server-ip` if the list is empty. */
 export function clientLine(servers: readonly string[], words: string): string {
   const list = servers.length === 0 ? '' : `--server-ip ${[...servers].sort().join(',')} `
   return `${programs.client} ${list}${words}`
 }
 
-/** Quotes a path for a POSIX shell, if it needs that. */
+/** Quotes a path for a POSIX shell if necessary. */
 export function shellWord(path: string): string {
   return /^[\w@%+=:,./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`
 }
 
 /**
- * A command line that starts a new node. Never suggest it for a node that may have run before: it lacks the node's `--data-dir`
- * or `--store`, which no other node knows, so it would start without its data. `nodeIps`: in any order, possibly with duplicates.
+ * Builds a command line that starts a new node. Never suggest it for a node that may have run before: the command omits
+ * `--data-dir` and `--store`, which no other node knows, so the node would start without its data. `nodeIps` may be
+ * unsorted and contain duplicates.
  */
 export function serverLine(address: string, nodeIps: readonly string[], ...options: readonly string[]): string {
   const list = [...new Set(nodeIps)].sort().join(' ')

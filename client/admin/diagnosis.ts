@@ -15,7 +15,7 @@ export interface Connection {
 /** How long to wait for the servers' status after a call has timed out, or during an outage. */
 export const ANSWER_MS = 500
 
-/** Reaches all servers that the session knows. */
+/** Returns a `ClusterAccess` for all servers known to the session. */
 export function accessOf({ session, credentials }: Connection): ClusterAccess {
   return { servers: session.routes.all.map(({ address }) => address), credentials }
 }
@@ -44,7 +44,7 @@ export async function withConnection<T>(connection: Connection, act: (session: S
   }
 }
 
-/** As `withConnection`, for a new one. `act` also receives how all known servers are reached. */
+/** Like `withConnection`, but opens a new connection. `act` also receives a `ClusterAccess` for all known servers. */
 export async function withCluster<T>(
   { servers, credentials, signal }: ClusterAccess,
   timeoutMs: number | undefined,

@@ -4,20 +4,20 @@ import { OWN_CONNECTION_OPTIONS } from '../limits.ts'
 import { askStatus, type ClusterAccess } from './ask.ts'
 import { type Call, callNode, Refusal, routeToLeader } from './leader-client.ts'
 
-/** A transfer of the leadership. */
+/** A leadership transfer. */
 export interface HandOff {
-  /** `host:port` of the node that led before. */
+  /** `host:port` of the previous leader. */
   readonly from: string
-  /** `host:port` of the node that leads now. */
+  /** `host:port` of the new leader. */
   readonly leader: string
 }
 
 /** A transfer that was refused or failed. The addresses are null if they are not known. */
 type FailedHandOff = { readonly [Name in keyof HandOff]: string | null } & { readonly error: DecreeError }
 
-/** The successor may need this long, in ms; a node that is not heard of by then is given up. */
+/** Response timeout in ms, long enough for the successor to take over. */
 const ANSWER_MS = 4_000
-/** Another transfer may be in progress, to another node. Its new leader is asked then. */
+/** A transfer to a different node may be in progress, in which case the request is retried on the new leader. */
 const TRIES = 5
 
 /** Transfers the leadership to `to`, or to any other member if that is undefined. */

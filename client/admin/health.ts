@@ -3,14 +3,14 @@ import type { ServerStatus } from './ask.ts'
 import { isGone, isReached, isUp } from './presence.ts'
 import { listText } from './words.ts'
 
-/** Why a cluster runs no programs. `no-leader` is normal for a moment at each hand-over. */
+/** Why a cluster cannot run programs. `no-leader` occurs briefly during every handoff. */
 export type Standstill = 'no-answer' | 'no-access' | 'several-clusters' | 'no-cluster' | 'no-majority' | 'no-leader'
 
 /** The health of a cluster, judged by the status of its servers. */
 export interface Health {
-  /** Address of the leader; null if there is none. It may be that only the other nodes reach it. */
+  /** The leader's address, or null if there is no leader. The leader may be reachable only from the other nodes. */
   readonly leader: string | null
-  /** The number of members that run: they responded, or the nodes that did hear from them. */
+  /** The number of running members: those that responded, and those in contact with a node that responded. */
   readonly up: number
   readonly members: number
   /**
@@ -34,7 +34,7 @@ export function judge(servers: readonly ServerStatus[]): Health {
   const running = members.filter((member) => isUp(servers, member))
   const up = running.length
   const unseen = running.filter((member) => !isReached(servers, member))
-  // A leader that cannot be reached from here is known from the other nodes.
+  // If the leader is unreachable from here, use what the other nodes report.
   const leader =
     first(formed.filter(({ role }) => role === 'leader')) ?? unseen.find(({ id }) => id === first(formed)?.leader)
   const unhashed = servers.flatMap((server) => {
@@ -60,7 +60,7 @@ export function judge(servers: readonly ServerStatus[]): Health {
   }
   if (formed.length === 0) {
     const empty = listText(answers.map(({ address }) => address))
-    // Only members know tokens.
+    // Only members have the tokens.
     if (isRefused) {
       const why = 'and the other nodes cannot be asked: a token or a certificate is wrong'
       return unhealthy(`${empty} ${answers.length === 1 ? 'has' : 'have'} no data, ${why}`, 'no-access')
@@ -127,7 +127,7 @@ function first(nodes: readonly StatusResponse[]): StatusResponse | undefined {
 function compareStates(nodes: readonly StatusResponse[], isIncomplete: boolean): Health['states'] {
   const hashed = nodes.filter(({ stateHash }) => stateHash.length > 0)
   if (hashed.length === 0) return isIncomplete ? 'incomplete' : 'not asked'
-  // The state of a node that lacks earlier decrees does not correspond to any slot.
+  // The state of a node that is missing earlier decrees does not correspond to any slot.
   const whole = hashed.filter(({ hashSlot, complete }) => hashSlot === complete)
   const slots = new Set(whole.map(({ hashSlot }) => hashSlot))
   const states = new Set(whole.map(({ hashSlot, stateHash }) => `${hashSlot} ${stateHash.toString('hex')}`))

@@ -9,14 +9,14 @@ import { judge, latest } from './health.ts'
 import { isHeard } from './presence.ts'
 import { sentence } from './words.ts'
 
-/** How long to wait for a leader before none is reported. A hand-over takes much less. */
+/** How long to wait before reporting that there is no leader. A handoff is much faster. */
 const LEADERLESS_MS_MAX = 1_500
-/** How long temporary refusals and a missing leader are waited out by default, in ms. An election takes much less. */
+/** Default time in ms to retry on temporary rejections or a missing leader. An election is much faster. */
 export const REFUSALS_MS_MAX = 10_000
 /** Pause between two requests, in ms. */
 const POLL_MS = 100
 
-/** Like `askStatus`, but asks again for a moment if only a leader is missing, or if a node has just ended. */
+/** Like `askStatus`, but retries briefly if the only problem is a missing leader, or if a node has just exited. */
 export async function askForLeader(
   access: ClusterAccess,
   options: AskOptions = {},
@@ -32,14 +32,14 @@ export async function askForLeader(
   return servers
 }
 
-/** Whether the others may not have noticed yet that a member has ended: they still count it as running. */
+/** Whether a member has exited so recently that the other nodes still count it as running. */
 function hasJustEnded(servers: readonly ServerStatus[]): boolean {
   const members = latest(servers)?.members ?? []
   const ended = servers.flatMap((server) => (!server.reached && server.isStopped ? [server.address] : []))
   return members.some((member) => ended.includes(member.address) && isHeard(servers, member))
 }
 
-/** The leader, and the address by which it was reached, or why it cannot be asked, in a sentence. */
+/** Returns the leader and the address at which it was reached, or a sentence explaining why it is unavailable. */
 export function routeToLeader(
   servers: readonly ServerStatus[],
 ): { readonly address: string; readonly leader: StatusResponse } | { readonly why: string } {
@@ -47,24 +47,24 @@ export function routeToLeader(
   if (standstill === 'no-leader') return { why: `There is no leader: ${summary}.` }
   if (standstill !== null) return { why: sentence(summary) }
   for (const server of servers) {
-    // The leader may have been reached by another address than its own.
+    // The leader may have been reached at a different address from the one it reports.
     if (server.reached && server.status.address === leader) return { address: server.address, leader: server.status }
   }
   const why = servers.flatMap((server) => (!server.reached && server.address === leader ? `: ${server.why}` : []))
   return { why: `${leader} leads, but cannot be reached from here${why.join('')}.` }
 }
 
-/** Timeout of one request, in ms. After that, the leader may be another node. */
+/** Timeout of one request, in ms. By then the leader may have changed. */
 const ANSWER_MS = 5_000
 
-/** The cluster has decided against a request. The same request fails again. */
+/** The cluster rejected the request permanently. Retrying will not help. */
 export class Refusal extends DecreeError {
   constructor(why: string) {
     super('invalid_argument', why)
   }
 }
 
-/** What every response of a leader to an operator has: who leads, and why nothing was done. */
+/** Fields common to all admin responses: the current leader, and why the request was not executed. */
 type Response = Pick<ChangeMembersResponse, 'leader' | 'why' | 'temporary'>
 
 /** Why a request was not carried out, as far as is known. */
@@ -75,7 +75,7 @@ export interface Failure {
 
 export type Call<R> = (client: AdminClient, ...rest: Parameters<UnaryCall<R>>) => ReturnType<UnaryCall<R>>
 
-/** The caller causes these errors: the same request cannot succeed later, or at another node. */
+/** Client errors. Retrying later or on another node cannot succeed. */
 const FINAL: ReadonlyMap<codes, ErrorCode> = new Map([
   [codes.INVALID_ARGUMENT, 'invalid_argument'],
   [codes.PERMISSION_DENIED, 'not_allowed'],
@@ -84,8 +84,8 @@ const FINAL: ReadonlyMap<codes, ErrorCode> = new Map([
 ])
 
 /**
- * Makes one call. Returns the response, or why there is none. `address`: of the node, for the message. `outcome`: that of earlier
- * attempts.
+ * Makes one call, and returns the response or the failure. `address` identifies the node in error messages. `outcome`
+ * is the outcome of earlier attempts.
  */
 export async function callNode<R>(
   client: AdminClient,
@@ -96,7 +96,7 @@ export async function callNode<R>(
   const { signal, timeoutMs = ANSWER_MS } = given
   return unary<R>((...rest) => call(client, ...rest), { timeoutMs, signal }).catch((cause: ServiceError) => {
     const code = FINAL.get(cause.code)
-    // Unless the node itself has rejected the request, it may have been carried out, and only its response lost.
+    // Unless the node itself rejected the request, it may have been executed and the response lost.
     const outcome = code === undefined || !isGrpcRejection(cause) ? 'unknown' : (given.outcome ?? 'none')
     const advice = code === 'version_mismatch' ? ' If it runs an older release, upgrade all nodes first.' : ''
     const why = `${address}: ${explain(cause, timeoutMs).replace(/\.$/, '')}.${advice}`
@@ -108,13 +108,13 @@ export async function callNode<R>(
 /** Sends requests to the leader, and finds the next one when it fails. */
 export class LeaderClient {
   readonly #access: ClusterAccess
-  /** The addresses of all nodes that are known, because the given ones may fail. */
+  /** All known node addresses, because the seed nodes may fail. */
   readonly #known: Set<string>
-  /** The presumed leader; empty: not known. Any node can say who leads. */
+  /** The presumed leader, or empty if unknown. Any node can report the current leader. */
   #address: string
   /** Connected to the presumed leader. */
   #client: AdminClient | undefined
-  /** `unknown`: a request had no response, so that it may have been carried out. */
+  /** `unknown` if a request received no response and may therefore have been executed. */
   #outcome: Outcome = 'none'
 
   constructor(access: ClusterAccess) {
@@ -133,12 +133,13 @@ export class LeaderClient {
         const [refusal] = servers.flatMap((server) =>
           !server.reached && server.isUnauthenticated ? [`${server.address}: ${server.why}`] : [],
         )
-        // A node that knows access tokens tells callers without a valid one nothing else. Others may learn of the tokens later.
+        // With tokens enabled, a node answers an unauthenticated caller only with an authentication error. Other nodes
+        // may not have received the tokens yet.
         const isLocked = standstill === 'no-access' || standstill === null
         const lock = isLocked ? refusal : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'
         const error = new DecreeError(code, lock ?? route.why, { outcome: this.#outcome })
-        // A leader may be there in a moment, without anybody's help, while nodes are starting, or elect one.
+        // While nodes are starting or holding an election, a leader may appear shortly without intervention.
         return { error, isTemporary: ['no-leader', 'no-cluster', 'no-answer'].includes(standstill ?? '') }
       }
       this.#address = route.address
@@ -166,7 +167,9 @@ export class LeaderClient {
   }
 }
 
-/** Returns the response, or why it says that nothing was done. `outcome`: that of earlier attempts. */
+/**
+ * Returns the response, or a failure if it reports that nothing was done. `outcome` is the outcome of earlier attempts.
+ */
 export function examined<R extends Response>(response: R, outcome: Outcome = 'none'): R | Failure {
   const { why, temporary } = response
   if (why === '') return response
@@ -179,12 +182,12 @@ export function withLeader<T>(access: ClusterAccess, act: (leader: LeaderClient)
   return act(leader).finally(() => leader.close())
 }
 
-/** Repeats a request until it is carried out, refused for good, or until `patienceMs` have passed. Throws a DecreeError. */
+/** Retries a request until it is executed, is rejected permanently, or `patienceMs` elapses. Throws a DecreeError. */
 export function askLeader<R extends Response>(access: ClusterAccess, patienceMs: number, call: Call<R>): Promise<R> {
   return withLeader(access, (leader) => persist(patienceMs, () => leader.attempt(call), access.signal))
 }
 
-/** Makes attempts until one succeeds, fails for good, or until `patienceMs` have passed. Throws the error of the last one. */
+/** Retries until an attempt succeeds, fails permanently, or `patienceMs` elapses. Throws the last attempt's error. */
 export async function persist<R extends object>(
   patienceMs: number,
   attempt: () => Promise<R | Failure>,

@@ -9,9 +9,9 @@ export interface Member {
   readonly address: string
   readonly id: string
   readonly state: 'leader' | 'follower' | 'candidate' | 'joining' | 'leaving' | 'down'
-  /** How far a joining node is, or why one is down or cannot be reached; null: there is nothing to say. */
+  /** A joining node's progress, or why the node is down or unreachable. Otherwise null. */
   readonly detail: string | null
-  /** Of the software; null if the node did not respond. */
+  /** The software version, or null if the node did not respond. */
   readonly version: string | null
 }
 
@@ -19,7 +19,7 @@ export interface Member {
 export interface MemberList extends Pick<Health, 'summary' | 'leader'> {
   /** Whether programs can run. */
   readonly healthy: boolean
-  /** How many members can fail before the cluster stops; null: it has stopped. */
+  /** How many members can fail before the cluster stops, or null if it has already stopped. */
   readonly tolerates: number | null
   readonly members: readonly Member[]
 }
@@ -67,12 +67,12 @@ function memberOf(servers: readonly ServerStatus[], member: MemberStatus, isLeav
   return { ...member, state, detail: null, version }
 }
 
-/** The change of the members in progress, as the node with the latest list has it; undefined if there is none. */
+/** Returns the membership change in progress, if any, according to the node with the latest member list. */
 export function changeOf(servers: readonly ServerStatus[]): ChangeStatus | undefined {
   return latest(servers)?.change
 }
 
-/** A change in words: `10.0.0.4:50051 is being added`. */
+/** Describes a change: `10.0.0.4:50051 is being added`. */
 export function changeText({ add, remove }: ChangeStatus): string {
   if (add === undefined) return `${remove?.address} is being removed`
   if (remove === undefined) return `${add.address} is being added`
@@ -80,14 +80,14 @@ export function changeText({ add, remove }: ChangeStatus): string {
   return `${add.address} is replacing ${remove.address}`
 }
 
-/** How far the node is that is being added; empty if there is none. */
+/** Describes the joining node's progress. Empty if no node is joining. */
 export function joiningText(servers: readonly ServerStatus[]): string {
   const leader = latest(servers)
   const add = leader?.change?.add
   return leader === undefined || add === undefined ? '' : learningText(nodeOf(servers, add), leader)
 }
 
-/** How far a new node is: the share of the entries that it has received, or the slots that it still lacks. */
+/** Describes a new node's progress: the percentage of entries received, or the number of slots it is behind. */
 function learningText(newcomer: ServerStatus | undefined, leader: StatusResponse): string {
   if (newcomer === undefined || !newcomer.reached)
     return `unreachable: ${newcomer?.why ?? 'another node answers there'}`

@@ -5,14 +5,14 @@ import { Refusal } from './leader-client.ts'
 import { spares } from './member-list.ts'
 import { isUp } from './presence.ts'
 
-/** What an operator wants of the members. Addresses are `host:port`. */
+/** A membership change requested by an operator. Addresses are `host:port`. */
 export type Wish =
   | { readonly type: 'add'; readonly address: string }
-  /** `address` equals `old` if a node with an empty disk takes the place of the one that had it. */
+  /** `address` equals `old` if a node with an empty disk replaces the member at the same address. */
   | { readonly type: 'replace'; readonly old: string; readonly address: string }
   | { readonly type: 'remove'; readonly address: string }
 
-/** The ids of the nodes that a change makes members, and of those that must not be members after it. */
+/** The ids of the nodes that must be members after a change, and of those that must not. */
 export interface Target {
   readonly comes: string | null
   readonly goes: readonly string[]
@@ -20,20 +20,20 @@ export interface Target {
 
 interface Plan {
   readonly request: ChangeMembersRequest
-  /** Null: the leader must say whether anything is to be done. */
+  /** Null if only the leader can determine whether a change is needed. */
   readonly target: Target | null
-  /** What to say when it is done. */
+  /** The message to show on completion. */
   readonly done: string
-  /** What to say if nothing was to be done. */
+  /** The message to show if no change was needed. */
   readonly already: string
-  /** What should be confirmed first; null: nothing. */
+  /** A warning to confirm before proceeding, or null. */
   readonly warning: string | null
 }
 
 /** A new node may have been started a moment ago, on a busy machine. */
 const NEW_NODE_MS = 10_000
 
-/** Finds out which nodes a wish is about. `leader`: the status of the leader. Throws a `Refusal`. */
+/** Resolves the nodes that a requested change affects. `leader` is the leader's status. Throws a `Refusal`. */
 export async function plan(
   access: ClusterAccess,
   wish: Wish,
@@ -68,14 +68,14 @@ function planRemoval(address: string, servers: readonly ServerStatus[], { member
   return { ...base, target: { comes: null, goes: [leaving.id] }, done: `${address} is not a member any more`, warning }
 }
 
-/** A sentence if the cluster would not survive any further failure without this member. */
+/** Returns a warning if the cluster could not survive another failure without this member. */
 function warningOf(
   leaving: MemberStatus,
   servers: readonly ServerStatus[],
   members: readonly MemberStatus[],
 ): string | null {
   const rest = members.filter((member) => member !== leaving)
-  // Without a majority, the leader refuses the removal anyway. A member that is down is no spare.
+  // Without a majority, the leader rejects the removal anyway. A member that is down adds no fault tolerance.
   if (rest.length === 0 || !isUp(servers, leaving) || spares(servers, rest) !== 0) return null
   const needed = rest.filter((member) => isUp(servers, member)).map(({ address }) => address)
   if (rest.length === 1)
@@ -83,7 +83,7 @@ function warningOf(
   return `Without ${leaving.address}, the cluster stops as soon as one of ${needed.sort().join(', ')} fails.`
 }
 
-/** Asks the new node for its id. It must run, and belong to no other cluster. */
+/** Asks the new node for its id. The node must be running and must not belong to another cluster. */
 async function findNewcomer(
   access: ClusterAccess,
   wish: Exclude<Wish, { type: 'remove' }>,
@@ -93,7 +93,7 @@ async function findNewcomer(
   const node = await askOne(access, address, { timeoutMs: NEW_NODE_MS })
   const start = `\`${serverLine(address, [...members.map((member) => member.address), address])}\``
   if (!node.reached) {
-    // It has been found before, and the change waits for it.
+    // The node was identified earlier, and the pending change is waiting for it.
     if (change?.add?.address === address) return change.add
     const isMember = wish.type === 'add' && members.some((member) => member.address === address)
     if (isMember) throw new Refusal(`${address} is already a member, but cannot be reached: ${node.why}.`)

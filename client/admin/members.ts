@@ -8,9 +8,9 @@ import { changeText, joiningText, spares, toleranceText } from './member-list.ts
 import { plan, type Target, type Wish } from './member-plan.ts'
 import { nodeOf } from './presence.ts'
 
-/** A change of the members that is complete. */
+/** A completed membership change. */
 export interface MembersChange {
-  /** What was done, and how many members can fail now, in words. */
+  /** A human-readable description of the change and the resulting fault tolerance. */
   readonly summary: string
   /** `host:port` of the members, sorted. */
   readonly members: readonly string[]
@@ -18,37 +18,40 @@ export interface MembersChange {
   readonly tolerates: number
 }
 
-/** Options for changes of the members. */
+/** Options for membership changes. */
 export interface ChangeMembersOptions {
-  /** Milliseconds without any progress until the call fails with `timeout`. The change goes on. Default 60,000. */
+  /**
+   * Milliseconds without progress before the call fails with `timeout`. The change itself continues. Default 60,000.
+   */
   readonly timeoutMs?: number | undefined
-  /** When it fires, the call fails with `cancelled`. A change that has begun goes on. */
+  /** Aborting fails the call with `cancelled`. A change that has already started continues. */
   readonly signal?: AbortSignal | undefined
-  /** Receives the progress in words after each look at the cluster. */
+  /** Called with a progress message after each poll of the cluster. */
   readonly onProgress?: ((progress: string) => void) | undefined
   /**
-   * Decides on the removal of a member without which the cluster tolerates no failure. `warning` says what the danger is.
-   * Default: such a removal is refused.
+   * Called to confirm a removal that would leave the cluster unable to tolerate any failure. `warning` describes the
+   * risk. By default, such a removal is rejected.
    */
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
 }
 
 const PATIENCE_MS = 60_000
-/** Pause between two looks at the cluster, in ms. */
+/** Polling interval, in ms. */
 const POLL_MS = 200
-/** A leader that fails may take a request with it. It is repeated after this time, in ms. */
+/** A request may be lost when the leader fails, so it is resent after this many ms. */
 const REPEAT_MS = 3_000
 
 /**
- * Changes the members and waits until the change is complete. Asking again for the same change continues to watch it. Throws a
- * DecreeError: `timeout` and `cancelled` with the outcome `unknown` if the change goes on; and what `confirm` throws.
+ * Changes the membership and waits for completion. Requesting the same change again resumes waiting. Throws a
+ * DecreeError; `timeout` and `cancelled` have the outcome `unknown` if the change is still in progress. Errors from
+ * `confirm` propagate.
  */
 export async function changeMembers(
   access: ClusterAccess,
   wish: Wish,
   { timeoutMs = PATIENCE_MS, signal, onProgress, confirm = () => false }: ChangeMembersOptions = {},
 ): Promise<MembersChange> {
-  /** All addresses are remembered, because the given ones may leave. */
+  /** Remember all addresses, because the seed nodes may leave the cluster. */
   const known = new Set(access.servers)
   const remember = (servers: readonly ServerStatus[]) => {
     for (const { address } of latest(servers)?.members ?? []) known.add(address)
@@ -123,7 +126,7 @@ function resultOf(what: string, servers: readonly ServerStatus[]): MembersChange
   }
 }
 
-/** Whether the members are as wanted, and removed ones are not needed any more. */
+/** Whether the membership matches the target and the removed members are no longer needed. */
 function isDone(leader: StatusResponse, target: Target): boolean {
   return isInForce(leader, target) && !concerns(leader.change, target) && leader.membersSettled
 }
@@ -138,7 +141,7 @@ function concerns(change: ChangeStatus | undefined, { comes, goes }: Target): bo
   return ids.some((id) => id === comes || goes.includes(id))
 }
 
-/** The progress in words. `mark` differs if there was progress. */
+/** Describes the progress. `mark` changes whenever progress is made. */
 function progressOf(
   servers: readonly ServerStatus[],
   leader: StatusResponse | undefined,

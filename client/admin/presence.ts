@@ -1,7 +1,7 @@
 import type { MemberStatus } from '../../proto/gen/decree/v1/store.ts'
 import type { ServerStatus } from './ask.ts'
 
-/** The nodes ask each other twice a second, so a node that runs is silent for less than this. */
+/** Nodes poll each other twice a second, so a running node is silent for less than this. */
 const HEARD_MS_MAX = 1_000
 
 /** The status of the node with this id; undefined if another node answers at its address. */
@@ -10,7 +10,7 @@ export function nodeOf(servers: readonly ServerStatus[], { id, address }: Member
   return node ?? servers.find((server) => !server.reached && server.address === address)
 }
 
-/** Whether this member runs, as a node of the cluster. It may be that only other nodes reach it, and not this command. */
+/** Whether this member is running as part of the cluster, even if only the other nodes can reach it. */
 export function isUp(servers: readonly ServerStatus[], member: MemberStatus): boolean {
   return isReached(servers, member) || (nodeOf(servers, member)?.reached === false && isHeard(servers, member))
 }
@@ -21,19 +21,19 @@ export function isReached(servers: readonly ServerStatus[], member: MemberStatus
   return node?.reached === true && node.status.cluster !== ''
 }
 
-/** Whether the member certainly does not run: its machine says so, or another node runs in its place. */
+/** Whether the member is definitely down: its host refused the connection, or a different node runs at its address. */
 export function isGone(servers: readonly ServerStatus[], member: MemberStatus): boolean {
   const node = nodeOf(servers, member)
   return node === undefined || node.reached || node.isStopped === true
 }
 
-/** Whether other nodes hear from this member. */
+/** Whether another node has recently received a message from this member. */
 export function isHeard(servers: readonly ServerStatus[], member: MemberStatus): boolean {
   const silentMs = silenceOf(servers, member)
   return silentMs !== null && silentMs < HEARD_MS_MAX
 }
 
-/** The shortest time for which any node has not heard from this member, in ms; null if none knows. */
+/** Time in ms since any node last received a message from this member, or null if unknown. */
 export function silenceOf(servers: readonly ServerStatus[], { address }: MemberStatus): number | null {
   const told = servers.flatMap((server) => {
     const isMember = server.reached && server.status.cluster !== ''

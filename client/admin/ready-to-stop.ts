@@ -7,13 +7,13 @@ import { askForLeader } from './leader-client.ts'
 import { changeOf, changeText } from './member-list.ts'
 import { listText } from './words.ts'
 
-/** Time between the two looks, in ms: a node may lack for a moment what the others have just received. */
+/** Time between the two samples, in ms. A node may briefly lag behind its peers. */
 const BETWEEN_MS = 1_000
 
-/** Whether a cluster goes on if it loses a member now. */
+/** Whether a cluster stays available if it loses a member now. */
 export interface Readiness {
   readonly ready: boolean
-  /** Why it does not; null: it does. */
+  /** Why the cluster would become unavailable, or null if it would not. */
   readonly why: string | null
 }
 
@@ -29,7 +29,7 @@ export async function readyToStop(
   return { ready: why === null, why }
 }
 
-/** Why the cluster would not go on without this member; null: it would. */
+/** Explains why the cluster would be unavailable without this member. Returns null if it would stay available. */
 export function lossTrouble(view: View, address: string): string | null {
   const { servers, before } = view
   const { isHealthy, summary } = judge(servers)
@@ -45,7 +45,7 @@ export function lossTrouble(view: View, address: string): string | null {
 
   const others = running(view).filter((node) => node.address !== address)
   const current = others.filter(({ complete }) => complete >= highestApplied(before))
-  // The next leader must hear a majority.
+  // The next leader must be able to reach a majority.
   const heard = current.map((node) => current.filter((peer) => peer === node || !isSilent(node, peer)).length)
   if (2 * Math.max(0, ...heard) > members.length) return null
   const away = addresses.filter((each) => each !== address && !others.some((node) => node.address === each))

@@ -4,14 +4,17 @@ import { dayOf, expiresSoon } from '../../proto/transport/tls/credentials.ts'
 import type { ServerStatus } from './ask.ts'
 import { countText, durationText, secondText } from './words.ts'
 
-// What is wrong with nodes, in words. `client status` shows these clauses, and findings of the doctor contain them.
+// Clauses that describe node problems, shared by `client status` and the doctor's findings.
 
-/** Whether a node holds other data than another one, or cannot read its data. */
+/** Whether any node's data is unreadable or differs from another node's. */
 export function hasFaults(servers: readonly ServerStatus[]): boolean {
   return servers.some((server) => server.reached && server.status.faults.length > 0)
 }
 
-/** One clause for each node `other` that holds different data, and one with an empty `other` for what this one cannot read. */
+/**
+ * Returns one clause per node (`other`) whose data differs, and one with an empty `other` for records that this node
+ * cannot read.
+ */
 export function faultRemarks(node: StatusResponse): readonly { readonly other: string; readonly text: string }[] {
   const { address, faults } = node
   return [...new Set(faults.map(({ other }) => other))].map((other) => {
@@ -37,7 +40,7 @@ export function heldRemarks(servers: readonly ServerStatus[]): readonly string[]
   return all.flatMap((held) => [held.warning, delayRemark(held, held.delay)]).filter((remark) => remark !== '')
 }
 
-/** Explains for which node tombstones and expired sessions are kept; empty if there are none. */
+/** Explains which node is causing tombstones and expired sessions to be retained. Empty if none are. */
 export function delayRemark(held: HeldStatus, delay: DelayStatus | undefined): string {
   if (delay === undefined) return ''
   const { address, why, slots, sinceMs, leftMs } = delay
@@ -60,7 +63,7 @@ export function delayRemark(held: HeldStatus, delay: DelayStatus | undefined): s
   }
 }
 
-/** What someone has done to the files of the node while it ran; empty: nothing. */
+/** Describes outside interference with the node's files while it was running. Empty if there was none. */
 export function deletedFilesFault(
   server: ServerStatus,
 ): readonly { readonly text: string; readonly isSaved: boolean }[] {
@@ -72,7 +75,7 @@ export function deletedFilesFault(
   return [{ text: `${what}, and ${now}${why === '' ? '' : ` (${why.replace(/\.$/, '')})`}`, isSaved }]
 }
 
-/** By how much the server's clock is wrong, if that is more than a second. */
+/** Describes the server's clock skew if it exceeds one second. */
 export function clockFault(server: ServerStatus): readonly string[] {
   if (!server.reached || server.status.clockAheadMs === 0) return []
   const { clockAheadMs: ms } = server.status
@@ -80,22 +83,25 @@ export function clockFault(server: ServerStatus): readonly string[] {
   return [`the clock of ${server.address} is ${seconds} s ${ms > 0 ? 'ahead of' : 'behind'} most members'`]
 }
 
-/** By how many ms the cluster's time, which `now()` returns, is ahead of the clocks; 0 if it is right to within a second. */
+/**
+ * How many ms cluster time, as returned by `now()`, is ahead of wall-clock time. 0 if it is accurate to within a
+ * second.
+ */
 export function timeAheadMs(servers: readonly ServerStatus[]): number {
   return Math.max(0, ...servers.map((server) => (server.reached ? (server.status.timeAheadMs ?? 0) : 0)))
 }
 
-/** Says by how much the cluster's time is ahead, and until when; empty if it is right. */
+/** Describes how far cluster time is ahead and how long that will last. Empty if it is accurate. */
 export function timeFault(servers: readonly ServerStatus[]): readonly string[] {
   const aheadMs = timeAheadMs(servers)
   if (aheadMs === 0) return []
-  // It runs at half speed until the clocks have caught up.
+  // Cluster time advances at half speed until the clocks have caught up.
   return [
     `the cluster's time is ${durationText(aheadMs)} ahead of the clocks, and runs at half speed for another ${durationText(2 * aheadMs)}`,
   ]
 }
 
-/** What must be done about the node's certificate soon; empty: nothing. */
+/** Returns a warning if the node's certificate has expired or expires soon. */
 export function certificateFault(server: ServerStatus, nowMs: number = Date.now()): readonly string[] {
   const tls = server.reached ? server.status.process?.tls : undefined
   if (tls === undefined || !expiresSoon(tls.expiresMs, nowMs)) return []

@@ -5,17 +5,17 @@ import { type Health, highestApplied, judge } from './health.ts'
 import { changeOf } from './member-list.ts'
 import { hasFaults } from './remarks.ts'
 
-/** The state of a cluster. Its JSON is that of `client status --json` and of `GET /v1/status`. */
+/** The state of a cluster. Serializes to the same JSON as `client status --json` and `GET /v1/status`. */
 export interface ClusterStatus extends Omit<Health, 'isHealthy' | 'standstill'> {
   /** Whether programs can run, and no node has found a fault in its data. */
   readonly healthy: boolean
-  /** The change of the members in progress; null: there is none. */
+  /** The membership change in progress, or null. */
   readonly change: OwnStatus['change']
   /** Sorted by address. */
   readonly nodes: readonly (NodeStatus | AbsentNode)[]
 }
 
-/** What the status of a cluster takes over from that of a node. */
+/** The fields copied from a node's status into the cluster status. */
 type Told =
   | 'version'
   | 'address'
@@ -32,21 +32,21 @@ type Told =
 /** A node that has responded. */
 export interface NodeStatus extends Pick<OwnStatus, Told> {
   readonly reached: true
-  /** Empty: the node has none yet. */
+  /** Empty if the node has no id yet. */
   readonly id: string
   /** Id of the leader, as far as this node knows; empty: none. */
   readonly leader: string
-  /** How many slots it lacks. */
+  /** The number of slots that the node is behind. */
   readonly lag: number
-  /** The cache of compiled programs since the node's start; null: not known. */
+  /** Statistics of the compiled-program cache since the node started, or null if unknown. */
   readonly programs: OwnStatus['programs'] | null
-  /** What it stores; null: not known. */
+  /** Storage statistics, or null if unknown. */
   readonly held: OwnStatus['held'] | null
-  /** When its data was last compared with that of others, in ms since 1970; null: not yet. */
+  /** When the node's data was last compared with its peers', in ms since 1970. Null before the first comparison. */
   readonly comparedMs: number | null
   /** With `hash`: the SHA-256 of its data, in hexadecimal, and the slot to which it belongs. */
   readonly state: { readonly hash: string; readonly slot: number } | null
-  /** Why it gave no hash. */
+  /** Why the node returned no hash. */
   readonly unhashed?: string
 }
 

@@ -9,20 +9,20 @@ import { askLeader, type Call, REFUSALS_MS_MAX } from './leader-client.ts'
 /** An access token. Its secret is known to its holder only. */
 export interface Token {
   readonly name: string
-  /** The holder may read the keys that start with one of these; an empty text: all keys. */
+  /** The key prefixes that the holder may read. An empty string matches all keys. */
   readonly read: readonly string[]
   /** Likewise for writing. */
   readonly write: readonly string[]
   /** The stored programs that the holder may call, such as `bank.transfer` or `bank.*`. */
   readonly call: readonly string[]
-  /** The holder may do everything, including what `decree/admin` does. */
+  /** The holder has full access, including the `decree/admin` operations. */
   readonly admin: boolean
-  /** Null: never. */
+  /** Null if the token never expires. */
   readonly expires: Date | null
   readonly created: Date
 }
 
-/** What a new token allows: nothing, unless `read`, `write`, `call` or `admin` say more. */
+/** A token to create. It allows only what `read`, `write`, `call` and `admin` grant. */
 export interface NewToken extends Partial<Omit<Token, 'name' | 'created'>> {
   /** 1 to 64 letters, digits and characters of `.@:+-_`. */
   readonly name: string
@@ -31,9 +31,9 @@ export interface NewToken extends Partial<Omit<Token, 'name' | 'created'>> {
 /** A token that was added. */
 export interface AddedToken {
   readonly name: string
-  /** For the option `token` of `connect`. It cannot be shown again. */
+  /** Pass this as the `token` option of `connect`. It cannot be retrieved later. */
   readonly secret: string
-  /** Whether it is the only token. Then every request to the cluster needs one from now on. */
+  /** Whether this is the cluster's only token. If so, every request requires a token from now on. */
   readonly isFirst: boolean
 }
 
@@ -67,8 +67,8 @@ export async function addToken(
   const { tokens } = await askLeader(access, patienceMs, add).catch((error: unknown) => {
     const isLockedOut = error instanceof DecreeError && error.code === 'not_allowed' && !hasToken(access.credentials)
     if (!isLockedOut) throw error
-    // If the response to the first token was lost, the repeated request has needed that very token. With it, the same request
-    // succeeds, and adds nothing more.
+    // If the first token was added but the response was lost, the retry was rejected for not carrying that token. With
+    // the token, the same request succeeds without adding a duplicate.
     return askLeader<TokensResponse>(access, patienceMs, (client, metadata, ...rest) => {
       metadata.set('authorization', `Bearer ${secret}`)
       return add(client, metadata, ...rest)
@@ -85,7 +85,7 @@ export async function revokeToken(access: ClusterAccess, name: string, patienceM
 
 const UNITS_MS: Readonly<Record<string, number>> = { m: 60_000, h: 3_600_000, d: 86_400_000 }
 
-/** Parses a time such as `12h` or `90d` into milliseconds. Undefined: the text is none. */
+/** Parses a duration such as `12h` or `90d` into milliseconds. Returns undefined for invalid input. */
 export function parseValidity(text: string): number | undefined {
   const [, count, unit = ''] = /^(\d{1,5})([mhd])$/.exec(text) ?? []
   const ms = Number(count) * (UNITS_MS[unit] ?? Number.NaN)

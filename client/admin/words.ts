@@ -7,7 +7,7 @@ export function listText(words: readonly string[]): string {
   return LIST.format(words)
 }
 
-/** The largest unit of which there are at least two, or seconds. */
+/** Durations use the largest unit that fits at least twice, falling back to seconds. */
 const UNITS = [
   ['day', 86_400_000],
   ['hour', 3_600_000],
@@ -36,7 +36,7 @@ export function msText(ms: number): string {
   return `${ms.toLocaleString('en-US', { maximumSignificantDigits: ms < 10 ? 2 : 3 })} ms`
 }
 
-/** Makes a sentence of a clause. */
+/** Turns a clause into a sentence. */
 export function sentence(clause: string): string {
   return `${clause.charAt(0).toUpperCase()}${clause.slice(1)}.`
 }
@@ -46,7 +46,7 @@ export function secondText(ms: number): string {
   return new Date(ms).toISOString().replace(/\.\d+/, '')
 }
 
-/** Why the operating system has refused something, in its own words: `no space left on device`. */
+/** Returns the operating system's description of an error, such as `no space left on device`. */
 export function systemReason(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   const { errno } = error as NodeJS.ErrnoException

@@ -69,7 +69,7 @@ describe('change', () => {
     await db.change('f', (old) => Number(old) + 1)
     await db.put('i', float(1))
     await db.change('i', () => 2n)
-    // Division shows the types: only two ints give an int.
+    // Division reveals the types: the result is an int only if both operands are ints.
     const { value } = await db.run(`
       v = get "v";
       halves = [v.amount / 8, v.list[0] / 4, v.list[1] / 4, v.list[2] / 4, v.int / 8, v.new / 6];

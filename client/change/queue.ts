@@ -9,7 +9,10 @@ import { Deadline, LATE, within } from '../session/deadline.ts'
 import { decodeValue, encodeInPlaceOf, encodeValue, type Input, type Storable, type Value } from '../value.ts'
 import { isNull, NULL_VALUE } from '../wire/parts.ts'
 
-/** Aborts if the key has changed since it was read. Revisions are never reused, so an equal revision proves that. */
+/**
+ * Aborts if the key has changed since it was read. Revisions are never reused, so an equal revision proves that it is
+ * unchanged.
+ */
 const CHECK = 'if revision $key != $revision { abort null; } '
 const COMMIT = `${CHECK}put $key $value;`
 const COMMITS_KEEPING_EXPIRY = keepingPuts('$key', '$value').map((put) => CHECK + put)
@@ -29,7 +32,7 @@ interface PendingChange {
   readonly deadline: Deadline
   readonly resolve: (value: Value) => void
   readonly reject: (error: unknown) => void
-  /** How many attempts failed because the key was written by others. */
+  /** The number of attempts that failed because of a concurrent write. */
   conflicts: number
 }
 
@@ -42,7 +45,10 @@ interface ComputedValue {
 /** The state of a batch of calls. */
 interface Applied {
   readonly made: readonly ComputedValue[]
-  /** The call whose function is still running on the last value in `made`. Null: it failed, and its caller knows. */
+  /**
+   * The call whose function is still running on the last value in `made`. Resolves to null if the call failed and was
+   * already rejected.
+   */
   readonly late?: Promise<ComputedValue | null>
   /** Calls whose functions have not been started. */
   readonly left: readonly PendingChange[]
@@ -94,7 +100,7 @@ class ChangeQueue {
   /** The waiting calls. The value cancels the call's deadline timer. */
   readonly #waiting = new Map<PendingChange, () => void>()
   #isBusy = false
-  /** Consecutive rounds that failed because others wrote the key. */
+  /** Consecutive rounds that failed because of a concurrent write. */
   #conflicts = 0
   /** The response time of the last request. */
   #answerMs = 0
@@ -180,7 +186,7 @@ class ChangeQueue {
     } catch (thrown) {
       const error = DecreeError.from(thrown)
       const others = made.slice(0, -1)
-      // An owner of many keys cannot be deleted and created again in one transaction, so the call gets another one.
+      // An owner of many keys cannot be deleted and recreated in one transaction, so retry the call in a separate one.
       if (error.code === 'limit_exceeded' && recreates(made, state.revision)) this.#enqueue(last.wish)
       else last.wish.reject(error)
       // Only the last value is at fault, so the values before it are written.
@@ -210,7 +216,7 @@ class ChangeQueue {
     return state
   }
 
-  /** The key was written by others, so the calls go to the next round. */
+  /** Requeues the calls for the next round after a write conflict. */
   #beAgain(made: readonly ComputedValue[]): null {
     this.#conflicts += 1
     for (const { wish } of made) {
@@ -258,7 +264,10 @@ async function applyInTurn(wishes: readonly PendingChange[], value: WireValue): 
   return { made, left: [] }
 }
 
-/** Null: the function threw, returned an invalid value, or took too long. Its caller's promise is rejected already. */
+/**
+ * Returns null if the function threw, returned an invalid value or timed out. The caller's promise has then already
+ * been rejected.
+ */
 async function make(wish: PendingChange, before: WireValue): Promise<ComputedValue | null> {
   try {
     const given = await wish.deadline.wait(() => wish.next(decodeValue(before)))
@@ -274,7 +283,10 @@ function recreates(made: readonly ComputedValue[], revision: bigint): boolean {
   return revision > 0n && made.slice(0, -1).some(({ value }) => isNull(value))
 }
 
-/** The `ttlMs` of the last value, as if all had been written one after the other. `exists`: whether the key exists now. */
+/**
+ * Returns the `ttlMs` that the last value would have if all values were written sequentially. `exists` is whether the
+ * key currently exists.
+ */
 function lastTtl(made: readonly ComputedValue[], exists: boolean): Ttl {
   const none: Ttl = exists ? undefined : null
   return made.reduce<Ttl>((last, { wish, value }) => nextTtl(last, value, wish.ttlMs), none)

@@ -6,7 +6,7 @@ import { DecreeError } from '../errors.ts'
 import type { SharedOptions } from './given.ts'
 import { UsageError } from './usage.ts'
 
-/** The certificates and the token that the options and variables name. Throws `UsageError`. */
+/** Loads the certificates and token specified by options and environment variables. Throws `UsageError`. */
 export async function readCredentials(given: SharedOptions): Promise<ChannelCredentials> {
   const { ca = variable('ca'), cert = variable('cert'), key = variable('key') } = given
   if (ca === undefined && (cert ?? key) !== undefined) {
@@ -24,7 +24,7 @@ export async function readCredentials(given: SharedOptions): Promise<ChannelCred
   }
 }
 
-/** What the user must correct if this file is wrong. */
+/** Returns the option or variable that specified this file, for error messages. */
 function nameOf(file: 'ca' | 'cert' | 'key', given: SharedOptions): string {
   return given[file] === undefined && variable(file) !== undefined ? VARIABLES[file] : `--${file}`
 }

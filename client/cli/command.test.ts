@@ -291,7 +291,7 @@ describe('client status', () => {
       role: 'follower',
       complete: 5,
       programs: unused,
-      // As from a node with older software.
+      // Simulates a node running an older version.
       held: undefined,
     }
     return { leader, follower, gone }

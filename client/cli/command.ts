@@ -41,9 +41,9 @@ import { addTransferCommands } from './transfer/commands.ts'
 import { parseArguments, UsageError } from './usage.ts'
 import { addWatchCommand } from './watch/command.ts'
 
-/** Options that only make sense for a program that runs. */
+/** Options that apply only when running a program. */
 const OF_PROGRAMS = ['param', 'text', 'repl'] as const
-/** Those that commands without any program refuse. */
+/** Options rejected by commands that take no program. */
 const WITH_TEXT = ['execute', 'file', ...OF_PROGRAMS] as const
 
 /**
@@ -109,7 +109,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
       const given = program.opts<SharedOptions>()
       if (!needsServer(action)) return
       if (action !== program && action.opts().from !== undefined) return
-      // The `--key` of `import` names the column with the keys.
+      // For `import`, `--key` names the key column.
       const isFile = action === program || action.options.every(({ long }) => long !== '--key')
       program.setOptionValue('credentials', await readCredentials(isFile ? given : { ...given, key: undefined }))
     })
@@ -192,7 +192,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
   return command
 }
 
-/** Runs the program that is given, or those that are typed. Returns the exit status: 0 if committed, 1 if aborted or failed. */
+/** Runs the supplied program, or starts the REPL. Returns the exit status: 0 if committed, 1 if aborted or failed. */
 async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
   const { stdin, stdout, stderr } = streams
   const timeoutMs = timeoutOf(given)
@@ -223,7 +223,7 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
     const display = displayOf(stdout)
     const describe = () => (display ? prettyAnswer(answer, text, display) : describeAnswer(answer).join('\n'))
     stdout.write(`${given.json ? answerJson(answer) : describe()}\n`)
-    // JSON contains the notes.
+    // The JSON output already includes the notes.
     if (!given.json) for (const note of describeNotes(notesIn(answer.value), text)) stderr.write(`${note}\n`)
     return answer.$case === 'committed' ? 0 : 1
   } catch (error) {
@@ -243,7 +243,7 @@ function subcommandOf(parent: Command, word: string): Command {
   return command
 }
 
-/** The equivalents of commands that clients of other stores have. */
+/** Maps commands of other stores' clients to their Decree equivalents. */
 const EQUIVALENTS: ReadonlyMap<string, string> = new Map([
   ['set', 'put'],
   ['version', '--version'],

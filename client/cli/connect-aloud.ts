@@ -4,17 +4,17 @@ import { LIMITS } from '../limits.ts'
 import { dialGrpc } from '../session/grpc.ts'
 import { clusterOf, type SharedOptions, type Streams, timeoutOf } from './given.ts'
 
-/** How long other servers may take to respond after one was unreachable, before the user is told. */
+/** After one server is unreachable, how long to wait for the remaining servers before notifying the user. */
 const OTHERS_MS = 100
-/** How long all servers may be silent before the user is told. */
+/** How long to wait for any response before notifying the user. */
 const SILENCE_MS = 1_000
 
 /** Connects to the cluster of a command. `willWrite`: see `connectSession`. */
 export type Connect = (willWrite: boolean) => Promise<Connection>
 
 /**
- * Returns a function that connects as the options say, and tells the user on standard error what it is waiting for if that takes
- * long. Throws `UsageError` for an invalid option.
+ * Returns a function that connects according to the options. If connecting is slow, it reports the reason on standard
+ * error. Throws `UsageError` for an invalid option.
  */
 export function connecting(given: SharedOptions, { stderr }: Streams): Connect {
   const say = (what: string) => void stderr.write(`${what}\n`)
@@ -26,7 +26,7 @@ export function connecting(given: SharedOptions, { stderr }: Streams): Connect {
   return async (willWrite) => {
     const troubles = new Set<string>()
     const tell = () => {
-      // If there is little time, the error comes soon enough.
+      // With a short timeout, the error itself arrives soon enough.
       if (isQuiet || timeoutMs <= SILENCE_MS) return
       const why = troubles.size === 0 ? `no answer yet from ${servers.join(', ')}` : [...troubles].join('; ')
       say(`${why}; trying for ${timeoutMs / 1_000} s`)
@@ -52,7 +52,7 @@ export function connecting(given: SharedOptions, { stderr }: Streams): Connect {
   }
 }
 
-/** Passes messages on, but each one at most once a second: repeated attempts to reach a server fail alike. */
+/** Limits each distinct message to once per second, because repeated connection attempts fail in the same way. */
 function sparingly(say: (what: string) => void): (what: string) => void {
   const saidAtMs = new Map<string, number>()
   return (what) => {

@@ -11,7 +11,7 @@ import { UsageError } from './usage.ts'
 
 /** Returns to the beginning of the line, and erases it. */
 const ERASE = '\r\u001b[K'
-/** Interval between two lines about the progress, in ms, if standard error is not a terminal. */
+/** Interval in ms between progress lines when standard error is not a terminal. */
 const LINE_MS = 10_000
 
 export interface Progress {
@@ -21,7 +21,7 @@ export interface Progress {
 
 export const NO_PROGRESS: Progress = { show: () => {}, clear: () => {} }
 
-/** On a terminal one line that is updated, otherwise a line now and then. */
+/** Updates a single line on a terminal. Otherwise prints a line periodically. */
 export function progressOn(stderr: Writable & { readonly isTTY?: boolean }): Progress {
   const isTerminal = stderr.isTTY === true
   let [saidAtMs, said] = [performance.now(), '']
@@ -34,20 +34,20 @@ export function progressOn(stderr: Writable & { readonly isTTY?: boolean }): Pro
   return { show, clear: () => void (isTerminal && said !== '' && stderr.write(ERASE)) }
 }
 
-/** What a command has done: a sentence for people, and the fields of its JSON. */
+/** A command's result: a human-readable sentence, and the fields of the JSON output. */
 export interface Done {
   readonly text: string
   readonly fields: object
 }
 
-/** Runs a command that may take long, and tells its progress and its result, or its error. Returns the exit status. */
+/** Runs a potentially slow command, reporting its progress and then its result or error. Returns the exit status. */
 export async function tellDone(
   { json }: Pick<SharedOptions, 'json'>,
   { stdout, stderr }: Pick<Streams, 'stdout' | 'stderr'>,
   act: (progress: Progress) => Promise<Done>,
   jsonOf?: (error: DecreeError) => string,
 ): Promise<0 | 1> {
-  // Scheduled commands should say nothing on standard error as long as they succeed.
+  // Scheduled commands should write nothing to standard error unless they fail.
   const progress = stderr.isTTY === true && !json ? progressOn(stderr) : NO_PROGRESS
   try {
     const { text, fields } = await act(progress)
@@ -61,15 +61,15 @@ export async function tellDone(
   }
 }
 
-/** Shows a progress such as `45 % of 12,000 entries saved`. */
+/** Shows progress in the form `45 % of 12,000 entries saved`. */
 export function showing(progress: Progress, done: string): OnEntries {
   return ({ entries, all }) =>
     progress.show(`${all === 0 ? 100 : Math.floor((100 * entries) / all)} % of ${entriesText(all)} ${done}`)
 }
 
 /**
- * Asks on a terminal. `warning`: whole sentences. `act`: what is done after a yes, such as `remove it`. Throws a DecreeError if the answer is no, or if
- * nobody can be asked.
+ * Prompts for confirmation on a terminal. `warning` consists of complete sentences. `act` names the action, such as
+ * `remove it`. Throws a DecreeError if the user declines or cannot be prompted.
  */
 export async function confirm(
   warning: string,

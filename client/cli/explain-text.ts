@@ -2,7 +2,7 @@ import type { Behaviour } from '../../lang/tools/explain.ts'
 import { quoted, visible } from '../../lang/tools/visible.ts'
 import type { CostReason, Explanation, KeySet, Measure } from '../program/tools.ts'
 
-/** Formats an explanation for people: one line per fact, then the shape. */
+/** Formats an explanation as text: one line per fact, then the shape. */
 export function describeExplanation(explanation: Explanation): string {
   return [
     ...explanationRows(explanation).map(

@@ -25,14 +25,14 @@ export interface SharedOptions {
   readonly key?: string | undefined
   readonly tokenFile?: string
   readonly askToken?: boolean
-  /** Made of the certificates and the token before a command begins. */
+  /** Built from the certificates and the token before a command runs. */
   readonly credentials?: ChannelCredentials
 }
 
-/** The keyboard, or a stream that lacks what only terminals have. */
+/** An input stream that may be a terminal. */
 export type InputStream = Readable & { readonly isTTY?: boolean; setRawMode?(isRaw: boolean): unknown }
 
-/** The screen, or a stream that lacks what only terminals have. */
+/** An output stream that may be a terminal. */
 export type OutputStream = Writable & Partial<Pick<WriteStream, 'isTTY' | 'columns' | 'rows' | 'hasColors'>>
 
 export interface Streams {
@@ -41,7 +41,7 @@ export interface Streams {
   readonly stderr: OutputStream
 }
 
-/** Rejects options that only make sense for a program that runs. */
+/** Rejects options that apply only when running a program. */
 export function refuse(command: string, given: SharedOptions, names: readonly (keyof SharedOptions)[]): void {
   const name = names.find((each) => given[each] !== undefined)
   if (name === undefined) return
@@ -62,8 +62,8 @@ export type Define = <G extends SharedOptions>(
 ) => Command
 
 /**
- * Returns the function that adds commands to a group such as `member`, or to the whole program. They take none of the options
- * `refused`. `end` receives their exit status.
+ * Returns a function that adds commands to a group such as `member`, or to the top level. The commands reject the
+ * options in `refused`, and pass their exit status to `end`.
  */
 export function commandsOf(
   group: Command,
@@ -84,7 +84,10 @@ export function commandsOf(
       })
 }
 
-/** The servers of `--server-ip`, or of the environment variable, or this machine; and what the command proves to them. */
+/**
+ * Returns the servers and the credentials. The servers come from `--server-ip` or the environment variable, and default
+ * to this machine.
+ */
 export function clusterOf({ serverIp, credentials = PLAIN_CREDENTIALS }: SharedOptions): ClusterAccess {
   const from = serverIp === undefined ? VARIABLES.serverIp : '--server-ip'
   const servers = addressesIn(serverIp ?? [serversInEnvironment()], from)
@@ -98,7 +101,10 @@ export function timeoutOf(given: SharedOptions): number | undefined {
   return patienceOf(given) ?? (text === undefined ? undefined : parseTimeout(text, VARIABLES.timeout))
 }
 
-/** `--timeout` alone, for commands that take much longer than the programs for which the variable is meant. */
+/**
+ * Reads only `--timeout`, for long-running commands. The environment variable is meant for programs, which are much
+ * faster.
+ */
 export function patienceOf({ timeout }: SharedOptions): number | undefined {
   return timeout === undefined ? undefined : parseTimeout(timeout, '--timeout')
 }
@@ -110,7 +116,7 @@ export function addressOf(text: string, command: string): string {
   throw new UsageError(`${command} takes the address of one member, not ${JSON.stringify(text)}.`)
 }
 
-/** The addresses that `texts` name, each as `host:port`. Throws a UsageError, which names `from`. */
+/** Parses `texts` into `host:port` addresses. Throws a UsageError that mentions `from`. */
 export function addressesIn(texts: readonly string[], from: string): readonly string[] {
   try {
     return parseAddresses(texts)

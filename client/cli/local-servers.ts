@@ -15,7 +15,7 @@ const STOP_MS_MAX = 5_000
 /** The number of lines of a dead server's output to show. */
 const LAST_LINES = 15
 
-/** A log file larger than this is renamed at the next start, and replaces the one renamed before. */
+/** A log file larger than this is rotated at the next start, replacing the previously rotated file. */
 const LOG_BYTES_MAX = 10 * 1024 * 1024
 
 export interface LocalServer {
@@ -23,7 +23,7 @@ export interface LocalServer {
   readonly address: string
   /** The data directory; null: in memory. */
   readonly dataDirectory: string | null
-  /** `host:port` to serve HTTP on; null: it serves none. */
+  /** `host:port` to serve HTTP on, or null to disable HTTP. */
   readonly http: string | null
 }
 
@@ -44,7 +44,7 @@ export async function probe(address: string): Promise<NodeJS.ErrnoException | nu
 /** The command that started this process, for messages: `npm start` in a clone, or `decree-start`. */
 export const START_COMMAND = process.env.npm_lifecycle_event === 'start' ? 'npm start --' : 'decree-start'
 
-/** Server processes on this machine. They end when this process ends, even if it is killed. */
+/** Server processes on this machine. They exit when this process does, even if it is killed. */
 export class LocalServers {
   readonly #running = new Map<string, ChildProcess>()
   readonly #lastWords = new Map<string, string>()
@@ -53,7 +53,7 @@ export class LocalServers {
   readonly #onDeath: (server: LocalServer, why: string) => void
   #stopping = false
 
-  /** `onDeath` is called for every server that ends without `stop` or `kill`. */
+  /** `onDeath` is called for every server that exits without a call to `stop` or `kill`. */
   constructor(onDeath: (server: LocalServer, why: string) => void) {
     this.#onDeath = onDeath
   }
@@ -67,7 +67,7 @@ export class LocalServers {
     const log = dataDirectory === null ? undefined : openLog(dataDirectory)
     const output = log?.descriptor ?? ('pipe' as const)
     // `detached` gives the server its own process group, so that Ctrl-C at the prompt does not reach it. The server
-    // ends when the pipe to its standard input closes, which happens whenever this process ends.
+    // exits when the pipe to its standard input closes, which happens however this process terminates.
     const child = spawn(process.execPath, [program, ...args, ...data, ...web], {
       detached: true,
       stdio: ['pipe', output, output],
@@ -82,7 +82,7 @@ export class LocalServers {
     }
     child.stdout?.on('data', hear)
     child.stderr?.on('data', hear)
-    // Ignores write errors to a server that has just ended.
+    // Ignore errors from writing to a server that has just exited.
     child.stdin?.on('error', () => {})
     child.on('error', (error) => this.#ended(server, error.message))
     // `close` instead of `exit`, because the last output may still be unread at `exit`.
@@ -114,7 +114,7 @@ export class LocalServers {
     }
   }
 
-  /** Stops all servers and waits until they have ended. Kills those that take too long. */
+  /** Stops all servers and waits for them to exit. Kills those that take too long. */
   async stop(): Promise<void> {
     this.#stopping = true
     await Promise.all(
@@ -134,12 +134,12 @@ export class LocalServers {
   }
 }
 
-/** The log file of a server, next to its data directory, and the one before, which has grown too large. */
+/** Returns a server's current and rotated log files, which are next to its data directory. */
 export function logFiles(dataDirectory: string): readonly [present: string, older: string] {
   return [`${dataDirectory}.log`, `${dataDirectory}.old.log`]
 }
 
-/** Opens the log for appending: the reason why a node ended is often needed after the next start. */
+/** Opens the log for appending, because the reason for a node's exit is often needed after a restart. */
 function openLog(dataDirectory: string): { readonly descriptor: number; readonly bytes: number } {
   const [file, older] = logFiles(dataDirectory)
   mkdirSync(dirname(file), { recursive: true })

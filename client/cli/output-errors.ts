@@ -1,11 +1,11 @@
 import { systemReason } from '../admin/words.ts'
 
 /**
- * Makes the process exit when its output cannot be written. If the reader has closed it, as `… | head -1` does, this is
- * quiet, and the exit status is 0, unless the command has set another one because all of its output matters. After any
- * other error, such as a full disk, the reason is on standard error, and the exit status is 1.
+ * Makes the process exit when standard output cannot be written. If the reader closed the pipe, as `… | head -1` does,
+ * the process exits silently with status 0, unless the command has set another status because its output must be
+ * complete. Any other error, such as a full disk, is reported on standard error with exit status 1.
  *
- * Messages that do not fit on standard error are lost, but the command goes on.
+ * If standard error cannot be written, the messages are lost but the command continues.
  */
 export function endWithOutput(): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {

@@ -22,14 +22,14 @@ export function describeCallResult(answer: ProgramResult): string {
   return describeAnswer(answer).find((line) => !line.startsWith('result: ')) ?? 'committed'
 }
 
-/** Formats an error for people, and the notes about the program. */
+/** Formats an error and the notes about the program as text. */
 export function describeError({ message, position, notes = [] }: DecreeError, text?: string): string {
   return [`error: ${withExcerpt(message, position, text)}`, ...describeNotes(notes, text)].join('\n')
 }
 
 /**
- * Prints why a command has failed: as JSON on standard output, or for people on standard error. `text`: the program, if the error
- * may be in it. `jsonOf` makes the JSON. Returns the exit status.
+ * Prints a command's error, as JSON on standard output or as text on standard error. `text` is the program that the
+ * error may refer to. `jsonOf` formats the JSON. Returns the exit status.
  */
 export function tellFailure(
   thrown: unknown,
@@ -44,12 +44,12 @@ export function tellFailure(
   return 1
 }
 
-/** Formats the notes about a program for people. */
+/** Formats the notes about a program as text. */
 export function describeNotes(notes: readonly Note[], text?: string): readonly string[] {
   return notes.map(({ message, position }) => `note: ${withExcerpt(message, position, text)}`)
 }
 
-/** Adds the line of the program at the position, and a caret. */
+/** Appends the source line, with a caret marking the position. */
 function withExcerpt(message: string, position: Position | undefined, text: string | undefined): string {
   // The positions of a stored program refer to its module, not to the text of the call.
   if (text === undefined || calledName(text) !== undefined) return message

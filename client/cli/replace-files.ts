@@ -14,7 +14,7 @@ import { dirname } from 'node:path'
 import { placeOf, syncDirectory } from '../admin/backup/whole-file.ts'
 import { SIGNALS } from './signals.ts'
 
-/** The content of a file, and its permissions: by default those of the file that it replaces. */
+/** A file's content and permissions. The permissions default to those of the file being replaced. */
 interface NewFile {
   readonly path: string
   readonly content: string | Uint8Array
@@ -22,13 +22,12 @@ interface NewFile {
 }
 
 /**
- * Writes several files that belong together, and replaces earlier ones. They get their names one directly after the
- * other, in the given order, when all of them are complete and on the disk. Nothing is replaced if one cannot be
- * written. Throws the errors of the file system.
+ * Writes a set of related files, replacing any existing ones. Once all are written and synced, they are renamed in
+ * quick succession, in the given order. Nothing is replaced if any write fails. File system errors propagate.
  */
 export function replaceFiles(files: readonly NewFile[]): void {
   const suffix = `.partial-${randomBytes(4).toString('hex')}`
-  // A signal that arrives now must not end the process between two files.
+  // A signal must not terminate the process between two files.
   const ignore = (): void => {}
   for (const signal of SIGNALS) process.on(signal, ignore)
   const partials: string[] = []

@@ -1,9 +1,9 @@
 import { rmSync } from 'node:fs'
 
-/** The signals that end a command. */
+/** The signals that terminate a command. */
 export const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
-/** Removes the file if a signal ends the process. Returns a function that ends this. */
+/** Removes the file if a signal terminates the process. Returns a function that unregisters the handlers. */
 export function removeOnSignal(path: string): () => void {
   const end = (signal: NodeJS.Signals): void => {
     rmSync(path, { force: true })

@@ -1,7 +1,7 @@
 import { basename, isAbsolute, relative } from 'node:path'
 import { suggestAs } from '../admin/command-lines.ts'
 
-/** How the process was started that suggests a command. */
+/** How the current process was invoked, for use in suggested commands. */
 export interface Started {
   /** The script, as in `process.argv[1]`. */
   readonly script: string
@@ -10,7 +10,10 @@ export interface Started {
   readonly directory: string
 }
 
-/** A program of Decree as the user has called the present one: by npm, by npx, as a file, or by its name. */
+/**
+ * Returns the command for a Decree executable in the style of the current invocation: through npm or npx, by path, or
+ * by name.
+ */
 export function programText(program: 'client' | 'server', { script, env, directory }: Started): string {
   if (env.npm_lifecycle_event === 'client') return `npm run ${program} --`
   if (basename(script) === 'decree-client') {
@@ -23,7 +26,7 @@ export function programText(program: 'client' | 'server', { script, env, directo
   return `node ${near.startsWith('..') || isAbsolute(near) ? path : near}`
 }
 
-/** Suggests commands as the present process was started. */
+/** Makes suggested commands match the way the current process was invoked. */
 export function suggestAsStarted(): void {
   const started: Started = { script: process.argv[1] ?? '', env: process.env, directory: process.cwd() }
   suggestAs({ client: programText('client', started), server: programText('server', started) })

@@ -6,7 +6,7 @@ export interface Row {
   readonly remark?: string
 }
 
-/** Formats a table with columns of equal width, as lines. There are none without rows. */
+/** Formats a table as lines with aligned columns. Returns no lines if there are no rows. */
 export function table(columns: readonly string[], rows: readonly Row[]): readonly string[] {
   if (rows.length === 0) return []
   const widths = columns.map((name, column) => {

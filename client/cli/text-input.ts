@@ -42,7 +42,7 @@ export function checkArgument(text: string, from: string): string {
   throw new UsageError(`${from} has characters that are not UTF-8; ${remedy}.`)
 }
 
-/** Runs `act`, which decodes the file `name`, and tells how to go on if it cannot be decoded. Throws `UsageError`. */
+/** Runs `act`, which decodes the file `name`. If decoding fails, throws a `UsageError` that suggests a remedy. */
 export function decoding<T>(name: string, act: () => T): T {
   try {
     return act()

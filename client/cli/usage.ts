@@ -1,7 +1,7 @@
 import { type Command, CommanderError } from 'commander'
 import { visible } from '../../lang/tools/visible.ts'
 
-/** Ends the command with a message: wrong usage (status 2), or help that was asked for (status 0). */
+/** Exits the command with a message: a usage error (status 2) or requested help (status 0). */
 export class UsageError extends Error {
   override readonly name = 'UsageError'
   readonly status: 0 | 2
@@ -36,7 +36,7 @@ export function exitWithUsage(error: unknown): Promise<never> {
   const { message, status } = error
   const output = status === 0 ? process.stdout : process.stderr
   return new Promise(() => {
-    // Where help cannot be written, `endWithOutput` gives the reason.
+    // If the help cannot be written, `endWithOutput` reports the error.
     output.write(`${message}\n`, (failure) => {
       if (!failure || status !== 0) process.exit(status)
     })

@@ -12,13 +12,13 @@ import { withUnknownFields } from './unknown-fields.ts'
 /** The option of a collection's `scan` and `watch` for stored values that do not fit the schema. */
 export interface InvalidOption {
   /**
-   * Is called with the key and the `type_error` of each such value, which is then skipped. Default: the iteration throws
-   * the error.
+   * Called with the key and the `type_error` of each invalid value, which is then skipped. By default, the iteration
+   * throws the error.
    */
   readonly onInvalid?: ((key: string, error: DecreeError) => void) | undefined
 }
 
-/** Translates between the keys and values of a collection and those of the store. All `key` parameters lack the prefix. */
+/** Converts keys and values between a collection and the store. All `key` parameters exclude the prefix. */
 export class Codec<T> {
   readonly #prefix: string
   readonly #schema: Schema<T>
@@ -113,9 +113,9 @@ export class Codec<T> {
     const encodedAgain = await encodeBy(this.#schema, full, read)
     // A schema may normalize a value, for example by trimming it.
     if (isDeepStrictEqual(await this.#readBack(full, encodedAgain), read)) return false
-    // Its output may vary, for example with the time.
+    // The schema's output may vary, for example with the current time.
     if (!isDeepStrictEqual(await this.#readBack(full, await encodeBy(this.#schema, full, value)), read)) return false
-    // Only writes may change the value, for example by counting them.
+    // A schema may change the value on writes only, for example to count them.
     return !isDeepStrictEqual(await this.#readBack(full, encodedAgain), asStored(encodedAgain))
   }
 

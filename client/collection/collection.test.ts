@@ -111,7 +111,7 @@ describe('a collection', () => {
     expect(await slow.get('a')).toEqual({ at: new Date(1) })
     expect(await failure(slow.put('a', { at: new Date(0) }))).toMatchObject({ code: 'invalid_argument' })
 
-    // As libraries without codecs have it.
+    // A schema from a library without codecs.
     const even: Schema<number> = {
       '~standard': {
         version: 1,
@@ -126,7 +126,7 @@ describe('a collection', () => {
     expect(await failure(numbers.put('a', 5))).toMatchObject({
       message: 'the value for "number/a" does not fit the schema: n: odd',
     })
-    // As ArkType has it: without codecs it throws, and with them it is a schema.
+    // Mimics ArkType, where `encode` throws if there are no codecs and is a schema otherwise.
     const withoutCodecs = Object.defineProperty({ ...even }, 'encode', {
       get: () => {
         throw new Error('no codecs')

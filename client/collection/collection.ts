@@ -24,12 +24,12 @@ interface Untyped {
 }
 
 /**
- * The entries with a prefix, whose values are checked by a schema and typed as `T`. Made by `Database.collection`. All keys
- * here, also those in options and results, are without the prefix.
+ * The entries under a prefix, with values validated by a schema and typed as `T`. Created by `Database.collection`. All
+ * keys, including those in options and results, are relative to the prefix.
  *
- * The methods do what those of `Database` do. They also throw `invalid_argument` for a value that does not fit the schema or
- * could not be read back, and `type_error` if a stored value does not fit. The `cause` of these errors contains the issues that
- * the schema has reported.
+ * The methods behave like those of `Database`. They also throw `invalid_argument` for a value that does not match the
+ * schema or could not be read back, and `type_error` if a stored value does not match. The `cause` of these errors
+ * contains the issues that the schema reported.
  *
  * The methods are never part of a transaction. Inside `transact`, use `tx.collection(collection)`.
  */
@@ -85,7 +85,7 @@ export class Collection<T> {
 
   /** Iterates over the entries, in key order. */
   async *scan(options: ScanOptions & InvalidOption = {}): AsyncGenerator<ScanEntry<T>, void, undefined> {
-    // Further scans replace the entries that were skipped, and must see the same state as the first one.
+    // Follow-up scans make up for skipped entries, and must see the same state as the first scan.
     const at = options.at === 'now' ? await this.#db.revision(options) : options.at
     yield* this.#codec.scan((prefix, range) => this.#use().scan(prefix, range), { ...options, at })
   }
@@ -95,7 +95,7 @@ export class Collection<T> {
     return this.#use().count(this.prefix, { ...options, after: options.after && this.#codec.fullKey(options.after) })
   }
 
-  /** Follows the changes, from the call on. */
+  /** Watches for changes, starting at the time of the call. */
   watch(options: WatchOptions & InvalidOption = {}): AsyncIterable<WatchBatch<T>> {
     checkOnInvalid(options)
     const batches = this.#db.watch(this.prefix, options)

@@ -15,13 +15,13 @@ import { checkFitsPostgres, type OnEntries, restoreBackup, type SendPiece, sendi
 import { findSources, findSurvivors, firstReachable, receiveBackup } from './source.ts'
 import { writeWholeFile } from './whole-file.ts'
 
-/** A backup that was made. */
+/** A completed backup. */
 export interface Backup {
   readonly entries: number
-  /** It has every change up to this revision, and no later one. */
+  /** The backup contains exactly the changes up to this revision. */
   readonly revision: number
   readonly slot: number
-  /** When this state was the present one. */
+  /** The time of the snapshot. */
   readonly time: Date
   /** Id of the cluster. */
   readonly cluster: string
@@ -37,9 +37,9 @@ export interface SavingOptions {
 }
 
 /**
- * Saves all entries of a cluster, as they are at one moment, to a file or a stream. A file exists only when it is complete.
- * `timeoutMs`: until a node must have been found that can make the backup. `survivors`: also without a majority, what the most
- * complete node has. Throws a DecreeError, and what the stream throws.
+ * Saves a point-in-time snapshot of all entries to a file or a stream. A file appears only once it is complete.
+ * `timeoutMs` limits the search for a node that can serve the backup. With `survivors`, the most up-to-date node is
+ * used even if there is no majority. Throws a DecreeError, and propagates stream errors.
  */
 export async function backUp(
   access: ClusterAccess,
@@ -48,14 +48,14 @@ export async function backUp(
 ): Promise<Backup> {
   const { timeoutMs, survivors = false } = options
   const { addresses, revision } = await (survivors ? findSurvivors : findSources)(access, timeoutMs)
-  // A file is begun again if the node fails. A stream cannot be.
+  // If the node fails, a file can be rewritten from the start, but a stream cannot.
   const sources = typeof to === 'string' ? addresses.map((address) => [address]) : [addresses]
   return firstReachable(sources, (each) =>
     saveBackup(receiveBackup(access, { addresses: each, revision }), to, options),
   )
 }
 
-/** Saves the pieces of a backup. Throws as `backUp` does. */
+/** Saves the chunks of a backup. Throws the same errors as `backUp`. */
 export async function saveBackup(
   pieces: AsyncIterable<BackupPiece>,
   to: string | Writable,
@@ -75,7 +75,9 @@ function summaryOf({ entries, revision, slot, timeMs, cluster }: BackupState): B
   return { entries, revision, slot, time: new Date(timeMs), cluster }
 }
 
-/** Restores a file into a cluster without entries, or continues to do so. Returns the number of entries. Throws a DecreeError. */
+/**
+ * Restores a file into an empty cluster, or resumes the restore. Returns the number of entries. Throws a DecreeError.
+ */
 export async function restoreInto(
   access: ClusterAccess,
   path: string,
@@ -106,8 +108,8 @@ export async function restoreFile(
 }
 
 /**
- * Writes a backup to a stream, which is ended unless `end` is false. Returns the state that it contains. Throws what the
- * pieces or the stream throw, and a DecreeError `unreachable` if pieces are missing.
+ * Writes a backup to a stream, and ends the stream unless `end` is false. Returns the state that the backup contains.
+ * Propagates errors from `pieces` and the stream, and throws a DecreeError `unreachable` if chunks are missing.
  */
 export async function writeBackup(
   pieces: AsyncIterable<BackupPiece>,

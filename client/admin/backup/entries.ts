@@ -19,7 +19,7 @@ export async function* entriesOf(
   }
 }
 
-/** The entries in the pieces, one after the other. */
+/** Flattens chunks into individual entries. */
 export async function* single<Piece, Entry>(
   pieces: AsyncIterable<Piece>,
   entriesIn: (piece: Piece) => readonly Entry[],
@@ -27,7 +27,7 @@ export async function* single<Piece, Entry>(
   for await (const piece of pieces) yield* entriesIn(piece)
 }
 
-/** The entries of two sequences in key order, by key. */
+/** Merge-joins two sequences that are sorted by key. */
 export async function* pairs<A extends { readonly key: string }, B extends { readonly key: string }>(
   first: AsyncGenerator<A, undefined>,
   second: AsyncGenerator<B, undefined>,

@@ -29,7 +29,7 @@ const VALUES: Readonly<Record<string, Input>> = {
   c: Uint8Array.from([0, 255, 10]),
   d: { $bytes: 'AAAA', ...JSON.parse('{"__proto__":1}') },
   e: { $bytes: 'AAAA' },
-  // In key order, which is not that of UTF-16 units.
+  // In key order, which differs from UTF-16 code unit order.
   '\uFFFD': 'x'.repeat(100_000),
   '\u{1F600}': '\u{1F600}',
 }
@@ -93,7 +93,7 @@ async function read(): Promise<readonly PatchEntry[]> {
   return entries
 }
 
-/** Writes these lines as a backup, with a trailer that fits unless they have one. */
+/** Writes these lines as a backup, appending a matching trailer unless `trailer` is false. */
 function forge(lines: readonly string[], trailer = true): void {
   const text = lines.map((line) => `${line}\n`).join('')
   const sha256 = createHash('sha256').update(text).digest('hex')
@@ -153,7 +153,7 @@ describe('a backup file', () => {
   test('with a changed byte is refused, unless the byte has nothing to do with the content', async () => {
     await write({ a: 1, b: 'x' })
     const whole = readFileSync(file)
-    // Time and system in the head of a gzip file.
+    // The time and OS fields of the gzip header.
     const meaningless = [4, 5, 6, 7, 8, 9]
     for (let at = 0; at < whole.length; at += 1) {
       const changed = Buffer.from(whole)

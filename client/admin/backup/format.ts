@@ -9,13 +9,13 @@ import { encodeValue } from '../../value.ts'
 // A backup is a gzip file of JSON lines: the head, the entries in key order, and the trailer.
 
 const FORMAT = 1
-/** The format if entries may expire. Older software must not restore such entries as if they stayed. */
+/** Used if entries may expire. Older versions must not restore such entries as permanent. */
 const EXPIRING_FORMAT = 2
-/** The format if the access tokens are among the entries. Older software does not know their key. */
+/** Used if the entries include the access tokens, whose key older versions do not recognize. */
 const SECURED_FORMAT = 3
-/** The format if entries may have `created` or `owner`. Older software would lose that. */
+/** Used if entries may have `created` or `owner`, which older versions would drop. */
 const TRACKED_FORMAT = 4
-/** The format if there may be stored modules or call grants. Older software does not know their keys. */
+/** Used if there may be stored modules or call grants, whose keys older versions do not recognize. */
 const MODULES_FORMAT = 5
 
 /** The state that a backup contains. */
@@ -28,7 +28,7 @@ export interface BackupTrailer {
   readonly sha256: string
 }
 
-/** A line that a backup of this format cannot have. The message completes the sentence `line 5 …`. */
+/** A line is invalid in this backup format. The message completes the sentence `line 5 …`. */
 export class LineError extends Error {
   override readonly name = 'LineError'
 }
@@ -58,7 +58,10 @@ export function formatTrailer({ entries, sha256 }: BackupTrailer): string {
   return `${JSON.stringify({ entries, sha256 })}\n`
 }
 
-/** Returns the number of the format instead if it is another one, and null if the line is not the head of a backup. */
+/**
+ * Parses the header line. Returns the format number if the format is unsupported, or null if the line is not a backup
+ * header.
+ */
 export function parseHead(line: string): BackupHead | number | null {
   const head = parsedObject(line)
   if (head?.decree !== 'backup' || typeof head.format !== 'number') return null
@@ -78,14 +81,14 @@ export function parseHead(line: string): BackupHead | number | null {
   }
 }
 
-/** Null: the line is not a trailer. */
+/** Returns null if the line is not a trailer. */
 export function parseTrailer(line: string): BackupTrailer | null {
   if (!line.startsWith('{"entries":')) return null
   const { entries, sha256 } = parsedObject(line) ?? {}
   return isCount(entries) && typeof sha256 === 'string' ? { entries, sha256 } : null
 }
 
-/** `before`: the key of the entry before this one; empty: it is the first one. Throws a LineError. */
+/** `before` is the previous entry's key, or empty for the first entry. Throws a LineError. */
 export function parseEntry(line: string, before: string): PatchEntry {
   const { key, value, version, revision, expires = 0n, created = 0n, owner = '' } = parsedEntry(line)
   const problem = typeof key === 'string' ? problemOf(key) : 'is missing'
@@ -104,14 +107,14 @@ export function parseEntry(line: string, before: string): PatchEntry {
   }
 }
 
-/** Throws a LineError, which says what is missing. */
+/** Throws a LineError that names the missing field. */
 function countOf(value: unknown, what: string): number {
   const count = Number(value)
   if (typeof value === 'bigint' && isCount(count)) return count
   throw new LineError(`has no ${what}`)
 }
 
-/** Keys that begin with U+0000 hold records of the cluster itself. The leader knows which ones there are. */
+/** Keys that begin with U+0000 hold the cluster's internal records. The leader knows which of them are valid. */
 function problemOf(key: string): string | undefined {
   return key.startsWith('\0') ? undefined : keyProblem(key)
 }
@@ -121,7 +124,7 @@ function parsedEntry(line: string): Readonly<Record<string, unknown>> {
     const parsed = parseEncoding(line, 1)
     if (typeof parsed === 'object' && parsed !== null) return parsed as Readonly<Record<string, unknown>>
   } catch {
-    // What is wrong with the JSON is of no use to the reader of the message.
+    // The details of the JSON error would not help the user.
   }
   throw new LineError('is no entry')
 }

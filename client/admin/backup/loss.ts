@@ -7,16 +7,22 @@ import { backupName } from './series.ts'
 
 type Summary = Pick<Backup, 'cluster' | 'entries'>
 
-/** Why a later backup cannot replace an earlier one, as a clause about the later one. Undefined: it can. */
+/**
+ * Explains why a later backup cannot replace an earlier one, as a clause about the later backup. Returns undefined if
+ * it can.
+ */
 function describeLoss(earlier: Summary, later: Summary): string | undefined {
   if (later.cluster !== earlier.cluster) return 'is of another cluster'
   return 2 * later.entries < earlier.entries ? 'has fewer than half as many entries' : undefined
 }
 
-/** Recognizes the last backup before a loss of data in a directory of regular backups. Backups are identified by their times. */
+/**
+ * Detects the last backup before data loss in a directory of scheduled backups. Backups are identified by their
+ * timestamps.
+ */
 export class LossDetector {
   readonly #directory: string
-  /** Saves reading a whole file again for its number of entries. */
+  /** Cached to avoid rereading a whole file for its entry count. */
   readonly #summaries = new Map<number, Summary>()
 
   constructor(directory: string) {
@@ -35,8 +41,9 @@ export class LossDetector {
   }
 
   /**
-   * The outdated backups that the next remaining backup can replace. Both lists begin with the latest backup. The first backup
-   * after a loss stays too: it is the evidence that protects the one before it, even when the cluster has grown again.
+   * Returns the outdated backups that the next remaining backup can replace. Both lists are sorted newest first. The
+   * first backup after a loss is also kept: it is the evidence that protects its predecessor, even after the cluster
+   * has grown again.
    */
   async replaceable(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
     const due = new Set(outdated)
@@ -69,7 +76,10 @@ export class LossDetector {
     return false
   }
 
-  /** Undefined if the file cannot be read. The failure may pass, so the file is kept, but it replaces no other backup. */
+  /**
+   * Returns undefined if the file cannot be read. The failure may be transient, so the file is kept, but it cannot
+   * replace another backup.
+   */
   async #summaryOf(ms: number): Promise<Summary | undefined> {
     if (this.#summaries.has(ms)) return this.#summaries.get(ms)
     try {

@@ -10,7 +10,7 @@ import { type BackupHead, type BackupTrailer, LineError, parseEntry, parseHead, 
 
 const MiB = 2 ** 20
 
-/** The largest value has 2 MiB, and escapes in JSON take up to six times as much. */
+/** A value can be up to 2 MiB, and JSON escaping can make it six times as large. */
 const LINE_BYTES_MAX = 16 * MiB
 /** How much text is decompressed and parsed at once. */
 const CHUNK_BYTES = 256 * 1024
@@ -20,14 +20,14 @@ const LINE_BREAK = 10
 export interface BackupFile {
   readonly head: BackupHead
   readonly trailer: BackupTrailer
-  /** The entries in key order. They are read and checked again, and errors are those of `openBackup`. */
+  /** Rereads and revalidates the entries, in key order. Throws the same errors as `openBackup`. */
   read(): AsyncIterable<readonly PatchEntry[]>
   close(): Promise<void>
 }
 
 /**
- * Opens a backup and reads it to its end. Throws a DecreeError with one sentence if the file cannot be read, is no
- * backup, has another format, or is incomplete or damaged.
+ * Opens a backup and reads all of it. Throws a DecreeError with a one-sentence message if the file is unreadable, not a
+ * backup, in an unsupported format, truncated or corrupt.
  */
 export async function openBackup(path: string): Promise<BackupFile> {
   let file: FileHandle
@@ -96,9 +96,9 @@ function entryOf(path: string, line: string, number: number, before: string): Pa
   }
 }
 
-/** The lines of the decompressed file, each with its line break. Several at a time, because that is much faster. */
+/** Yields the lines of the decompressed file, including line breaks. Lines are batched, which is much faster. */
 async function* linesOf(path: string, file: FileHandle): AsyncGenerator<readonly Buffer[]> {
-  // Its errors reach the iteration below.
+  // Pipeline errors surface in the loop below.
   const text = pipeline(bytesOf(file), createGunzip({ chunkSize: CHUNK_BYTES }), () => undefined)
   let rest: Buffer[] = []
   let restBytes = 0
@@ -124,7 +124,7 @@ async function* linesOf(path: string, file: FileHandle): AsyncGenerator<readonly
   if (restBytes > 0) throw unusable(path, CUT_OFF)
 }
 
-/** The content from the start. A stream of the file would close it at the end. */
+/** Reads the file from the start. Avoids a read stream, which would close the file at the end. */
 async function* bytesOf(file: FileHandle): AsyncGenerator<Buffer> {
   let position = 0
   for (;;) {

@@ -28,9 +28,9 @@ interface RegularBackup extends Backup {
 }
 
 /**
- * Makes a backup in the directory whenever one is due, for ever, reads it back, and deletes old ones. After a failure it tries
- * again, and reports the same failure once. `access` is called for each backup, because tokens are replaced. Throws a
- * DecreeError if the directory cannot be read at the start.
+ * Runs forever. Whenever a backup is due, writes it to the directory, reads it back, and deletes old backups. Retries
+ * after a failure, and reports a repeated failure only once. `access` is called for each backup, because tokens may be
+ * rotated. Throws a DecreeError if the directory is unreadable at startup.
  */
 export async function* backUpRegularly(
   access: () => Promise<ClusterAccess>,
@@ -50,7 +50,7 @@ export async function* backUpRegularly(
       const file = join(directory, backupName(beganMs))
       const made = await backUp(await access(), file, { guard: options.guard })
       const { close } = await openBackup(file).catch((error: unknown) => {
-        // It could not be restored.
+        // Discard the file, because it would not be restorable.
         rmSync(file)
         throw error
       })
@@ -73,7 +73,7 @@ export async function* backUpRegularly(
   }
 }
 
-/** Deletes old backups, and writes down when the latest one was made. */
+/** Deletes old backups and records the time of the latest one. */
 function tidy(directory: string, old: readonly number[], latestMs: number, everyMs: number): void {
   try {
     for (const ms of old) rmSync(join(directory, backupName(ms)))

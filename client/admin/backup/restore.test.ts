@@ -5,14 +5,17 @@ import { DecreeError, type Outcome } from '../../errors.ts'
 import { encodeValue } from '../../value.ts'
 import { repeatRestore, restoreBackup } from './restore.ts'
 
-/** More than one request has. */
+/** More entries than fit in one request. */
 const MANY = 1_500
 const NO_TOKEN = 'a:1: This cluster can only be used with an access token.'
 const HINT = /^.* If it needed none before, the backup has probably been restored, .* to make sure\.$/
 
 const refusal = (message: string, outcome: Outcome) => new DecreeError('not_allowed', message, { outcome })
 
-/** Restores so many entries, the first one of which has the access tokens. The request for those from `refused` on is refused. */
+/**
+ * Restores `count` entries, the first of which holds the access tokens. The request that starts at entry `refused` is
+ * rejected.
+ */
 function restore(count: number, refused: number, error: DecreeError, first = '\0access'): Promise<void> {
   const entries = Array.from({ length: count }, (_, index): PatchEntry => {
     const key = index === 0 ? first : `key ${String(index).padStart(5, '0')}`

@@ -12,28 +12,30 @@ import { isUnreachable, shiftedEntry } from './source.ts'
 
 /** Maximum number of entries in one request. The leader handles them in about 20 ms. */
 const ENTRIES_MAX = 1_000
-/** A request ends at this size, unless it has a single larger entry. */
+/** Size at which a request is sent. A single entry may be larger. */
 const BYTES_MAX = 512 * 1024
 
-/** How long a request is repeated by default while no leader carries it out, in ms. */
+/** Default time in ms to keep retrying a request while no leader executes it. */
 export const PATIENCE_MS = 30_000
 
-/** How far a backup or a restore is. */
+/** Progress of a backup or restore. */
 export interface EntriesProgress {
   readonly entries: number
-  /** How many there are. */
+  /** Total number of entries. */
   readonly all: number
 }
 
 export type OnEntries = (progress: EntriesProgress) => void
 
-/** Sends a request to the leader. Returns how many entries are restored. Throws a DecreeError if it is refused. */
+/**
+ * Sends a request to the leader. Returns the number of entries restored so far. Throws a DecreeError if the request is
+ * rejected.
+ */
 export type SendPiece = (request: RestoreRequest) => Promise<number>
 
 /**
- * Restores the backup, or continues to restore it. The cluster knows how far it has come, so this may be interrupted and
- * repeated at any time. `aheadMs`: by how much the time of the cluster is ahead of the clocks, by which its keys expire.
- * Throws a DecreeError.
+ * Starts or resumes a restore. The cluster tracks the progress, so this can be interrupted and repeated at any time.
+ * `aheadMs` is how far cluster time, which governs key expiry, is ahead of wall-clock time. Throws a DecreeError.
  */
 export async function restoreBackup(
   backup: Pick<BackupFile, 'trailer' | 'read'> & { readonly head: Pick<BackupHead, 'revision' | 'timeMs'> },
@@ -43,7 +45,7 @@ export async function restoreBackup(
 ): Promise<void> {
   const { revision, timeMs } = backup.head
   const { entries: all, sha256 } = backup.trailer
-  /** The entries that the cluster has, and the next ones, which are to be sent. */
+  /** The number of entries already in the cluster, and the entries to send next. */
   let restored = 0
   let next: PatchEntry[] = []
   let bytes = 0
@@ -60,7 +62,7 @@ export async function restoreBackup(
     if (now < restored) {
       throw invalid('another command has begun the restore anew; repeat this one')
     }
-    // Some were there already if the restore is continued.
+    // When resuming, the cluster may already have some of these entries.
     next = next.slice(now - restored)
     bytes = 0
     restored = now
@@ -83,9 +85,10 @@ export async function restoreBackup(
 }
 
 /**
- * Explains a refusal of the last entries. The access tokens of a backup apply as soon as it is restored. If the response to that was
- * lost, the repeated request is refused, because it has none of them. But the cluster may also have had tokens before, or another
- * command may have undone the restore and added some. `restored`: how many entries the cluster had taken until then.
+ * Explains a rejection of the final entries. A backup's access tokens take effect as soon as the restore completes. If
+ * the final response is lost, the retry is rejected because it carries none of those tokens. However, the cluster may
+ * also have had tokens before, or another command may have undone the restore and added some. `restored` is the number
+ * of entries that the cluster had accepted.
  */
 function perhapsDone(error: unknown, restored: number): unknown {
   const isDenied = error instanceof DecreeError && error.code === 'not_allowed'
@@ -116,19 +119,19 @@ export async function undoRestore(send: SendPiece, onProgress: (left: number) =>
   for (let left = await send(request); left > 0; left = await send(request)) onProgress(left)
 }
 
-/** Sends the pieces of a backup to the leader, whichever node that is. */
+/** Sends the chunks of a backup to the current leader. */
 export function sendingTo(leader: LeaderClient, patienceMs = PATIENCE_MS): SendPiece {
   return (piece) =>
     repeatRestore(async () => {
       const result = await leader.attempt<RestoreResponse>((client, ...rest) => client.restore(piece, ...rest))
-      // Unlike other requests, this one is also repeated while the cluster has no majority.
+      // Unlike other requests, this one is retried even while the cluster has no majority.
       return 'error' in result && isUnreachable(result.error) ? { ...result, isTemporary: true } : result
     }, patienceMs)
 }
 
 /**
- * Repeats a request until it is refused for good, or until `patienceMs` have passed. Returns how many entries are restored.
- * Throws a DecreeError; `timeout` if the time is over.
+ * Retries a request until it succeeds, is rejected permanently, or `patienceMs` elapses. Returns the number of entries
+ * restored so far. Throws a DecreeError, with code `timeout` if time runs out.
  */
 export async function repeatRestore(
   ask: () => Promise<RestoreResponse | Failure>,

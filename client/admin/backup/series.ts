@@ -3,22 +3,23 @@ import { join } from 'node:path'
 import { DecreeError } from '../../errors.ts'
 import { systemReason } from '../words.ts'
 
-// A directory of backups that are made regularly: one file for each, named after its time, and a file for node_exporter.
+// A directory of scheduled backups contains one file per backup, named after its timestamp, and a file for
+// node_exporter.
 
 const DAY_MS = 86_400_000
-/** By how much the clocks of machines that share the directory may differ. */
+/** Tolerated clock skew between machines that share the directory. */
 const CLOCK_TOLERANCE_MS = 60_000
 
-/** Of each of these periods, the last backup is kept for this time. Weeks begin on Monday, in UTC. */
+/** The last backup of each period is kept for `keptMs`. Weeks begin on Monday, in UTC. */
 const THINNED = [
   { periodMs: DAY_MS, offsetMs: 0, keptMs: 30 * DAY_MS },
   { periodMs: 7 * DAY_MS, offsetMs: 3 * DAY_MS, keptMs: 365 * DAY_MS },
 ] as const
 
 const NAME = /^decree-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.gz$/
-/** What a process has left that was killed while it wrote a backup. */
+/** Matches files left by a process that was killed while writing a backup. */
 const PARTIAL = /^decree-\d{8}T\d{6}Z\.gz\.partial-/
-/** node_exporter reads files with this ending. */
+/** node_exporter reads files with this extension. */
 const STATUS = 'decree-backup.prom'
 
 export interface Series {
@@ -27,7 +28,7 @@ export interface Series {
   readonly latestMs: number | null
   /** The number of backups that are dated in the future. */
   readonly future: number
-  /** The time between two backups; null: none was made regularly. */
+  /** The interval between backups, or null if no scheduled backup was made. */
   readonly everyMs: number | null
 }
 
@@ -41,7 +42,7 @@ export function backupTimes(directory: string): readonly number[] {
   const times = filesOf(directory).flatMap((name) => {
     const [, year, month, day, hour, minute, second] = NAME.exec(name) ?? []
     const ms = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`)
-    // Other names, such as of a 13th month, are not ours.
+    // Names with an invalid date, such as month 13, are not our files.
     return Number.isNaN(ms) || backupName(ms) !== name ? [] : [ms]
   })
   return times.sort((a, b) => b - a)
@@ -63,7 +64,8 @@ export function removePartial(directory: string): void {
  */
 export function outdated(all: readonly number[], keep: number, nowMs: number, clusterMs = nowMs): readonly number[] {
   const times = all.filter((ms) => !isInFuture(ms, nowMs))
-  // If the clock was set back a little, the backup just made is not the latest by its name, which has whole seconds.
+  // If the clock was set back slightly, the backup just made does not have the latest name. Names are truncated to
+  // whole seconds.
   const kept = new Set([...times.slice(0, keep), Math.floor(nowMs / 1_000) * 1_000])
   for (const { periodMs, offsetMs, keptMs } of THINNED) {
     const periods = new Set<number>()
@@ -90,7 +92,7 @@ export function statusText(directory: string, latestMs: number, everyMs: number)
   ].join('\n')
 }
 
-/** Writes the metrics to the directory. Unlike the backups, everybody can read them. */
+/** Writes the metrics file to the directory. Unlike the backups, it is world-readable. */
 export function writeStatus(directory: string, latestMs: number, everyMs: number): void {
   const path = join(directory, STATUS)
   writeFileSync(`${path}.new`, statusText(directory, latestMs, everyMs), { mode: 0o644 })

@@ -10,7 +10,9 @@ afterEach(() => void vi.useRealTimers())
 
 const PIECE: BackupPiece = { state: undefined, entries: [] }
 
-/** Receives the first piece of a backup from a server that answers pings, but sends further pieces only through `send`. */
+/**
+ * Receives the first chunk of a backup from a server that answers pings, but sends further chunks only through `send`.
+ */
 async function beginBackup() {
   const server = new Server()
   onTestFinished(() => server.forceShutdown())

@@ -12,20 +12,20 @@ import { judge } from '../health.ts'
 import { timeAheadMs } from '../remarks.ts'
 
 /**
- * The longest wait for the next piece, in ms. A proxy answers pings itself, so only this limit detects a node that hangs behind it.
- * It allows for a node that must catch up first, and for the largest message at 1 Mbit/s.
+ * The longest wait for the next chunk, in ms. A proxy answers pings itself, so only this limit detects a hung node
+ * behind a proxy. The limit allows for a node that must catch up first, and for the largest message at 1 Mbit/s.
  */
 const PIECE_MS_MAX = 90_000
 
-/** The nodes that can make a backup, the best one first, and the revision that it must include. */
+/** The nodes that can serve a backup, in order of preference, and the revision that the backup must include. */
 interface Sources {
   readonly addresses: readonly string[]
   readonly revision: number
 }
 
 /**
- * Finds the nodes for a backup that includes everything committed before this call. The leader is the last one, because
- * it has the most to do. Throws a DecreeError if the cluster runs no programs.
+ * Finds the nodes for a backup that includes everything committed before this call. The leader is listed last because
+ * it is the busiest. Throws a DecreeError if the cluster cannot run programs.
  */
 export function findSources(access: ClusterAccess, timeoutMs?: number): Promise<Sources> {
   return withCluster(access, timeoutMs, async (session, all) => {
@@ -42,8 +42,8 @@ export function findSources(access: ClusterAccess, timeoutMs?: number): Promise<
 }
 
 /**
- * Finds the nodes that are left of a cluster without a majority, the most complete one first. Throws a DecreeError if
- * there is none.
+ * Finds the surviving nodes of a cluster that has no majority, most up-to-date first. Throws a DecreeError if there are
+ * none.
  */
 export async function findSurvivors(access: ClusterAccess, timeoutMs?: number): Promise<Sources> {
   const found = await askStatus(access, { timeoutMs })
@@ -54,9 +54,9 @@ export async function findSurvivors(access: ClusterAccess, timeoutMs?: number): 
 }
 
 /**
- * The pieces of a backup from one node. If the cluster's time is ahead of the clocks, the times in the pieces are corrected,
- * so that they are right in a cluster whose time is. Throws a DecreeError: `not_allowed` if the access token does not
- * allow backups, `unreachable` if the node cannot send all pieces.
+ * Yields the chunks of a backup from one node. If cluster time is ahead of wall-clock time, timestamps are shifted so
+ * that they are valid in a cluster with the correct time. Throws a DecreeError: `not_allowed` if the access token does
+ * not allow backups, `unreachable` if the node cannot send all chunks.
  */
 async function* receiveFrom(access: ClusterAccess, address: string, revision: number): AsyncGenerator<BackupPiece> {
   const aheadMs = timeAheadMs([await askOne(access, address)])
@@ -71,7 +71,7 @@ async function* receiveFrom(access: ClusterAccess, address: string, revision: nu
   let timer = setTimeout(giveUp, PIECE_MS_MAX)
   try {
     for await (const piece of call) {
-      // The time that the consumer takes does not count.
+      // Time spent in the consumer does not count toward the timeout.
       clearTimeout(timer)
       yield shifted(piece as BackupPiece, -aheadMs)
       timer = setTimeout(giveUp, PIECE_MS_MAX)
@@ -93,7 +93,7 @@ async function* receiveFrom(access: ClusterAccess, address: string, revision: nu
   }
 }
 
-/** The pieces of a backup, from the first of these nodes that can begin to send it. Throws a DecreeError. */
+/** Yields the chunks of a backup from the first of these nodes that starts sending it. Throws a DecreeError. */
 export async function* receiveBackup(
   access: ClusterAccess,
   { addresses, revision }: Sources,
@@ -106,7 +106,7 @@ export async function* receiveBackup(
   yield* pieces
 }
 
-/** Tries one after the other until one can be reached. Throws a DecreeError, which has the reasons of all. */
+/** Tries the sources in order until one is reachable. If none is, throws a DecreeError that lists every failure. */
 export async function firstReachable<Source, T>(
   sources: readonly Source[],
   attempt: (source: Source) => Promise<T>,
@@ -136,9 +136,9 @@ function shifted(piece: BackupPiece, ms: number): BackupPiece {
   }
 }
 
-/** The entry, with its expiry moved by so many ms. */
+/** Returns the entry with its expiry shifted by `ms`. */
 export function shiftedEntry<Entry extends { readonly expiresMs: number }>(entry: Entry, ms: number): Entry {
-  // Neither "never" nor the mark of a half-deleted owner is a time.
+  // "Never" and the mark of a half-deleted owner are sentinels, not timestamps.
   if (entry.expiresMs <= MARKED_MS) return entry
   return { ...entry, expiresMs: Math.max(MARKED_MS + 1, entry.expiresMs + ms) }
 }

@@ -6,11 +6,11 @@ import { dirname } from 'node:path'
 import type { Writable } from 'node:stream'
 
 /**
- * Writes a file that exists under its name only when it is complete and on the disk. Until then it has another name in
- * the same directory. Replaces an earlier file. The file can be read by its owner only.
+ * Writes a file atomically: it has a temporary name in the same directory until it is complete and synced. Replaces any
+ * existing file. Only the owner can read the file.
  *
- * `guard` is told the other name, and returns what ends its care for that file. Throws what `write` throws, and the errors of the
- * file system.
+ * `guard` is called with the temporary path and returns a function that releases the guard. Errors from `write` and
+ * from the file system propagate.
  */
 export async function writeWholeFile<T>(
   path: string,
@@ -23,7 +23,7 @@ export async function writeWholeFile<T>(
   // `flush` syncs the file before it is closed.
   const to = createWriteStream(partial, { flags: 'wx', mode: 0o600, flush: true })
   const closed = once(to, 'close')
-  // `write` may fail first, and its error says more.
+  // `write` may fail first, and its error is more informative.
   closed.catch(() => undefined)
   try {
     const result = await write(to)
@@ -42,7 +42,7 @@ export async function writeWholeFile<T>(
   }
 }
 
-/** Where the file is, behind symbolic links. Renaming would replace a device or a pipe, so these are refused. */
+/** Resolves symbolic links. Rejects devices and pipes, because the rename would replace them. */
 export function placeOf(path: string): string {
   const found = statSync(path, { throwIfNoEntry: false })
   if (found === undefined) return path
@@ -50,7 +50,7 @@ export function placeOf(path: string): string {
   return realpathSync(path)
 }
 
-/** Makes the new name durable. Windows cannot open directories, and does it by itself. */
+/** Makes a rename durable. Windows cannot open directories, and persists the rename automatically. */
 export function syncDirectory(path: string): void {
   if (platform() === 'win32') return
   const fd = openSync(path, 'r')

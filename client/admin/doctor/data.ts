@@ -3,7 +3,7 @@ import { faultRemarks } from '../remarks.ts'
 import { countText, durationText } from '../words.ts'
 import { addressesOf, type Draft, membersOf, type Rule, running, type View } from './view.ts'
 
-/** What the nodes have found by comparing their data. */
+/** Reports faults that the nodes found by comparing their data. */
 export const wrongData: Rule = (view) =>
   running(view).flatMap((node) =>
     faultRemarks(node).map(({ other, text }) =>
@@ -39,7 +39,7 @@ function different(nodes: readonly string[], text: string): Draft {
   }
 }
 
-/** So many intervals without a backup are too many: one of them may be late. */
+/** Number of intervals without a backup that triggers a finding. Allows for one late backup. */
 const INTERVALS_MAX = 2
 
 export const oldBackups: Rule = (view) => {

@@ -12,25 +12,25 @@ import * as settings from './settings.ts'
 import { standstill } from './standstill.ts'
 import type { Rule, View } from './view.ts'
 
-/** All that these files export are rules. */
+/** Every export of these modules is a rule. */
 const RULES: readonly Rule[] = [data, machines, membership, nodes, settings].flatMap((rules) => Object.values(rules))
 
-/** Time between the two looks. */
+/** Time between the two status samples. */
 const BETWEEN_MS = 1_000
 
 /** What is wrong with a cluster. */
 export interface Examination {
   /** The severity of the worst finding. */
   readonly status: Severity | 'healthy'
-  /** The state of the cluster in words. */
+  /** A human-readable summary of the cluster's state. */
   readonly summary: string
   /** Worst first. */
   readonly findings: readonly (Finding & { readonly severity: Severity })[]
 }
 
 /**
- * Examines the cluster of these servers, and the directory `backups` of regular backups. If anything seems wrong, it looks again a second later.
- * Throws a DecreeError if the directory cannot be read.
+ * Examines the cluster of these servers, and the scheduled backups in the `backups` directory. If anything seems wrong,
+ * checks again a second later. Throws a DecreeError if the directory cannot be read.
  */
 export async function examine(
   access: ClusterAccess,
@@ -56,7 +56,7 @@ export function examinationOf(servers: readonly ServerStatus[], findings: readon
 export function findingsOf(view: View): readonly Finding[] {
   const why = judge(view.servers).standstill
   const isCluster = why === null || why === 'no-majority' || why === 'no-leader'
-  // Without a single cluster there is nothing that the other rules could compare.
+  // The other rules have nothing to compare unless there is exactly one cluster.
   const found = [standstill, ...(isCluster ? RULES : [])].flatMap((rule) => rule(view))
   const codes = Object.keys(FINDINGS)
   return found

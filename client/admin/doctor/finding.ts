@@ -41,14 +41,14 @@ export const FINDINGS = {
 
 export type FindingCode = keyof typeof FINDINGS
 
-/** Something that is wrong with a cluster, in whole sentences. */
+/** A problem with a cluster, described in complete sentences. */
 export interface Finding {
   readonly code: FindingCode
-  /** Addresses of the nodes that it is about. */
+  /** Addresses of the affected nodes. */
   readonly nodes: readonly string[]
   /** What was observed. */
   readonly observed: string
-  /** What it means for the users of the cluster. */
+  /** The impact on the cluster's users. */
   readonly effect: string
   readonly remedy: string
   /** Command lines that carry out the remedy, or begin it. */

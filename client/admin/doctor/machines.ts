@@ -4,9 +4,9 @@ import { certificateFault, clockFault, deletedFilesFault, timeFault } from '../r
 import { countText, listText, msText, sentence } from '../words.ts'
 import { earlier, type Rule, running } from './view.ts'
 
-/** Waiting requests, responses and compiled programs may take as much memory as this when there are many callers. */
+/** With many callers, queued requests, responses and compiled programs can use this much memory. */
 const MEMORY_BYTES_MIN = 256 * 2 ** 20
-/** From this share of the possible connections on, little room is left. */
+/** Fraction of the connection limit at which a node counts as nearly full. */
 const CONNECTIONS_SHARE = 0.9
 
 export const fullDisks: Rule = (view) =>
@@ -56,7 +56,7 @@ export const wrongClocks: Rule = (view) =>
     })),
   )
 
-/** The time of decrees never goes back, so it stays ahead for a while after most clocks were wrong. */
+/** Decree timestamps are monotonic, so cluster time stays ahead for a while after most clocks were wrong. */
 export const wrongTime: Rule = (view) =>
   timeFault(view.servers).map((fault) => {
     const nodes = running(view).map(({ address }) => address)
@@ -87,8 +87,8 @@ export const expiringCertificates: Rule = (view) =>
   )
 
 /**
- * Nodes whose disk is too slow for their patience: a leader sends nothing while it waits for its disk. The others elect
- * a new one if that takes longer than their patience, less the time since the last heartbeat.
+ * Nodes whose disk is too slow for their suspect timeout. A leader sends nothing while it waits for its disk. The
+ * followers elect a new leader if the wait exceeds their timeout minus the time since the last heartbeat.
  */
 export const slowDisks: Rule = (view) => {
   const slow = running(view).flatMap(({ address, process }) => {

@@ -5,7 +5,7 @@ import { delayRemark } from '../remarks.ts'
 import { durationText, listText } from '../words.ts'
 import { addressesOf, membersOf, type Rule, running } from './view.ts'
 
-/** A change that has begun at least this long ago should show some progress every second. */
+/** A change that started at least this long ago should make progress every second. */
 const CHANGE_MS_MIN = 10_000
 
 export const stuckChange: Rule = (view) => {
@@ -36,7 +36,7 @@ export const stuckChange: Rule = (view) => {
 export const unsuitableSize: Rule = (view) => {
   const members = addressesOf(view)
   const isGood = members.length % 2 === 1 && members.length > 1
-  // A cluster that grows or shrinks has such a number in between.
+  // A growing or shrinking cluster passes through such sizes temporarily.
   if (isGood || members.length === 0 || changeOf(view.servers) !== undefined) return []
   const isAlone = members.length === 1
   const effectOfEven =
@@ -59,7 +59,7 @@ export const unsuitableSize: Rule = (view) => {
   }
 }
 
-/** Addresses that the user named, but at which there is no member and no node that is being added. */
+/** User-supplied addresses that belong to neither a member nor a joining node. */
 export const strangers: Rule = (view) => {
   const members = membersOf(view)
   if (members.length === 0) return []
@@ -68,7 +68,7 @@ export const strangers: Rule = (view) => {
   const known = [...members, ...(joining === undefined ? [] : [joining])]
   return view.servers.flatMap((server) => {
     const address = server.reached ? server.status.address : server.address
-    // A node without data at the address of a member has a finding of its own.
+    // An empty node at a member's address is reported as a separate finding.
     if (known.some((member) => member.address === address)) return []
     if (server.reached && known.some(({ id }) => id === server.status.id)) return []
     const finding = { code: 'not-a-member', nodes: [address] } as const
@@ -90,7 +90,7 @@ export const strangers: Rule = (view) => {
   })
 }
 
-/** A member for which the others keep the records of deleted keys. */
+/** A member that forces the other members to retain tombstones. */
 export const keptTombstones: Rule = (view) =>
   running(view).flatMap(({ held }) => {
     const remark = held === undefined ? '' : delayRemark(held, held.delay)

@@ -6,7 +6,7 @@ import { isGone, isHeard, isReached, nodeOf, silenceOf } from '../presence.ts'
 import { countText, durationText, listText } from '../words.ts'
 import { type Draft, earlier, isSilent, membersOf, type Rule, running, type View } from './view.ts'
 
-/** Members that do not run, or that do not answer this command. */
+/** Members that are down or do not respond to this command. */
 export const missingNodes: Rule = (view) => {
   const { servers } = view
   const members = membersOf(view)
@@ -102,7 +102,10 @@ export const cutOffNodes: Rule = (view) => {
   }
 }
 
-/** Members that lack what the others had a second ago. A change under way has its own finding. */
+/**
+ * Members that have not reached the slot that the other members had applied a second ago. A membership change in
+ * progress is reported separately.
+ */
 export const laggingNodes: Rule = (view) => {
   const { servers, before } = view
   const leaving = changeOf(servers)?.remove?.id

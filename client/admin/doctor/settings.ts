@@ -32,7 +32,7 @@ export const differingSettings: Rule = (view) => {
   }
 }
 
-/** Nodes that are further from each other than their patience allows. */
+/** Nodes whose round-trip time to a peer is at least their suspect timeout. */
 export const shortPatience: Rule = (view) =>
   running(view).flatMap(({ address, peers, process }) => {
     const suspectMs = process?.settings?.suspectMs ?? Number.POSITIVE_INFINITY
@@ -68,7 +68,7 @@ export const volatileNodes: Rule = (view) => {
     remedy: isAlone
       ? 'Use this for tests only. Otherwise add a node that stores its data (NEW is its address; add its --data-dir and TLS options), then remove this one:'
       : 'Use this for tests only. Otherwise remove each of these nodes, and start it again before the next, with --data-dir instead of --memory and with its other options:',
-    // Such a node leaves before it stops: without a majority that has the data, nobody could join.
+    // Remove such a node before stopping it: no node can join unless a majority still has the data.
     commands: isAlone
       ? [serverLine('NEW', [...members, 'NEW'], '--join'), ...addresses.map(remove)]
       : addresses.flatMap((address) => [remove(address), serverLine(address, members, '--join')]),
@@ -76,8 +76,8 @@ export const volatileNodes: Rule = (view) => {
 }
 
 /**
- * Nodes that could not start again, because their `--node-ips` names no other member. Any other list will do: the data has the
- * members.
+ * Nodes that would fail to restart because their `--node-ips` contains no other member. Any other list works, because
+ * the membership is stored with the data.
  */
 export const outdatedLists: Rule = (view) => {
   const members = addressesOf(view)

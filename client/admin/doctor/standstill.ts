@@ -11,7 +11,7 @@ export const standstill: Rule = (view) => {
   return why === null ? [] : [EXPLAIN[why](view)]
 }
 
-/** The servers that gave no status, each with the reason. */
+/** Lists the servers that returned no status, each with the reason. */
 function silentText(servers: readonly ServerStatus[]): string {
   return listText(servers.flatMap((server) => (server.reached ? [] : [`${server.address} (${server.why})`])))
 }
@@ -27,7 +27,8 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
   'no-answer': ({ servers }) => {
     const empty = emptyText(servers)
     const nodes = servers.map(({ address }) => address)
-    // No command: the other members are not known, and a node that names only itself would found a cluster of its own.
+    // Suggest no command: the other members are unknown, and a node that lists only itself would create a separate
+    // cluster.
     return {
       code: 'no-answer',
       nodes,
@@ -113,7 +114,7 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
       nodes: up,
       observed: `Only ${up.length} of ${countText(members.length, 'member')} ${up.length === 1 ? 'runs' : 'run'}.`,
     } as const
-    // Where a node runs that lacks the data of the member.
+    // Members whose address is now served by a node without their data.
     const lost = members.filter(
       (member) => !up.includes(member.address) && nodeOf(view.servers, member)?.reached !== false,
     )

@@ -5,9 +5,9 @@ import { latest } from '../health.ts'
 import { isReached } from '../presence.ts'
 import type { Finding } from './finding.ts'
 
-/** What is known of a cluster. Some findings need two looks at it, because what is normal for a moment is no fault. */
+/** The observed state of a cluster. Some findings need two samples to distinguish faults from transient conditions. */
 export interface View {
-  /** The addresses that the user named, and those that the servers named. */
+  /** The status at each address that the user supplied or the servers reported. */
   readonly servers: readonly ServerStatus[]
   /** The same, about a second earlier. */
   readonly before: readonly ServerStatus[]
@@ -15,7 +15,7 @@ export interface View {
   readonly backups?: Series | undefined
 }
 
-/** A finding without commands need not say so. */
+/** A finding whose `commands` may be omitted. */
 export type Draft = Omit<Finding, 'commands'> & Partial<Finding>
 
 export type Rule = (view: View) => Draft | readonly Draft[]
@@ -29,7 +29,7 @@ export function addressesOf(view: View): string[] {
   return membersOf(view).map(({ address }) => address)
 }
 
-/** The members that run, and can be examined. */
+/** The members that are running and can be examined. */
 export function running(view: View): readonly StatusResponse[] {
   const { servers } = view
   const ids = new Set(membersOf(view).flatMap((member) => (isReached(servers, member) ? [member.id] : [])))
@@ -41,17 +41,17 @@ export function earlier({ before }: View, { id }: StatusResponse): StatusRespons
   return before.flatMap((server) => (server.reached && server.status.id === id ? [server.status] : []))[0]
 }
 
-/** After this silence, a connection does not just have a pause. */
+/** A silence longer than this is not considered transient. */
 const SILENT_MS_MIN = 2_000
 
-/** Whether `node` should hear from `peer`, and does not. Older software does not tell. */
+/** Whether `node` is missing expected messages from `peer`. Older versions do not report this. */
 export function isSilent(node: StatusResponse | undefined, peer: StatusResponse | undefined): boolean {
   if (peer?.process === undefined) return false
   const seen = node?.peers.find(({ address }) => address === peer.address)
   return seen !== undefined && (seen.silentMs ?? Number.POSITIVE_INFINITY) > SILENT_MS_MIN
 }
 
-/** The addresses of the nodes for which `keyOf` returns the same, by that key. */
+/** Groups node addresses by the result of `keyOf`. */
 export function groups(
   nodes: readonly StatusResponse[],
   keyOf: (node: StatusResponse) => string | undefined,

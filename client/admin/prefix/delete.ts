@@ -25,7 +25,7 @@ export interface PrefixCount extends PrefixExtent {
   readonly revision: bigint
 }
 
-/** A page of a scan in which each key is paired with `result`, which the statements assign. */
+/** Builds a program that scans one page and pairs each key with the `result` that `statements` assign. */
 const pageOf = (statements: string) => `
 found = [];
 revisions = [];

@@ -14,10 +14,10 @@ export type Difference = 'missing' | 'different' | 'added'
 
 /** A key that the backup or the cluster contains. */
 export interface ComparedKey {
-  /** Null: both have the same entry. An entry that has expired counts as absent. */
+  /** Null if both have the same entry. An expired entry counts as absent. */
   readonly difference: Difference | null
   readonly inBackup: 'absent' | 'expired' | 'valid'
-  /** Gives the key the state that it has in the backup. */
+  /** The write that restores the key to its state in the backup. */
   readonly write: Write
 }
 
@@ -29,7 +29,7 @@ export async function* comparePrefix(
 ): AsyncGenerator<ComparedKey, void, undefined> {
   const timeMs = await timeOf(request)
   const hasExpired = ({ expiresMs = 0 }: Pick<FoundEntry, 'expiresMs'>) => expiresMs !== 0 && expiresMs <= timeMs()
-  // With the times at which they expire in this cluster.
+  // Convert expiry times to this cluster's time.
   const savedEntries = single(liveEntriesOf(backup, prefix), (entries) => {
     return entries.map((entry) => shiftedEntry(entry, aheadMs))
   })
@@ -51,7 +51,7 @@ export async function* comparePrefix(
   }
 }
 
-/** The time of the cluster, by which entries expire. The clock of this machine may be wrong. */
+/** Returns a clock for cluster time, which governs expiry. The local clock may be wrong. */
 async function timeOf(request: Request): Promise<() => number> {
   const { value } = await request(programOf('return now();', {}))
   const beganMs = performance.now()
@@ -67,7 +67,7 @@ function differenceOf(
 ): Difference | null {
   if (saved === undefined) return present === undefined ? null : 'added'
   if (present === undefined) return 'missing'
-  // How far the cluster's time is ahead changes, and times of expiry in backups are corrected by it.
+  // Expiry times in backups are corrected by the cluster's clock offset, which varies over time.
   const isSame =
     (present.owner ?? '') === saved.owner &&
     Math.abs((present.expiresMs ?? 0) - saved.expiresMs) <= aheadMs &&

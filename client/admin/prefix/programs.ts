@@ -9,13 +9,13 @@ import { timeAheadMs } from '../remarks.ts'
 
 /** How long one program may take by default, in ms. A cluster without a leader may need some time. */
 const PATIENCE_MS = 60_000
-/** Longest rest between two programs, in ms. One may have taken long because there was no leader. */
+/** Maximum pause between programs, in ms. A program may have been slow only because there was no leader. */
 const REST_MS_MAX = 200
 
 /** Runs the programs of a command that changes many entries. */
 export interface Programs {
   readonly request: Request
-  /** By how much the time of the cluster, by which entries expire, is ahead of the clocks. */
+  /** How far cluster time, which governs expiry, is ahead of wall-clock time. */
   readonly aheadMs: number
   /** The id of the cluster, if it is known. */
   readonly cluster?: string | undefined
@@ -34,7 +34,7 @@ export function withPrograms<T>(
   })
 }
 
-/** Runs one program at a time, and rests as long as each has taken, so that other callers wait little. */
+/** Runs one program at a time and pauses for as long as each one took, to limit the impact on other callers. */
 export function gently(
   session: Pick<Session, 'execute'>,
   { timeoutMs = PATIENCE_MS, signal }: CallOptions = {},

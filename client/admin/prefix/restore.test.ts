@@ -54,7 +54,7 @@ const ENTRIES = `
   return found;
 `
 
-/** All entries but the one that expires at once, which is deleted at some time. */
+/** All entries except the one that expires immediately, whose deletion time is unpredictable. */
 async function entries(prefix = ''): Promise<readonly (readonly [string, unknown, unknown])[]> {
   await using db = await openLocal({ directory })
   return (await db.run(ENTRIES, { prefix })).value as unknown as readonly (readonly [string, unknown, unknown])[]

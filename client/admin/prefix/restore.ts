@@ -22,9 +22,9 @@ export interface PrefixDifferences {
   readonly owned: number
 }
 
-/** What a restore of a prefix has found and done. */
+/** The result of restoring a prefix. */
 export interface PrefixRestore extends PrefixDifferences {
-  /** How many entries were written or deleted. Entries that others have written meanwhile are left as they are. */
+  /** The number of entries written or deleted. Entries written concurrently by other clients are left unchanged. */
   readonly written: number
   /** Entries that `exact` has not replaced or deleted, because they own other keys or their owner in the backup is missing. */
   readonly kept: number
@@ -37,19 +37,23 @@ export interface PrefixMode {
   /** Also replace entries that are different, and delete those that the backup does not have. */
   readonly exact?: boolean | undefined
   /**
-   * Receives a warning before `exact` replaces or deletes entries, if the backup is of another cluster or contains no entry with
-   * the prefix. The restore is rejected unless it returns true. Default: only a backup without such entries is rejected.
+   * Called with a warning before `exact` replaces or deletes entries, if the backup comes from another cluster or
+   * contains no entry with the prefix. The restore proceeds only if the callback returns true. By default, only a
+   * backup without such entries is rejected.
    */
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
 }
 
-/** What a restore of a prefix has found and done, and of when the backup is. */
+/** The result of restoring a prefix, with the backup's timestamp. */
 export interface PrefixRestored extends PrefixRestore {
-  /** When the state of the backup was the present one. */
+  /** The time of the backup's snapshot. */
   readonly time: Date
 }
 
-/** Opens the backup, and restores a prefix by the programs that `use` provides. Throws a DecreeError, and what `confirm` throws. */
+/**
+ * Opens the backup and restores a prefix through the `Programs` that `use` provides. Throws a DecreeError. Errors from
+ * `confirm` propagate.
+ */
 export async function restorePrefixFrom(
   path: string,
   prefix: string,
@@ -95,9 +99,9 @@ async function confirmDoubtfulBackup(
 const PROGRESS_ENTRIES = 1_000
 
 /**
- * Brings back the entries of a backup whose keys start with `prefix`, while others use the cluster. What has expired since
- * the backup counts as absent. No key is deleted as a side effect of deleting its owner. May be interrupted and repeated.
- * `onProgress` receives how many keys are compared. Throws a DecreeError.
+ * Restores the backup's entries under `prefix` while the cluster remains in use. Entries that have expired since the
+ * backup count as absent. No key is deleted as a side effect of deleting its owner. Safe to interrupt and repeat.
+ * `onProgress` receives the number of keys compared so far. Throws a DecreeError.
  */
 export async function restorePrefix(
   programs: Programs,

@@ -10,20 +10,20 @@ import { isTooLarge } from './owners.ts'
 
 /** A write that takes effect only if its key still has the given revision (0: does not exist). A null value deletes the key. */
 export interface Write extends FoundEntry {
-  /** 0: never. */
+  /** 0 if the entry never expires. */
   readonly expiresMs: number
-  /** Empty: none. */
+  /** Empty if the entry has no owner. */
   readonly owner: string
 }
 
-/** What a batch of writes has done. */
+/** The result of a batch of writes. */
 export interface Outcome {
   readonly written: number
   /** The writes that ownership does not allow. */
   readonly blocked: readonly Write[]
 }
 
-/** Maximum number of entries that one program writes. Other callers wait for it. */
+/** Maximum number of entries per program. Other callers must wait while the program runs. */
 const ENTRIES_MAX = 200
 /** A batch is complete when its entries have this size. */
 const BYTES_MAX = 64 * 1024
@@ -60,7 +60,7 @@ const put = (ttl = '') => `put key value ${ttl}; written = written + 1;`
 const BLOCK = 'blocked = append(blocked, next);'
 
 const PLAIN = forEachUnchanged(put())
-/** Older servers do not know `ttl`. */
+/** A separate program, because older servers do not support `ttl`. */
 const EXPIRING = forEachUnchanged(`
   end = $ends[next];
   if end == 0 { ${put()} } else if end > now() { ${put('ttl end - now()')} }
@@ -72,7 +72,7 @@ const attaching = (statements: string) =>
   if !exists owner || entry(owner).owner != null || len(owned(key)) > 0 { ${BLOCK} } else { ${statements} }
 `)
 
-/** Writes entries that have no owner. An entry whose time has passed is not written. */
+/** Writes entries that have no owner, skipping any that have expired. */
 export function writeUnowned(request: Request, writes: readonly Write[]): Promise<Outcome> {
   const expires = writes.some(({ expiresMs }) => expiresMs !== 0)
   return expires ? needingTtl(run(request, EXPIRING, writes)) : run(request, PLAIN, writes)
@@ -89,8 +89,9 @@ export async function deleteUnlessOwner(request: Request, writes: readonly Write
 }
 
 /**
- * Writes entries with their owners. An entry is blocked if its owner does not exist or is owned, if the entry is an owner by now,
- * if the access token does not allow the owner, or if the store has no owners. `check`: only finds the blocked entries.
+ * Writes entries with their owners. An entry is blocked if its owner does not exist or is itself owned, if the entry
+ * has become an owner, if the access token does not cover the owner, or if the store does not support owners. With
+ * `check`, only identifies the blocked entries.
  */
 export async function writeOwned(request: Request, writes: readonly Write[], check: boolean): Promise<Outcome> {
   try {

@@ -1,14 +1,14 @@
 import type { LoadStatus, ProgramLoad } from '../../../proto/gen/decree/v1/store.ts'
 
-/** What happened between two responses, of one node or of several. Counts are per second. */
+/** Activity of one or more nodes between two status responses. Counts are per second. */
 export interface Interval extends Readonly<Omit<LoadStatus, 'upMs' | 'waiting' | 'programs'>> {
-  /** Programs that differ in literals only, most expensive first. */
+  /** Most expensive first. Programs that differ only in literals are grouped. */
   readonly programs: readonly ProgramRate[]
 }
 
 export type ProgramRate = Readonly<Omit<ProgramLoad, 'id'>>
 
-/** Returns what a node did between two responses; null if it was started in between. */
+/** Returns a node's activity between two responses, or null if it restarted in between. */
 export function between(before: LoadStatus, now: LoadStatus): Interval | null {
   const seconds = (now.upMs - before.upMs) / 1_000
   if (seconds <= 0) return null
@@ -29,7 +29,7 @@ export function between(before: LoadStatus, now: LoadStatus): Interval | null {
   }
 }
 
-/** Adds up what several nodes did. */
+/** Sums the activity of several nodes. */
 export function together(intervals: readonly Interval[]): Interval {
   const sum = (of: (interval: Interval) => number) => intervals.reduce((total, interval) => total + of(interval), 0)
   const durations = new Map<number, number>()
@@ -66,5 +66,5 @@ function byCost(programs: readonly ProgramRate[]): readonly ProgramRate[] {
   return [...byText.values()].sort((a, b) => b.cost - a.cost)
 }
 
-/** Rates are fractions, whose sums are not exact. */
+/** Tolerance for floating-point error when summing rates. */
 const ROUNDING = 1e-9

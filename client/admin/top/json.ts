@@ -3,7 +3,7 @@ import { highestApplied, judge } from '../health.ts'
 import { type Interval, percentile } from './interval.ts'
 import { clusterInterval, type Seen } from './poll.ts'
 
-/** Formats what the nodes do as one line of JSON. */
+/** Formats the nodes' activity as one line of JSON. */
 export function topJson(nodes: readonly Seen[]): string {
   const servers = nodes.map(({ server }) => server)
   const { isHealthy, summary, leader, up, members } = judge(servers)
@@ -43,7 +43,6 @@ function rates(interval: Interval | null): object {
   return { committed, aborted, failed, p50Ms: percentile(interval, 0.5), p99Ms: percentile(interval, 0.99) }
 }
 
-/** To a tenth. */
 function rounded(rate: number): number {
   return Math.round(rate * 10) / 10
 }

@@ -6,27 +6,27 @@ import { within } from '../../session/deadline.ts'
 import { askBy, type ClusterAccess, namedBy, oncePerNode, type ServerStatus } from '../ask.ts'
 import { between, type Interval, together } from './interval.ts'
 
-/** How long one round waits for slow nodes. Their last responses are used meanwhile. */
+/** How long a round waits for slow nodes before falling back to their previous responses. */
 const ROUND_MS = 800
 
-/** A node as it responded last. */
+/** A node's state as of its last response. */
 export interface Seen {
   readonly server: ServerStatus
-  /** What it did between its last two responses; null if that is unknown, as for older software. */
+  /** Activity between the last two responses. Null if unknown, as with older versions. */
   readonly interval: Interval | null
 }
 
 interface Asked extends Seen {
   readonly load: LoadStatus | undefined
-  /** When the last request was sent. All times are those of `performance.now()`. */
+  /** When the last request was sent. All times come from `performance.now()`. */
   readonly askedMs: number
-  /** When the node ceased to respond; null: it responds, or never has. */
+  /** When the node stopped responding. Null if it is responding or has never responded. */
   readonly lostMs: number | null
-  /** The request that has no response yet. */
+  /** The request in flight. */
   readonly pending: Promise<void> | null
 }
 
-/** What the cluster did; null if that is unknown, because it is unknown of its leader. */
+/** Returns the cluster's activity, or null if the leader's activity is unknown. */
 export function clusterInterval(nodes: readonly Seen[]): Interval | null {
   const isUnknown = nodes.some(({ server, interval }) => {
     return server.reached && server.status.role === 'leader' && interval === null
@@ -35,7 +35,7 @@ export function clusterInterval(nodes: readonly Seen[]): Interval | null {
   return isUnknown || intervals.length === 0 ? null : together(intervals)
 }
 
-/** Asks the nodes of a cluster again and again, and follows changes of the members. */
+/** Polls the nodes of a cluster and follows membership changes. */
 export class Poll {
   readonly #access: ClusterAccess
   readonly #timeoutMs: number | undefined
@@ -55,12 +55,12 @@ export class Poll {
     })
   }
 
-  /** Resolves as soon as a connection has broken since the last round began, as when a node ends. */
+  /** Resolves when a connection breaks after the start of the last round, for example because a node exited. */
   get broken(): Promise<void> {
     return this.#broken
   }
 
-  /** Asks all nodes, and waits until they have responded, but not for long. */
+  /** Polls all nodes and waits a limited time for their responses. */
   async round(): Promise<void> {
     this.#broken = new Promise((resolve) => {
       this.#onBroken = resolve
@@ -82,7 +82,7 @@ export class Poll {
       .sort((a, b) => (a.server.address < b.server.address ? -1 : 1))
   }
 
-  /** Other nodes say that they have just heard from a node that has ended since. */
+  /** Drops stale reports of recent contact with a peer that has since exited. */
   #withoutEnded({ server, askedMs }: Asked): ServerStatus {
     if (!server.reached) return server
     const peers = server.status.peers.filter(({ address, silentMs = 0 }) => {
@@ -93,7 +93,7 @@ export class Poll {
     return { ...server, status: { ...server.status, peers } }
   }
 
-  /** Asks a node, and then those that it names and that nobody has named before. */
+  /** Polls a node, and then any previously unknown nodes that it reports. */
   #ask(address: string): Promise<void> {
     const last = this.#nodes.get(address)
     const pending = last?.pending ?? this.#hear(address, last?.load)
@@ -130,7 +130,7 @@ export class Poll {
     })
   }
 
-  /** The next request makes a connection of its own, and does not wait until this one would be tried again. */
+  /** Discards the connection, so that the next request opens a new one instead of waiting for the reconnect backoff. */
   #drop(address: string, client: StoreClient): void {
     if (this.#clients.get(address) === client) this.#clients.delete(address)
     client.close()

@@ -36,7 +36,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       if (given.every !== undefined) return backUpOften(given, file, streams)
       if (given.keep !== undefined) throw new UsageError('--keep needs --every.')
       checkPlace(given)
-      // Standard output may be where the backup goes.
+      // The backup itself may be written to standard output.
       const output = file === '-' ? streams.stderr : streams.stdout
       return tellDone(given, { ...streams, stdout: output }, (progress) => backup(given, file, streams, progress))
     },
@@ -80,7 +80,7 @@ async function backup(given: BackupGiven, file: string, { stdout }: Streams, pro
     throw new UsageError('A backup is binary; name a file, or send standard output to one.')
   }
   const { directory, survivors } = given
-  // All of the output matters, so it is an error if its reader ends early.
+  // The output must be complete, so it is an error if the reader closes the pipe early.
   if (file === '-' && stdout === process.stdout) process.exitCode = 1
   const to = file === '-' ? stdout : file
   const saving = { onProgress: showing(progress, 'saved'), guard: removeOnSignal, end: to !== process.stdout }
@@ -98,7 +98,7 @@ async function backup(given: BackupGiven, file: string, { stdout }: Streams, pro
   }
 }
 
-/** `backup --every`: runs until a signal ends it. A failure is reported, and it goes on. */
+/** `backup --every`: runs until terminated by a signal. Reports failures and continues. */
 async function backUpOften(given: BackupGiven, directory: string, { stdout, stderr }: Streams): Promise<1> {
   refuse('backup', given, ['timeout'])
   if (given.directory !== undefined || given.survivors) {
@@ -134,7 +134,7 @@ async function backUpOften(given: BackupGiven, directory: string, { stdout, stde
   return 1
 }
 
-/** Reads the file with the access token again. Throws a DecreeError. */
+/** Rereads the access token file. Throws a DecreeError. */
 async function accessOf(given: SharedOptions): Promise<ClusterAccess> {
   if (given.tokenFile === undefined) return clusterOf(given)
   try {

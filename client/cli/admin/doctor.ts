@@ -6,10 +6,10 @@ import { DecreeError } from '../../errors.ts'
 import { tellDone } from '../done.ts'
 import { addressOf, clusterOf, type Define, type SharedOptions, type Streams, timeoutOf } from '../given.ts'
 
-/** Width of the text in columns. Command lines are not broken. */
+/** Width of the text in columns. Command lines are not wrapped. */
 const COLUMNS = 100
 
-/** What is examined, for the line that says that nothing is wrong. */
+/** The checks listed when nothing is wrong. */
 const CHECKED =
   'majority and leader, network between the nodes, data, clocks, versions, members, settings, room for data, speed of the ' +
   'disks, memory, connections'
@@ -19,7 +19,7 @@ const SUMMARY: Readonly<Record<Severity, string>> = {
   attention: 'The cluster works, but needs attention.',
 }
 
-/** Formats the findings for people, as numbered paragraphs with a summary at the end. */
+/** Formats the findings as numbered paragraphs followed by a summary. */
 export function examinationText({ status, summary, findings }: Examination): string {
   if (status === 'healthy') return `Nothing is wrong: ${summary}. Checked: ${CHECKED}.`
   return [...findings.map(paragraph), SUMMARY[status]].join('\n\n')
@@ -33,12 +33,12 @@ function paragraph({ observed, effect, remedy, commands }: Finding, index: numbe
   return number + lines.join(`\n${indent}`)
 }
 
-/** The same as one line of JSON. */
+/** Formats the findings as one line of JSON. */
 export function examinationJson({ status, findings }: Examination): string {
   return JSON.stringify({ status, findings })
 }
 
-/** 2 means wrong usage, as for all commands. */
+/** Status 2 is reserved for usage errors, as in all commands. */
 const EXIT_STATUS = { healthy: 0, attention: 1, broken: 3 } as const
 
 export function addDoctorCommands(define: Define, streams: Streams): void {

@@ -43,7 +43,7 @@ function memberTable({ members, summary }: MemberList): string {
 
 function change(given: RemoveGiven, wish: Wish, streams: Streams): Promise<number> {
   const { json = false, yes = false } = given
-  // Changes take long, so their progress also matters where standard error is a file.
+  // Membership changes are slow, so report progress even when standard error is a file.
   const progress = json ? NO_PROGRESS : progressOn(streams.stderr)
   let latest = ''
   const act = async (): Promise<Done> => {

@@ -86,7 +86,9 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
   }).option('--yes', 'do not ask')
 }
 
-/** Describes the keys that are deleted because their owners are, to continue a sentence. Empty if there are none. */
+/**
+ * Returns a sentence fragment describing the keys that are deleted along with their owners. Empty if there are none.
+ */
 function ownedText({
   outside,
   largeOwners,

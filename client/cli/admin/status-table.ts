@@ -20,7 +20,9 @@ const COLUMNS = ['address', 'role', 'lag', 'keys', 'in use', 'on disk', 'memory'
 
 const VERBOSE_COLUMNS = ['address', 'role', 'ballot', 'applied', 'complete', 'lag', 'revision', 'version', 'id']
 
-/** Formats the status for people, with `*` at the leader and a summary at the end. `isVerbose` adds internal counters. */
+/**
+ * Formats the status as a table followed by a summary, with `*` marking the leader. `isVerbose` adds internal counters.
+ */
 export function statusTable(servers: readonly ServerStatus[], isVerbose = false): string {
   const hasHashes = servers.some((server) => server.reached && server.status.stateHash.length > 0)
   const change = changeOf(servers)

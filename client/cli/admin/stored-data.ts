@@ -2,7 +2,7 @@ import { filesOf } from '../../admin/backup/series.ts'
 import { invalid } from '../../arguments.ts'
 import type { LocalData } from '../../local-data.ts'
 
-/** Opens a data directory of `openLocal` that has data. */
+/** Opens a non-empty `openLocal` data directory. */
 export async function withStoredData<T>(directory: string, use: (data: LocalData) => Promise<T>): Promise<T> {
   if (filesOf(directory).length === 0) throw invalid(`${directory} holds no data; name another directory`)
   // Loads the server's code, which other commands do not need.

@@ -37,7 +37,7 @@ export function addTokenCommands(define: Define, streams: Streams): void {
   define('list', 'shows the tokens, without their secrets', (given) =>
     tell(given, async () => {
       const tokens = await listTokens(clusterOf(given), patienceOf(given))
-      // The JSON of a list has no status.
+      // The JSON output of a listing has no `status` field.
       return { text: lines(tokens), fields: { status: undefined, tokens } }
     }),
   )

@@ -32,7 +32,7 @@ async function cert(...args: readonly string[]): Promise<readonly string[]> {
   return stdout.trimEnd().split('\n')
 }
 
-/** The message of `client cert …`, which must refuse its arguments. */
+/** Runs `client cert …`, which must reject its arguments, and returns the error message. */
 async function refusal(...args: readonly string[]): Promise<string> {
   const error: unknown = await run(['cert', ...args]).catch((thrown: unknown) => thrown)
   expect(error).toBeInstanceOf(UsageError)
@@ -42,7 +42,7 @@ async function refusal(...args: readonly string[]): Promise<string> {
 
 const read = (name: string) => readFileSync(name, 'utf8')
 
-/** Certificate, key and CA, as the options of TLS have them. */
+/** Certificate, key and CA in the form of TLS options. */
 const identity = (name: string, ca = 'ca.pem') => ({
   cert: read(`${name}.pem`),
   key: read(`${name}-key.pem`),
@@ -51,7 +51,7 @@ const identity = (name: string, ca = 'ca.pem') => ({
 
 type Identity = ReturnType<typeof identity>
 
-/** What each side of a TLS connection finds of the certificate of the other: `ok`, or the code of its error. */
+/** Returns each side's result of verifying its peer's certificate: `ok` or an error code. */
 async function shakeHands(server: Identity, client: Identity, servername = '127.0.0.1') {
   const verdict = ({ authorized, authorizationError }: TLSSocket) => {
     const error = authorizationError as unknown as Error | string | undefined
@@ -116,7 +116,7 @@ describe('certificates of client cert', () => {
     await cert('init')
     const validDays = (name: string) => {
       const { validFrom, validTo } = new X509Certificate(read(`${name}.pem`))
-      // The last second counts.
+      // `validTo` is inclusive.
       return (Date.parse(validTo) - Date.parse(validFrom) + 1_000) / DAY_MS
     }
     await cert('node', '127.0.0.1', '--days', '825')

@@ -15,7 +15,7 @@ import {
   type Pair,
 } from './sign.ts'
 
-/** A certificate to make. `file` is the name of its files without their endings. */
+/** A certificate to issue. `file` is the base name of its files. */
 export interface Request {
   readonly file: string
   readonly owner: Owner
@@ -27,14 +27,14 @@ interface CertificateFiles {
   readonly key: string
 }
 
-/** What the hint about several nodes says. */
+/** Placeholder file names for the hint that covers several nodes. */
 const ANY_NODE: CertificateFiles = { certificate: 'ADDRESS.pem', key: 'ADDRESS-key.pem' }
 
 interface Written extends CertificateFiles {
   readonly expires: Date
 }
 
-/** Makes the CA in the current directory. Returns what to print. Throws `UsageError`. */
+/** Creates the CA in the current directory. Returns the text to print. Throws `UsageError`. */
 export async function init(json: boolean): Promise<string> {
   const earlier = [AUTHORITY.certificate, AUTHORITY.key].find((path) => existsSync(path))
   if (earlier !== undefined) {
@@ -46,8 +46,8 @@ export async function init(json: boolean): Promise<string> {
 }
 
 /**
- * Makes or renews certificates with the CA in the current directory. Returns what to print. `warn` receives a sentence if
- * some programs will refuse them. Throws `UsageError`.
+ * Issues or renews certificates with the CA in the current directory. Returns the text to print. Calls `warn` if some
+ * applications will reject the certificates. Throws `UsageError`.
  */
 export async function issue(
   requests: readonly Request[],
@@ -56,7 +56,7 @@ export async function issue(
 ): Promise<string> {
   const nowMs = Date.now()
   const authority = await readAuthority(nowMs)
-  // All are checked before the first is written.
+  // Validate all requests before writing any file.
   const checked = requests.map(({ file, owner }) => {
     const place = { certificate: `${file}.pem`, key: `${file}-key.pem` }
     return { place, owner: renewed(owner, place) }
@@ -76,8 +76,8 @@ export async function issue(
 }
 
 /**
- * The owner with all names of the earlier certificate, so that a renewal loses none. Throws `UsageError` if one of the
- * files is something else, such as the certificate of a client that has the name of the node.
+ * Adds the existing certificate's names to the owner, so that a renewal preserves them. Throws `UsageError` if either
+ * file has a different purpose, such as the certificate of a client with the same name as the node.
  */
 function renewed(owner: Owner, { certificate, key }: CertificateFiles): Owner {
   const [earlier, earlierKey] = [readIfThere(certificate), readIfThere(key)]
@@ -98,8 +98,9 @@ function renewed(owner: Owner, { certificate, key }: CertificateFiles): Owner {
 }
 
 /**
- * The key comes first: whoever reloads both files when the certificate changes finds a pair. In between, for less than a
- * millisecond, the new key is beside the old certificate. A reader that finds them so has to read both again.
+ * Writes the key first, so that a process that reloads both files when the certificate changes finds a matching pair.
+ * For less than a millisecond, the new key coexists with the old certificate. A reader that sees this mismatch must
+ * reread both files.
  */
 function write(place: CertificateFiles, { certificate, key, expires }: Pair): Written {
   try {

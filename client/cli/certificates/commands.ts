@@ -10,7 +10,7 @@ interface CertificateGiven extends SharedOptions {
 }
 
 const DAYS = 365
-/** As long as a CA of `cert init` is valid. */
+/** The validity period of a CA created by `cert init`. */
 const DAYS_MAX = 3_650
 
 export function addCertificateCommands(define: Define, { stdout, stderr }: Streams): void {
@@ -45,7 +45,7 @@ export function addCertificateCommands(define: Define, { stdout, stderr }: Strea
   ).option('--days <number>', 'how long it is valid', parseDays, DAYS)
 }
 
-/** Other commands start faster without the library for certificates. */
+/** Loads the certificate library lazily, so that other commands start faster. */
 function loaded() {
   return import('./certify.ts')
 }
@@ -57,7 +57,7 @@ function parseDays(text: string): number {
 /** A common name has at most 64 characters (RFC 5280, appendix A). */
 const NAME = /^[A-Za-z0-9_][A-Za-z0-9._@+-]{0,63}$/
 
-/** Returns the name if it can be the name of a client and of its files. Throws `UsageError` otherwise. */
+/** Returns the name if it is valid as both a client name and a file name. Throws `UsageError` otherwise. */
 function clientName(text: string): string {
   if (NAME.test(text)) return text
   const allowed = 'use at most 64 letters, digits and characters of ._@+-, with a letter or digit first'
@@ -73,7 +73,10 @@ function hostNames(texts: readonly string[]): readonly string[] {
   return texts.flatMap((text) => text.split(/[\s,]+/).filter((each) => each !== '')).map(hostName)
 }
 
-/** The form that a certificate has: lower case, without brackets and final dot, IPv6 addresses as short as possible. */
+/**
+ * Normalizes a host for a certificate: lower case, no brackets or trailing dot, and IPv6 addresses in their shortest
+ * form.
+ */
 function hostName(text: string): string {
   const host = text
     .toLowerCase()

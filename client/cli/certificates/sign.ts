@@ -1,4 +1,4 @@
-// The library for certificates fails to load without this one before it.
+// Must be imported first, or the certificate library fails to load.
 import 'reflect-metadata'
 
 import { KeyObject, webcrypto, type X509Certificate } from 'node:crypto'
@@ -18,22 +18,24 @@ export interface Authority {
 }
 
 /**
- * Who gets a certificate: a node, with the host names and IP addresses by which others reach it, or a client. The first
- * host is the one that the node is named after.
+ * The subject of a certificate: a client, or a node with the host names and IP addresses at which it is reachable. A
+ * node is named after its first host.
  */
 export type Owner =
   | { readonly type: 'node'; readonly hosts: readonly string[] }
   | { readonly type: 'client'; readonly name: string }
 
-/** All TLS libraries have this kind of key. */
+/** All TLS libraries support this key type. */
 const KEY_ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 const AUTHORITY_DAYS = 3_650
-/** macOS and iOS, and so Safari, refuse certificates of servers that are valid for longer (support.apple.com/103769). */
+/**
+ * macOS and iOS, including Safari, reject server certificates with a longer validity period (support.apple.com/103769).
+ */
 export const APPLE_DAYS_MAX = 825
-/** A common name may not be longer (RFC 5280, appendix A). */
+/** Maximum length of a common name (RFC 5280, appendix A). */
 const COMMON_NAME_MAX = 64
 
 const { KeyUsageFlags } = x509
@@ -75,12 +77,15 @@ export async function createPair(owner: Owner, authority: Authority, days: numbe
   return sign({ ...names, signingKey, notAfter, extensions }, await createKeys(), nowMs)
 }
 
-/** When a certificate for so many days ends. With `APPLE_DAYS_MAX`, the hour before `nowMs` and the last second count. */
+/**
+ * Returns the expiry time of a certificate valid for `days`. At `APPLE_DAYS_MAX`, the backdated hour and the inclusive
+ * last second count toward the limit.
+ */
 export function expiryOf(days: number, nowMs: number): number {
   return nowMs + days * DAY_MS - (days === APPLE_DAYS_MAX ? HOUR_MS + 1_000 : 0)
 }
 
-/** Whom a certificate was made for; undefined if the text is no certificate. */
+/** Returns a certificate's subject, or undefined if the text is not a certificate. */
 export function ownerOf(pem: string): Owner | undefined {
   let certificate: x509.X509Certificate
   try {
@@ -108,7 +113,7 @@ function extensionsOf(owner: Owner): readonly x509.Extension[] {
     value,
   }))
   return [
-    // Nodes connect to each other.
+    // Nodes also act as clients when they connect to each other.
     new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth]),
     // Without a subject, the alternative names must be critical (RFC 5280, section 4.2.1.6).
     new x509.SubjectAlternativeNameExtension(names, subjectOf(owner).length === 0),
@@ -122,7 +127,7 @@ async function sign(
 ): Promise<Pair> {
   const certificate = await x509.X509CertificateGenerator.create({
     ...contents,
-    // Machines whose clocks are behind accept a new certificate, too.
+    // Backdate the certificate, so that machines with slow clocks accept it.
     notBefore: new Date(nowMs - HOUR_MS),
     publicKey,
     signingAlgorithm: KEY_ALGORITHM,

@@ -9,7 +9,7 @@ import { runClient } from '../../testing/run-client.ts'
 import { compare, copyEntries } from './copy.ts'
 import { type DataEnd, openPlace } from './place.ts'
 
-/** More than go into one request. */
+/** More entries than fit in one request. */
 const COUNT = 2_500
 
 let directory: string
@@ -82,7 +82,7 @@ describe('client copy', () => {
       })
     await expect(begin()).rejects.toBe(interrupted)
     await withPlaces((source, target) => copyEntries(source, target, ({ entries }) => sent.push(entries)))
-    // The first request finds out what is there.
+    // The first request discovers how much the target already has.
     expect(sent[0]).toBe(1_000)
     expect(sent[1]).toBe(2_000)
     expect(sent.at(-1)).toBe(COUNT + 2)
@@ -123,7 +123,7 @@ describe('client copy', () => {
     await expect(runClient(['copy', to])).rejects.toThrow('copy takes two places')
     vi.stubEnv('DECREE_COPY_TO', '')
     expect((await runClient(['copy', to])).stdout).toContain(`copied from ${from} to ${to}`)
-    // Arguments count more.
+    // Arguments take precedence.
     const other = join(directory, 'other')
     expect((await runClient(['copy', to, other])).stdout).toContain(`copied from ${to} to ${other}`)
   })
@@ -152,7 +152,7 @@ describe('the comparison after a copy', () => {
     expect(await compared(created), 'not every place keeps creations').toEqual({ changed: 0, wrong: null })
     rmSync(to, { recursive: true })
     expect(await compared(without)).toEqual({ changed: 0, wrong: 'key 1000' })
-    // Keys of a session can end in one place before they do in the other.
+    // A session's keys can expire on one side before the other.
     const owned = ({ state, entries }: BackupPiece): BackupPiece => {
       const more = entries.map((entry) => ({ ...entry, key: `${entry.key}!`, owner: 'session' }))
       return { state, entries: [...entries, ...more.slice(-1)] }

@@ -37,7 +37,10 @@ export function addCopyCommand(define: Define, streams: Streams): void {
     .option('--undo', 'delete what an unfinished copy has written to the second place')
 }
 
-/** Places that are not arguments come from variables, because other users of the machine can see arguments. */
+/**
+ * A source or target missing from the arguments is read from the environment, because arguments are visible to other
+ * users of the machine.
+ */
 function placesOf(args: readonly string[]): readonly [from: string, to: string] {
   const given = [...args]
   const areAll = given.length === 2
@@ -84,7 +87,9 @@ async function copy(source: DataSource, target: DataEnd, progress: Progress): Pr
   }
 }
 
-/** Begins to read a place as it is at one moment. The entries are in key order, and can be read once. Throws a DecreeError. */
+/**
+ * Starts reading a snapshot of a store. The entries are in key order and can be iterated once. Throws a DecreeError.
+ */
 async function contentOf(place: DataSource) {
   const pieces = place.read()[Symbol.asyncIterator]()
   const first = await pieces.next()
@@ -98,14 +103,14 @@ async function* entriesIn(pieces: AsyncIterable<BackupPiece>): AsyncGenerator<re
 }
 
 /**
- * Writes all entries of `from` into `to`, which must have none, and returns the state that was copied. If an earlier copy of
- * the same state was interrupted, it is continued. Throws a DecreeError.
+ * Copies all entries of `from` into `to`, which must be empty, and returns the copied state. Resumes an interrupted
+ * copy of the same state. Throws a DecreeError.
  */
 export async function copyEntries(from: DataSource, to: DataEnd, onProgress: OnEntries): Promise<BackupState> {
   if (await to.isPostgres?.()) await checkFitsPostgres(entriesIn(from.read()))
   const { state, pieces } = await contentOf(from)
   const read = () => entriesIn(pieces)
-  // Names the state, so that a copy that was interrupted is not continued with another one.
+  // Fingerprint the state, so that an interrupted copy cannot resume from a different state.
   const hash = createHash('sha256').update(JSON.stringify([state.cluster, state.revision, state.entries]))
   const backup = { head: state, trailer: { entries: state.entries, sha256: hash.digest('hex') }, read }
   await restoreBackup(backup, to.write, onProgress, await to.timeAheadMs?.())
@@ -113,8 +118,9 @@ export async function copyEntries(from: DataSource, to: DataEnd, onProgress: OnE
 }
 
 /**
- * Compares all entries of two places after the state `copied` was copied. Returns how many somebody has written or deleted in one
- * of the places since, and the key of the first one that differs without such a reason; null: there is none. Throws a DecreeError.
+ * Compares all entries of the source and the target after copying the state `copied`. Returns the number of entries
+ * written or deleted on either side since then, and the first key with an unexplained difference, or null. Throws a
+ * DecreeError.
  */
 export async function compare(
   from: DataSource,
@@ -133,7 +139,7 @@ export async function compare(
     if (isCopied(a, b, from, copied.revision)) continue
     const nowMs = Date.now()
     const hasExpired = [a, b].some((entry) => entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs)
-    // With its owner, which has expired in one of the places.
+    // The entry was deleted on one side when its owner expired.
     const hasGone = (a === undefined || b === undefined) && (a ?? b)?.owner !== ''
     // Revisions of the target continue above those of the copy.
     const isNew = b !== undefined && b.revision > copied.revision
@@ -157,13 +163,13 @@ function isCopied(
   return entry !== undefined && copy !== undefined && formatEntry(alike(entry, copy, from)) === formatEntry(copy)
 }
 
-/** The entry of the source, without differences from its copy that mean nothing. */
+/** Normalizes the source entry to remove insignificant differences from its copy. */
 function alike(entry: BackupEntry, copy: BackupEntry, { renewsSilently }: DataSource): BackupEntry {
   const isRenewed = renewsSilently && entry.expiresMs > 0 && copy.expiresMs > 0
   return {
     ...entry,
     expiresMs: isRenewed ? copy.expiresMs : entry.expiresMs,
-    // Neither PostgreSQL stores it, nor a cluster that is being updated.
+    // `created` is not stored by PostgreSQL, or by a cluster that is being upgraded.
     created: copy.created === 0 ? 0 : entry.created,
   }
 }

@@ -1,12 +1,12 @@
 import type { BackupPiece } from '../../../proto/gen/decree/v1/store.ts'
 
-/** Where `copy` reads all entries. */
+/** A store that `copy` can read from. */
 export interface DataSource {
-  /** As it was typed, without a password. */
+  /** The name as the user typed it, with any password removed. */
   readonly name: string
-  /** All entries as they are now: first the state, then the entries in key order. Throws a DecreeError. */
+  /** Reads a current snapshot: first the state, then the entries in key order. Throws a DecreeError. */
   read(): AsyncIterable<BackupPiece>
-  /** Whether keys that expire can get more time without a new revision. */
+  /** Whether a key's expiry can be extended without a new revision. */
   readonly renewsSilently?: boolean
   close(): Promise<void>
 }

@@ -11,23 +11,23 @@ import { addressesIn } from '../given.ts'
 import { UsageError } from '../usage.ts'
 import type { DataSource } from './data-source.ts'
 
-/** Where `copy` reads or writes all entries. */
+/** A store that `copy` can read from or write to. */
 export interface DataEnd extends DataSource {
   readonly write: SendPiece
-  /** By how much the time of a cluster is ahead of the clocks: its keys expire by it. Default 0. */
+  /** How far cluster time, which governs key expiry, is ahead of wall-clock time. Default 0. */
   timeAheadMs?(): Promise<number>
   /** Whether the data is kept in PostgreSQL, which cannot store owners. Default false. */
   isPostgres?(): Promise<boolean>
 }
 
-/** Opens a place as `openPlace` does, or the URL of an etcd. */
+/** Like `openPlace`, but also accepts an etcd URL. */
 export async function openSource(
   text: string,
   credentials: ChannelCredentials,
   patienceMs: number,
 ): Promise<DataSource> {
   const kind = kindOf(text)
-  // It would be created.
+  // Opening a missing directory would create it.
   if (kind === 'directory' && !existsSync(text)) throw new UsageError(`copy: there is no directory ${text}.`)
   if (kind !== 'etcd') return openPlace(text, credentials, patienceMs)
   const { openEtcd } = await import('./etcd/source.ts')
@@ -35,8 +35,8 @@ export async function openSource(
 }
 
 /**
- * Opens a place: `host:port` of some nodes, the URL of a PostgreSQL database, or a data directory of `openLocal`. Throws a
- * DecreeError or a UsageError. `credentials`: for nodes.
+ * Opens a store specified as `host:port` node addresses, a PostgreSQL URL, or an `openLocal` data directory.
+ * `credentials` apply to nodes. Throws a DecreeError or a UsageError.
  */
 export async function openPlace(text: string, credentials: ChannelCredentials, patienceMs: number): Promise<DataEnd> {
   switch (kindOf(text)) {
@@ -54,7 +54,7 @@ export async function openPlace(text: string, credentials: ChannelCredentials, p
   }
 }
 
-/** Addresses have no slashes, and do not begin with a dot. Throws a UsageError for the URL of something else. */
+/** Addresses contain no slashes and do not begin with a dot. Throws a UsageError for an unsupported URL scheme. */
 function kindOf(text: string): 'etcd' | 'postgres' | 'directory' | 'nodes' {
   if (/^etcds?:/.test(text)) return 'etcd'
   if (/^postgres(ql)?:/.test(text)) return 'postgres'

@@ -7,8 +7,8 @@ import { COMMANDS, helpWords } from './help.ts'
 type Completion = [candidates: string[], replaced: string]
 
 /**
- * Completes the line at its end: keys where a key can stand, elsewhere names and words of the language. `before`: the previous
- * lines of the same program, each with its line break. `keys`: the known ones, sorted.
+ * Completes the end of the line: with keys where a key is expected, otherwise with names and keywords. `before`
+ * contains the program's previous lines, including line breaks. `keys` is the sorted list of known keys.
  */
 export function complete(
   line: string,

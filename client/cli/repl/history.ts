@@ -37,13 +37,15 @@ export class History {
     this.#matches = []
     if (text === '') return
     this.entries = [...new Set([text, ...this.entries])].slice(0, HISTORY_ENTRIES_MAX)
-    // Works without a file if it cannot be written.
+    // If the file cannot be written, keep the history in memory only.
     try {
       appendFileSync(this.#file, `${text.replaceAll('\n', LINE_END)}\n`, { mode: 0o600 })
     } catch {}
   }
 
-  /** Returns the next older (1) or newer (-1) match, if any. A text that was edited starts over, so it is never lost. */
+  /**
+   * Returns the next older (1) or newer (-1) match, if any. Edited text starts a new search, so edits are never lost.
+   */
   recall(text: string, step: number): string | undefined {
     if (text !== this.#matches[this.#position]) {
       this.#matches = [text, ...this.entries.filter((entry) => entry !== text && entry.startsWith(text))]

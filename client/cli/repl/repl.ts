@@ -33,7 +33,7 @@ import { LineReader, type Reader, type Typed } from './reader.ts'
 
 interface ReplOptions {
   readonly session: Session
-  /** Those of the session's connections. Default: without TLS and token. */
+  /** The credentials of the session's connections. Default: no TLS and no token. */
   readonly credentials?: ChannelCredentials
   readonly input: Readable
   readonly output: OutputStream
@@ -45,7 +45,7 @@ interface ReplOptions {
   readonly parameters?: Parameters | undefined
   /** Enables `.kill` and `.start`. */
   readonly nodes?: NodeCommands
-  /** Ends the REPL when it fires. */
+  /** Aborting exits the REPL. */
   readonly signal?: AbortSignal
 }
 
@@ -53,7 +53,7 @@ interface ReplOptions {
 const KNOWN_MAX = 10_000
 const KEYS_SHOWN = 100
 
-/** Returns keys with a prefix, one more than are shown, to find out whether there are more. */
+/** Lists the keys with a prefix. Fetches one extra key to detect truncation. */
 const KEYS_PROGRAM = `keys = [];
 for key, value in scan $prefix limit ${KEYS_SHOWN + 1} { keys = keys + [key]; }
 return keys;`

@@ -6,7 +6,7 @@ export function addTopCommand(define: Define, streams: Streams): void {
   define<SharedOptions & { readonly once?: boolean }>('top', description, async (given) => {
     const { json = false, once = false } = given
     const wanted = { access: clusterOf(given), timeoutMs: timeoutOf(given), json, once }
-    // Loaded when it is used, because other commands start faster without it.
+    // Loaded lazily, so that other commands start faster.
     const { top } = await import('./top.ts')
     const stop = new AbortController()
     const onSignal = () => stop.abort()

@@ -13,7 +13,7 @@ import { top } from './top.ts'
 
 afterEach(closeAll)
 
-/** A cluster of these servers, in which each of them does ten programs more with each response. */
+/** Makes these servers a cluster in which each reports ten more programs with every response. */
 function working(servers: readonly FakeServer[], addresses: readonly string[]): void {
   for (const [index, found] of healthy({}, addresses).entries()) {
     const server = servers[index]

@@ -15,10 +15,10 @@ interface TopCommand {
   readonly once: boolean
 }
 
-/** The size of what is printed where there is no terminal. */
+/** Output dimensions when there is no terminal. */
 const PRINTED = { columns: 160, rows: 24, hasColours: false }
 
-/** Shows what the nodes do until `stop` fires. Returns the exit status: 1 if the nodes are asked once and none responds. */
+/** Shows node activity until `stop` is aborted. Returns the exit status: 1 if `once` is set and no node responds. */
 export async function top(command: TopCommand, { stdin, stdout }: Streams, stop: AbortController): Promise<0 | 1> {
   const { access, timeoutMs, json, once } = command
   const { signal } = stop
@@ -28,20 +28,20 @@ export async function top(command: TopCommand, { stdin, stdout }: Streams, stop:
     if (isDrawing) await drawing(poll, stdin, stdout, stop)
     else await printing(poll, command, stdout, signal)
   } catch (error) {
-    // Whatever waits then rejects when the signal fires.
+    // Pending waits reject when the signal is aborted.
     if (!signal.aborted) throw error
   } finally {
-    // Ends the requests in progress, which would keep the process alive.
+    // Cancel in-flight requests, which would keep the process alive.
     stop.abort()
   }
   return once && !poll.nodes.some(({ server }) => server.reached) ? 1 : 0
 }
 
-/** Draws on the whole terminal, each view over the last one, so that nothing flickers. */
+/** Draws full-screen. Each frame overwrites the previous one to avoid flicker. */
 async function drawing(poll: Poll, input: InputStream, output: OutputStream, stop: AbortController): Promise<void> {
   const draw = () => {
     const { columns = 80, rows = 24 } = output
-    // A terminal whose last column is written erases that column with the rest of the line.
+    // Leave the last column empty, because erasing to the end of the line would also erase a character there.
     const lines = describe(poll.nodes, { columns: columns - 1, rows, hasColours: showsColours(output) })
     output.write(`${HOME}${lines.map((line) => line + REST_OF_LINE).join('\r\n')}${REST_OF_SCREEN}`)
   }
@@ -53,7 +53,7 @@ async function drawing(poll: Poll, input: InputStream, output: OutputStream, sto
   output.write(ENTER)
   output.on('resize', draw)
   if (isTyped) {
-    // Ctrl-C is then a key like others.
+    // In raw mode, Ctrl-C arrives as an ordinary key.
     input.setRawMode?.(true)
     input.on('data', onData)
     input.resume()
@@ -88,7 +88,7 @@ async function printing(poll: Poll, command: TopCommand, output: OutputStream, s
 
 const EVERY_MS = 1_000
 
-/** Asks all nodes each second, until `signal` fires. Returns the number of the round. */
+/** Polls all nodes every second until `signal` is aborted. Yields the round number. */
 async function* everySecond(poll: Poll, signal: AbortSignal): AsyncGenerator<number, void, undefined> {
   let nextMs = performance.now()
   for (let round = 1; !signal.aborted; round += 1) {

@@ -13,13 +13,13 @@ interface Space {
   readonly hasColours: boolean
 }
 
-/** In the order of their importance: those that do not fit are left out. */
+/** In order of importance. Columns that do not fit are omitted. */
 const COLUMNS = ['node', 'role', 'tx/s', 'p50', 'p99', 'waiting', 'lag', 'disk', 'data', 'memory', 'clients'] as const
 
-/** What is unknown, such as the numbers of a node with older software. */
+/** Placeholder for unknown values, such as the statistics of a node running an older version. */
 const UNKNOWN = '-'
 
-/** Shows the nodes, what they do, and the most expensive programs, as lines that fit into the space. */
+/** Renders the nodes, their activity and the most expensive programs as lines that fit the available space. */
 export function describe(nodes: readonly Seen[], { columns, rows, hasColours }: Space): readonly string[] {
   const paint = (text: string, code: string | null) => (hasColours && code ? `\x1b[${code}m${text}\x1b[0m` : text)
   const all = clusterInterval(nodes)
@@ -91,7 +91,7 @@ function programLines(
   ]
 }
 
-/** The dots at the end of a text that was cut are not a part of the program. */
+/** The ellipsis after truncated text is not part of the program. */
 function colouredPart(text: string): string {
   return text.endsWith(CUT) ? coloured(text.slice(0, -CUT.length)) + CUT : coloured(text)
 }
@@ -108,17 +108,17 @@ function rateText(rate: number): string {
 const HEADING = '90'
 const FAULT = '31'
 
-/** Replaces characters that would move the cursor or change the terminal's colours by their codes. */
+/** Escapes characters that would move the cursor or change the terminal's colours. */
 export function visible(text: string): string {
   return text.replace(/[\p{Cc}\p{Cf}\p{Co}\p{Cs}\p{Zl}\p{Zp}]/gu, (character) => {
     return `\\u{${character.codePointAt(0)?.toString(16)}}`
   })
 }
 
-/** Stands at the end of a text that was cut. */
+/** Marks truncated text. */
 const CUT = '…'
 
-/** Cuts a text to so many columns of the terminal. Characters from Hangul on are taken for two columns wide. */
+/** Truncates text to `columns` terminal columns. Code points from Hangul upward count as two columns wide. */
 export function cut(text: string, columns: number): string {
   let left = columns
   let end = 0
@@ -132,7 +132,7 @@ export function cut(text: string, columns: number): string {
   return text
 }
 
-/** How many columns of a table fit into so many columns of the terminal. At least one does. */
+/** Returns how many table columns fit in a terminal `columns` wide. Always at least one. */
 export function fitting(names: readonly string[], rows: readonly Row[], columns: number): number {
   // The mark before the first column, and its space.
   let used = 2

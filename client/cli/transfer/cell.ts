@@ -7,18 +7,21 @@ import { asString } from '../../wire/parts.ts'
 import { hasNullMark } from './null-marks.ts'
 import { readNumber } from './number.ts'
 
-/** What the first character of a cell must be for its text to stand for anything but a string. */
+/** A cell that starts with any other character is always a string. */
 const MAY_BE_OTHER = /^[-.\d"[{tTfFn]/
 const NUMBER = /^(-?)((?:0|[1-9]\d*)?(?:\.\d+)?([eE][-+]?\d+)?)$/
-/** What a spreadsheet may run as a formula: an equals sign and what stands for it, also after blanks or in full width. */
+/**
+ * Text that a spreadsheet may evaluate as a formula: it starts with an equals sign or an equivalent, possibly
+ * full-width or after whitespace.
+ */
 const FORMULA = /^(?:[\t\r\n]|\s*[=+\-@\uff1d\uff0b\uff0d\uff20])/
 
 /**
- * The value that the text of a table's cell stands for: a number, a bool, null, or a list, map or bytes in JSON.
- * Anything else is a string. So is a number with leading zeros, and one that would lose digits, because exports have such
- * strings as they are. `12E5` may be the name of a product, so an exponent needs a sign or a decimal point. Text in
- * quotation marks is a string that would otherwise be read as something else, or that was not safe to write. `onLoss` is
- * as for `readNumber`.
+ * Parses a table cell as a number, a bool, null, or a JSON list, map or bytes value. Anything else is a string.
+ *
+ * Numbers that have leading zeros or would lose digits stay strings, because exports write such strings unquoted.
+ * `12E5` could be a product name, so exponent notation requires a sign or a decimal point. Quotation marks denote a
+ * string that would otherwise parse as another type, or that was unsafe to write. See `readNumber` for `onLoss`.
  */
 export function parseCell(text: string, onLoss: (what: string) => void = () => {}): Input {
   if (!MAY_BE_OTHER.test(text)) return text
@@ -33,19 +36,19 @@ export function parseCell(text: string, onLoss: (what: string) => void = () => {
   return typeof value === 'string' ? text : value
 }
 
-/** The text of a cell that is a string in any case, such as a key. */
+/** Parses a cell that is always a string, such as a key. */
 export function parseText(text: string): string {
   return unquoted(text, (inner) => parseText(inner) !== inner)
 }
 
-/** The text of a cell that `parseCell` reads as this value. `isUnsafe` tells which strings need quotation marks as well. */
+/** The inverse of `parseCell`. `isUnsafe` selects additional strings to quote. */
 export function formatCell(value: WireValue | undefined, isUnsafe: (text: string) => boolean): string {
   const text = asString(value)
   if (text === undefined) return formatValue(value, 'compact')
   return text === '' || isChanged(text) || isUnsafe(text) || parseCell(text) !== text ? quoted(text) : text
 }
 
-/** The text of a cell that `parseText` reads as this text. A number is safe, because it is no formula. */
+/** The inverse of `parseText`. Numbers are safe, because they are not formulas. */
 export function formatText(text: string, isUnsafe: (text: string) => boolean): string {
   const isOther = isChanged(text) || (isUnsafe(text) && typeof parseCell(text) === 'string')
   return isOther || parseText(text) !== text ? quoted(text) : text
@@ -55,19 +58,24 @@ export function isFormula(text: string): boolean {
   return FORMULA.test(text)
 }
 
-/** Whether text in a table would be read as other text: carriage returns in a file are read as line feeds. */
+/**
+ * Whether the text would not survive a round trip through a table. For example, carriage returns are read as line
+ * feeds.
+ */
 function isChanged(text: string): boolean {
   return text.includes('\r') || hasNullMark(text)
 }
 
-/** The string in quotation marks, if there is a reason for them. Otherwise they belong to the text, as in a title. */
+/**
+ * Removes the quotation marks only if the string needed quoting. Otherwise they are part of the text, as in a title.
+ */
 function unquoted(text: string, isOther: (inner: string) => boolean): string {
   const inner = text.startsWith('"') ? parseJson(text) : undefined
   if (typeof inner !== 'string') return text
   return isChanged(inner) || isFormula(inner) || visible(inner) !== inner || isOther(inner) ? inner : text
 }
 
-/** Returns undefined if the text is no JSON that can be stored. */
+/** Returns undefined if the text is not JSON or cannot be stored. */
 function parseJson(text: string, onLoss: (what: string) => void = () => {}): Input | undefined {
   try {
     return parseValue(text, (written) => readNumber(written, onLoss))
@@ -77,7 +85,7 @@ function parseJson(text: string, onLoss: (what: string) => void = () => {}): Inp
   }
 }
 
-/** The number that the text spells, as JSON has it; empty: it is none. */
+/** Normalizes a number to JSON syntax. Returns an empty string if the text is not a number. */
 function numberIn(text: string): string {
   const [, sign = '', number = '', exponent] = NUMBER.exec(text) ?? []
   const isNumber = /^\.?\d/.test(number) && (exponent === undefined || /[-+.]/.test(number))

@@ -20,13 +20,13 @@ interface Column {
 const DECIMAL_COMMA = /^-?\d+,\d+$/
 /** Numbers as people and accountants write them: `1,234.5`, `(20)`, `20-`, with the typographic minus, or like `12,5`. */
 const SPELLED_NUMBER = /^(?=.*[,(−]|.*-$)[-−(]?\d+(?:[.,]\d{3})*(?:[.,]\d+)?[-)]?$/
-/** Digits in full width, other marks between thousands, and what programs and spreadsheets write where a number is none. */
+/** Full-width digits, other thousands separators, and the not-a-number markers of applications and spreadsheets. */
 const STRANGE_NUMBER =
   /^(?:[-\uff0d]?[\uff10-\uff19][\uff10-\uff19\uff0c\uff0e.,]*|-?\d{1,3}(?:['’\xa0\u202f]\d{3})+(?:[.,]\d+)?|-?(?:NaN|nan|[Ii]nf(?:inity)?)|#(?:DIV\/0!|N\/A|NAME\?|NULL!|NUM!|REF!|VALUE!))$/
 
 /**
- * Returns a function that finds the entry of a row, or a sentence about why there is none. `names` is the header, and `key` the
- * column with the keys. `place` names the header in messages. Throws `UsageError` if a column cannot be told from another.
+ * Returns a function that converts a row to an entry or an error message. `names` is the header and `key` names the key
+ * column. `place` identifies the header in messages. Throws `UsageError` if column names are ambiguous.
  */
 export function readingRows(
   names: readonly string[],
@@ -46,7 +46,7 @@ export function readingRows(
   const asText = new Set(strings.map((name) => indexOfName(names, name)))
   const read = decimalComma ? readWithComma : parseCell
   const keyAt = indexOfName(names, key)
-  /** The column that tells when entries expire; -1 if there is none. */
+  /** Index of the expiry column, or -1 if there is none. */
   const expiresAt = names.indexOf(EXPIRES)
   const others = names.flatMap((name, index): readonly Column[] =>
     name === '' || index === keyAt || index === expiresAt
@@ -77,7 +77,7 @@ export function readingRows(
     }
     const name = parseText(cells[keyAt] ?? '')
     const expires = parseCell(cells[expiresAt] ?? '') || null
-    // The only other column has the value itself.
+    // The only remaining column holds the whole value.
     if (hasValue && only !== undefined) return entryWith(name, readCell(only, cells[only.index] ?? ''), expires)
     const pairs: [string, Input][] = []
     for (const column of others) {
@@ -93,7 +93,7 @@ const readWithComma: typeof parseCell = (text, onLoss) => {
   return /^-?\d+\.\d+$/.test(text) ? text : parseCell(text, onLoss)
 }
 
-/** Keeps the text of a cell, but not the quotation marks with which an export marks text that looks like a number. */
+/** Reads a cell as text, removing the quotation marks that an export adds to strings that look like numbers. */
 const readText: typeof parseCell = (text) => {
   const value = text.startsWith('"') ? parseCell(text) : text
   return typeof value === 'string' ? value : text

@@ -5,7 +5,7 @@ import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
 import { EXPORT_FORMATS, type ExportGiven, IMPORT_FORMATS, type ImportGiven } from './options.ts'
 
-// The commands are loaded when they are used, because other commands start faster without them.
+// These commands are loaded lazily, so that other commands start faster.
 
 /** How long a transaction of an import may take by default, in ms. A cluster without a leader may need some time. */
 const PATIENCE_MS = 60_000

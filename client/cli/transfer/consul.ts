@@ -1,7 +1,7 @@
 import type { Input } from '../../value.ts'
 import { contentOf, type Entry, entryWith, type Note } from './record.ts'
 
-/** The fields that all entries have, and those that some have, in small letters: the HTTP API begins them with capitals. */
+/** Required and optional entry fields, in lower case. The HTTP API capitalizes them. */
 const FIELDS = ['key', 'flags', 'value']
 const OTHER_FIELDS = ['namespace', 'partition', 'lockindex', 'session', 'createindex', 'modifyindex']
 const BASE64 = /^(?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/]{2}==|[A-Za-z\d+/]{3}=)?$/
@@ -14,7 +14,7 @@ export function isConsulEntry(record: object): boolean {
   return isWhole && isKnown && BASE64.test(String(fields.get('value') ?? ''))
 }
 
-/** The entry, or a sentence about why there is none. The HTTP API prints null for an empty value. */
+/** Returns the entry or an error message. The HTTP API represents an empty value as null. */
 export function consulEntry(record: Input, note: Note): Entry | string {
   const fields = lowered(Object(record))
   const [key, value] = [fields.get('key'), fields.get('value') ?? '']

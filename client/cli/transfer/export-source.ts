@@ -10,16 +10,16 @@ import { asking, type Request } from '../../program/requests.ts'
 import { entriesAtOnce } from '../../watch/moment.ts'
 import type { Connect } from '../connect-aloud.ts'
 
-/** An `expiresMs` of 0 means never, as none does. */
+/** An entry never expires if `expiresMs` is 0 or absent. */
 export interface ExportedEntry extends Pick<EntryWithOwner, 'key' | 'expiresMs' | 'owner'> {
   readonly value: WireValue | undefined
 }
 
 /** The entries with a prefix, in key order. */
 interface ExportSource {
-  /** Whether one of them expires. */
+  /** Whether any entry has an expiry time. */
   hasExpiring(): Promise<boolean>
-  /** `say` receives a sentence if the source cannot tell everything. */
+  /** `say` receives a warning if the source cannot provide complete information. */
   entries(say: (sentence: string) => void): AsyncIterable<readonly ExportedEntry[]>
 }
 
@@ -40,10 +40,10 @@ export function fromCluster(connect: Connect, timeoutMs: number | undefined): Wi
     })
 }
 
-/** Why entries cannot be read at once. */
+/** Error codes that require falling back to paged reads. */
 const IN_PAGES: ReadonlySet<string> = new Set(['limit_exceeded', 'version_mismatch'])
 
-/** Entries of one moment. */
+/** Serves entries from a point-in-time snapshot. */
 function inMemory(found: readonly KeyChange[]): ExportSource {
   return {
     hasExpiring: async () => found.some(({ expiresMs }) => expiresMs !== 0),
@@ -57,7 +57,7 @@ function inMemory(found: readonly KeyChange[]): ExportSource {
 
 const PAGE_ENTRIES = 500
 
-/** Entries that others may write while they are read. */
+/** Reads page by page, so entries may change during the export. */
 function inPages(request: Request, prefix: string, why: DecreeError): ExportSource {
   return {
     hasExpiring: () => hasExpiring(request, prefix),

@@ -17,7 +17,7 @@ import type { ExportFormat, ExportGiven } from './options.ts'
 import { Pace } from './pace.ts'
 import { EXPIRES, KEY, PROGRESS_PREFIX, VALUE } from './record.ts'
 
-/** The text of a file: what is before the entries, each entry, and what is after them. */
+/** An output format: a header, the text of each entry, and a footer. */
 interface Form {
   readonly begin: string
   readonly entry: (entry: ExportedEntry, isFirst: boolean) => string
@@ -46,7 +46,7 @@ export async function exportEntries(
   }
   try {
     await withSource(prefix, async (source) => {
-      // Programs that read tables without expiring entries find the columns that they know.
+      // Add the expiry column only when needed, so that applications otherwise see the columns they expect.
       const hasExpiry = isTable(options.format) && (await source.hasExpiring())
       const { begin, entry: textOf, end } = formOf(options, hasExpiry, stdout.isTTY === true)
       await print(begin)
@@ -81,7 +81,7 @@ function isTable(format: ExportFormat): boolean {
   return format === 'csv' || format === 'tsv'
 }
 
-/** `hasExpiry`: whether a last column of a table tells when entries expire. */
+/** `hasExpiry` adds a final column with expiry times to tables. */
 function formOf(given: ExportGiven, hasExpiry: boolean, isTerminal: boolean): Form {
   switch (given.format) {
     case 'jsonl':
@@ -102,7 +102,7 @@ function recordOf({ key, value, expiresMs = 0 }: ExportedEntry): string {
 /** The rows of a table, which `readTable` reads back to the same entries. */
 function tableForm({ format, columns, plain }: ExportGiven, hasExpiry: boolean, isTerminal: boolean): Form {
   const delimiter = format === 'csv' ? ',' : '\t'
-  /** Whether a string needs quotation marks and escapes, although `readTable` could read it without. */
+  /** Whether a string must be quoted and escaped even though `readTable` could parse it unquoted. */
   const isUnsafe = (text: string) => (!plain && isFormula(text)) || (isTerminal && visible(text) !== text)
   const rowOf = (cells: readonly string[]) => {
     const mustQuote = (cell: string) => /["\n\r]|^\s|\s$/.test(cell) || cell.includes(delimiter)
@@ -124,7 +124,7 @@ function tableForm({ format, columns, plain }: ExportGiven, hasExpiry: boolean, 
     const cells = columns === undefined ? [formatCell(value, isUnsafe)] : fieldsOf(key, value, columns)
     if (hasExpiry) cells.push(expiresMs === 0 ? '' : new Date(expiresMs).toISOString())
     const row = rowOf([formatText(key, isUnsafe), ...cells])
-    // A row like the header would be skipped.
+    // A row identical to the header would be skipped on import.
     return `${row === head ? `"${key}"${row.slice(key.length)}` : row}\n`
   }
   return { begin: `${head}\n`, entry, end: '' }

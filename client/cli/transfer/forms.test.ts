@@ -15,7 +15,7 @@ beforeAll(() => {
 afterAll(() => rmSync(directory, { recursive: true }))
 afterEach(closeAll)
 
-/** Imports a file into an empty store. `exported` is what the store then has. */
+/** Imports a file into an empty store. `exported` is the store's resulting content. */
 async function importFile(name: string, content: string | Uint8Array, ...args: readonly string[]) {
   const server = await serve(new Store().obey)
   const file = join(directory, name)

@@ -77,7 +77,7 @@ export async function importFiles(
   }
 }
 
-/** The file itself, whatever links lead there; the name if there is no such file. */
+/** Resolves symbolic links. Returns the path unchanged if the file does not exist. */
 function placeOf(file: string): string {
   try {
     return realpathSync(file)
@@ -86,7 +86,7 @@ function placeOf(file: string): string {
   }
 }
 
-/** Finds out whether there is an import to continue, or forgets it. */
+/** Checks for an import to resume, or discards its saved progress. */
 async function beginProgress(
   db: Database,
   key: string,
@@ -103,7 +103,9 @@ async function beginProgress(
   await db.delete(key, { timeoutMs })
 }
 
-/** Writes the entries of the source. Errors are part of the result. `tell` receives how many are stored. */
+/**
+ * Writes the source's entries. Errors are returned in the result. `tell` receives the number of entries stored so far.
+ */
 async function transfer(
   connection: Connection,
   source: Source,
@@ -164,15 +166,12 @@ function resultJson({ stored, resumed, rejected, error }: ImportResult): string 
   return JSON.stringify({ status: 'error', code, message: error.message, outcome, ...numbers })
 }
 
-/** So many rejected lines are reported one by one. */
+/** Maximum number of rejected lines reported individually. */
 const SHOWN_MAX = 20
-/** So many reasons are listed with their numbers of further lines. */
+/** Maximum number of reasons in the summary of the remaining rejected lines. */
 const REASONS_MAX = 10
 
-/**
- * Reports the lines that are not imported, and saves them. `say` receives each line for the terminal. `file`: where to save them, in
- * UTF-8. Throws `UsageError`.
- */
+/** Reports rejected lines through `say`, and saves them to `file` in UTF-8. Throws `UsageError`. */
 function rejecting(say: (line: string) => void, file: string | undefined) {
   const trying = <T>(act: () => T): T => {
     try {
@@ -187,7 +186,9 @@ function rejecting(say: (line: string) => void, file: string | undefined) {
   /** The number of lines that were not shown, by reason. */
   const others = new Map<string, number>()
   return {
-    /** The header of a table is saved, too, so that the result is one. Throws `UsageError` if there is no room for the line. */
+    /**
+     * Also saves a table's header, so that the file is itself a valid table. Throws `UsageError` if the disk is full.
+     */
     add({ name, found: { line, raw }, head }: Origin, why: string): void {
       count += 1
       if (count <= SHOWN_MAX) say(`${name}:${line}: ${why}`)
@@ -201,7 +202,7 @@ function rejecting(say: (line: string) => void, file: string | undefined) {
       trying(() => writeFileSync(descriptor, text))
       lastHead = head
     },
-    /** Reports the numbers of the lines that were not shown. Returns that of all lines. */
+    /** Reports the counts of lines that were not shown. Returns the total number of rejected lines. */
     end(): number {
       for (const [reason, more] of others) say(`${digits(more)} more lines: ${reason}`)
       if (descriptor !== null) closeSync(descriptor)

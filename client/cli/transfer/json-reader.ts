@@ -8,10 +8,10 @@ import { consulEntry } from './consul.ts'
 import { readNumber } from './number.ts'
 import { contentOf, type Entry, entryOf, entryWith, type Found, type Note, VALUE } from './record.ts'
 
-/** A longer piece is no entry: the file is of another kind, or a quotation mark or a bracket is missing. */
+/** Anything longer cannot be an entry: the file has a different format, or a quotation mark or bracket is missing. */
 const PIECE_UNITS_MAX = 16 * 2 ** 20
 
-/** Reads JSON lines: one record on each line. A line that is no JSON does not affect the others. */
+/** Reads JSON Lines, one record per line. An invalid line does not affect other lines. */
 export async function* readLines(
   texts: AsyncIterable<string>,
   name: string,
@@ -84,7 +84,7 @@ function push(pieces: JsonPieces, text: string, name: string): readonly JsonPiec
   throw new UsageError(`${name}:${line}: the value that begins here does not end; ${cause}.`)
 }
 
-/** What is wrong with the output of etcdctl as a whole. `text` is all of it without the entries. */
+/** Describes a problem with etcdctl's output as a whole, if any. `text` is the output with the entries removed. */
 function etcdFault(text: string): string | undefined {
   try {
     const { more } = JSON.parse(text) as { readonly more?: unknown }
@@ -108,7 +108,7 @@ function foundAs({ line, text, fault }: JsonPiece, note: Note, read: (value: Inp
   }
 }
 
-/** `"key": value`. A rejected member is saved as a list of both, which can be imported again. */
+/** Parses `"key": value`. A rejected member is saved as `[key, value]`, which can be imported again. */
 function member(piece: JsonPiece, note: Note): Found {
   const parts = splitMember(piece.text)
   if (parts === undefined)

@@ -26,7 +26,7 @@ const EXTENSIONS: Readonly<Record<string, ImportFormat>> = {
 
 const LINES_TRIED = 20
 
-/** Finds out how to read a file from its beginning, or all of it if it is short. Throws `UsageError`. */
+/** Detects a file's layout from its beginning, or from the whole file if it is short. Throws `UsageError`. */
 export function layoutOf(sample: string, name: string, { format: named, key }: ReadOptions): Layout {
   const format = named ?? EXTENSIONS[extname(name).toLowerCase()]
   const text = sample.trimStart()
@@ -50,13 +50,13 @@ export function layoutOf(sample: string, name: string, { format: named, key }: R
 /** The beginning of what `etcdctl get -w json` prints, in any order of its fields. */
 const ETCD = /^\{\s*("count"\s*:\s*"?\d+"?\s*,\s*)?"header"\s*:\s*\{\s*"cluster_id"/
 
-/** Whether the first element of an array is an entry of Consul. */
+/** Whether the first element of an array is a Consul entry. */
 function isFromConsul(text: string): boolean {
   const [first]: readonly (JsonPiece | undefined)[] = text.startsWith('[') ? new JsonPieces('array').push(text) : []
   return first !== undefined && isComplete(first.text) && isConsulEntry(Object(JSON.parse(first.text)))
 }
 
-/** Whether most lines are JSON by themselves, so that a wrong one does not matter. */
+/** Whether most lines are complete JSON values. Requiring only a majority tolerates a malformed line. */
 function hasLines(text: string, format: ImportFormat | undefined): boolean {
   const lines = text.split('\n', LINES_TRIED + 1).filter((line) => line.trim() !== '')
   // The last line may be cut off.
@@ -74,8 +74,8 @@ function isComplete(line: string): boolean {
 }
 
 /**
- * A single object has keys with their values, unless it is one record: if a field for the key was named, or if it has
- * the fields of an exported entry.
+ * A single object is read as a map of keys to values. It is read as one record instead if a key field was specified, or
+ * if it has the fields of an exported entry.
  */
 function shapeOf(text: string, key: string | undefined): Shape {
   const pieces = new JsonPieces('sequence')

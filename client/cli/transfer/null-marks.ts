@@ -4,14 +4,14 @@ import { UsageError } from '../usage.ts'
 /** A cell `\N`. In CSV, null is an empty cell. */
 const NULL_MARK = /\\N(?<=(?:^|[\t,;|])..)(?=[\t,;|\n]|$)/m
 
-/** Whether text would be refused in a table. */
+/** Whether a table containing this text would be rejected. */
 export function hasNullMark(text: string): boolean {
   return NULL_MARK.test(text)
 }
 
 /**
- * Refuses a table with `\N`, as databases write null in a text format of their own. All of its cells have escapes, which
- * CSV does not know, so they would be misread. Throws `UsageError`, which names the file.
+ * Rejects a table that contains `\N`, the null marker of databases' native text formats. Those formats use escapes that
+ * CSV does not support, so cells would be misread. Throws a `UsageError` that names the file.
  */
 export async function* withoutNullMarks(texts: AsyncIterable<string>, name: string): AsyncGenerator<string> {
   let lines = 0

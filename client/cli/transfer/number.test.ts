@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { Float } from '../../value.ts'
 import { readNumber } from './number.ts'
 
-/** What is told about a number; null: it is stored as it is written. */
+/** Returns the warning for a number, or null if it is stored exactly. */
 function lossOf(written: string): string | null {
   let told: string | null = null
   readNumber(written, (what) => {
@@ -14,7 +14,7 @@ function lossOf(written: string): string | null {
 
 test('a float is read back from all digits that programs write, and nothing is told', () => {
   const float = fc.double({ noNaN: true, noDefaultInfinity: true }).filter((number) => !Number.isInteger(number))
-  // As JavaScript and Python write it, as C does with %.17g, and as NumPy does in files.
+  // The formats of JavaScript and Python, of C's %.17g, and of NumPy's files.
   const forms = [String, (x: number) => x.toPrecision(17), (x: number) => x.toExponential(18)]
   fc.assert(
     fc.property(float, fc.constantFrom(...forms), (number, write) => {

@@ -1,17 +1,17 @@
 import { shown } from '../../../lang/diagnostics/shown.ts'
 import { Float, type Input } from '../../value.ts'
 
-/** No int of 64 bits has more characters. */
+/** Maximum length of a 64-bit int, in characters. */
 const INT_LENGTH_MAX = 20
-/** With so many digits a decimal number is always exact as a float. */
+/** A float always preserves this many decimal digits. */
 const EXACT_DIGITS = 15
-/** The most digits that `toPrecision` gives. */
+/** The maximum precision that `toPrecision` supports. */
 const PRECISION_MAX = 100
 
 /**
- * The value of a number in a file of any format: an int, or a float if it has a point or an exponent. What is too large
- * for both stays text with all its digits. So does one with more digits than a float if `keepsDigits`. `onLoss` receives a
- * clause about a number that is not stored as it is written.
+ * Parses a number from any file format: as a float if it has a decimal point or an exponent, otherwise as an int. A
+ * number that is out of range is kept as text. With `keepsDigits`, so is one with more digits than a float preserves.
+ * `onLoss` receives a clause describing any number that is not stored as written.
  */
 export function readNumber(written: string, onLoss: (what: string) => void, keepsDigits = false): Input {
   if (!/[.eE]/.test(written)) {
@@ -34,20 +34,21 @@ export function readNumber(written: string, onLoss: (what: string) => void, keep
   return new Float(number)
 }
 
-/** Whether the float, rounded to as many digits as are written, has these digits. */
+/** Whether rounding the float to the written precision reproduces the written digits. */
 function isExact(written: string, number: number): boolean {
   if (written.length <= EXACT_DIGITS && !/e/i.test(written)) return true
   const { digits, exponent } = placesOf(written)
   if (digits === '') return true
   if (digits.length > PRECISION_MAX) return false
-  // In the middle between two decimals, the shortest text of a float may be the lower one, and rounding leads to the upper one.
+  // For a float halfway between two decimals, the shortest representation may be the lower one, while rounding yields
+  // the upper one.
   return [String(number), number.toPrecision(digits.length)].some((text) => {
     const kept = placesOf(text)
     return kept.digits === digits && kept.exponent === exponent
   })
 }
 
-/** The digits without zeros at both ends, and the power of ten of the last one. */
+/** Returns the digits without leading or trailing zeros, and the decimal exponent of the last digit. */
 function placesOf(written: string): { readonly digits: string; readonly exponent: number } {
   const [mantissa = '', power = '0'] = written.toLowerCase().replace(/^-/, '').split('e')
   const [whole = '', fraction = ''] = mantissa.split('.')

@@ -11,7 +11,7 @@ export interface ReadOptions extends CellOptions {
   readonly format?: ImportFormat | undefined
   /** The column or field with the key. */
   readonly key?: string | undefined
-  /** Of files without a byte-order mark. */
+  /** Applies to files without a byte-order mark. */
   readonly encoding?: string | undefined
 }
 
@@ -24,8 +24,10 @@ export interface ImportGiven extends SharedOptions, Partial<Omit<ReadOptions, ke
 export interface ExportGiven extends SharedOptions {
   readonly from?: string
   readonly format: ExportFormat
-  /** The fields that get columns of their own. Undefined: one column has the whole value. */
+  /** The fields to export as separate columns. If undefined, one column holds the whole value. */
   readonly columns?: readonly string[]
-  /** Whether a table has text that spreadsheets run as formulas without quotation marks, as other programs expect it. */
+  /**
+   * Leaves text unquoted even if a spreadsheet would evaluate it as a formula, which is what other applications expect.
+   */
   readonly plain?: boolean
 }

@@ -4,12 +4,12 @@ interface Point {
   readonly bytes: number
 }
 
-/** The rate is that of the last seconds, in ms. */
+/** Length in ms of the sliding window over which the rate is calculated. */
 const WINDOW_MS = 5_000
 /** Interval between two points, in ms. */
 const STEP_MS = 250
 
-/** Tells how fast a transfer is, and how long it will still take. */
+/** Reports a transfer's rate and estimated remaining time. */
 export class Pace {
   readonly #total: number | null
   #points: Point[] = []
@@ -39,7 +39,9 @@ export class Pace {
   }
 }
 
-/** A whole number with commas between thousands. `toLocaleString` would take a tenth of a second at its first call. */
+/**
+ * Formats an integer with thousands separators. Avoids `toLocaleString`, whose first call takes a tenth of a second.
+ */
 export function digits(number: number): string {
   return String(number).replace(/\B(?=(\d{3})+$)/g, ',')
 }

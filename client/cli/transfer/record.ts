@@ -4,12 +4,12 @@ import type { Input } from '../../value.ts'
 
 /** The name of the column or field with the key, unless `--key` names another. */
 export const KEY = 'key'
-/** The name of a column or field that, if it is the only other one, has the value itself. */
+/** A column or field with this name holds the whole value, if it is the only one besides the key. */
 export const VALUE = 'value'
-/** The name of the column or field that tells when the entry expires. A name that other files hardly have. */
+/** The name of the expiry column or field, chosen to be unlikely in other files. */
 export const EXPIRES = '$expires'
 
-/** The index of a name in a header or record. Upper and lower case matter only if there are several such names. */
+/** Finds a name in a header or record. The match is case-insensitive unless that would be ambiguous. */
 export function indexOfName(names: readonly string[], name: string): number {
   const exact = names.indexOf(name)
   if (exact >= 0) return exact
@@ -19,8 +19,8 @@ export function indexOfName(names: readonly string[], name: string): number {
 }
 
 /**
- * The entry that a value of a JSON file stands for, or a sentence about why it stands for none. It is an object, whose
- * field `name` has the key, or a list of key and value.
+ * Converts a JSON record to an entry, or returns an error message. The record is either an object with the key in field
+ * `name`, or a `[key, value]` list.
  */
 export function entryOf(record: Input, name = KEY): Entry | string {
   if (Array.isArray(record)) {
@@ -42,8 +42,8 @@ export function entryOf(record: Input, name = KEY): Entry | string {
 }
 
 /**
- * Checks the key, which may be an int, the value, and when the entry expires: a time in ms since 1970, as in JSON, or in
- * ISO 8601, as in tables, because spreadsheets round long numbers.
+ * Validates the key (which may be an int), the value and the expiry time. JSON files specify the time in ms since 1970.
+ * Tables use ISO 8601, because spreadsheets round long numbers.
  */
 export function entryWith(key: Input | undefined, value: Input, expires: Input = null): Entry | string {
   const expiresMs = typeof expires === 'string' && ISO_TIME.test(expires) ? Date.parse(expires) : Number(expires)
@@ -63,9 +63,9 @@ function isObject(value: Input): value is { readonly [key: string]: Input } {
   return typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype
 }
 
-/** A piece of a file that stands for one entry. */
+/** The part of a file that represents one entry. */
 export interface FilePlace {
-  /** The line on which it begins, from 1. */
+  /** The 1-based line on which the entry starts. */
   readonly line: number
   /** Its text in the file, for a file of rejected lines. */
   readonly raw: () => string
@@ -74,24 +74,24 @@ export interface FilePlace {
 /** A key, its value, and when it expires, in ms since 1970; null: never. */
 export type Entry = readonly [key: string, value: Input, expiresMs: number | null]
 
-/** An entry that was found in a file, or a sentence about why there is none. */
+/** An entry parsed from a file, or an error message. */
 export interface Found extends FilePlace {
   readonly entry: Entry | string
 }
 
-/** What another store has printed in base64: a string, or bytes if they are not UTF-8. */
+/** Decodes base64 exported by another store. Returns a string if the content is valid UTF-8, otherwise bytes. */
 export function contentOf(base64: string): string | Uint8Array {
   const content = Buffer.from(base64, 'base64')
   return isUtf8(content) ? content.toString() : Uint8Array.from(content)
 }
 
-/** The keys under which the database keeps the progress of imports begin with this. Exports leave them out. */
+/** Prefix of the keys that store import progress. Exports omit these keys. */
 export const PROGRESS_PREFIX = 'import-progress/'
 
-/** Tells that something in a column or field may be meant otherwise than it is stored. `what` completes the sentence `the field "price" …`. */
+/** Warns that a column or field may not be stored as intended. `what` completes the sentence `the field "price" …`. */
 export type Note = (kind: 'column' | 'field', name: string | number, what: string) => void
 
-/** Tells it once for each column or field of a file. One without a name has a number. */
+/** Warns at most once per column or field of a file. Unnamed ones are identified by number. */
 export function notingOnce(say: (text: string) => void): Note {
   const told = new Set<string | number>()
   return (kind, name, what) => {

@@ -17,7 +17,7 @@ const SAMPLE_UNITS = 2 ** 18
 /** More is read if the first line is longer, up to this size. */
 const LONG_SAMPLE_UNITS = 2 ** 23
 
-/** Stands for standard input in place of a file's name. */
+/** The file name that denotes standard input. */
 const STDIN = '-'
 
 /** An entry that is ready to be loaded, with its place in the files. */
@@ -30,7 +30,7 @@ export interface Origin {
 
 /** The files of an import. `options`: how they are read. */
 export function sourceOf(files: readonly string[], stdin: Readable, options: ReadOptions) {
-  /** The number of bytes read so far, by the current reading. */
+  /** Bytes read so far in the current pass. */
   let read = 0
 
   async function* bytesOf(file: string, see?: (chunk: Uint8Array) => void): AsyncGenerator<Uint8Array> {
@@ -47,8 +47,9 @@ export function sourceOf(files: readonly string[], stdin: Readable, options: Rea
   }
 
   /**
-   * Begins to read a file, either its `texts` or the entries `found` in it. `onNote` receives sentences about what may be meant
-   * otherwise, and `see` all bytes. Throws `UsageError` if the file as a whole cannot be read.
+   * Opens a file for reading, either as text (`texts`) or as entries (`found`). `onNote` receives warnings about
+   * possibly misinterpreted values, and `see` receives all bytes. Throws `UsageError` if the file as a whole is
+   * unreadable.
    */
   async function open(file: string, onNote: (text: string) => void, see?: (chunk: Uint8Array) => void) {
     const name = file === STDIN ? 'standard input' : file
@@ -108,8 +109,8 @@ export function sourceOf(files: readonly string[], stdin: Readable, options: Rea
       return { bytes, hash: hash.digest('hex') }
     },
     /**
-     * Reads the entries of all files, and puts `prefix` before each key. `onFault`: there is no entry here, and `why` says the
-     * reason. `onNote`: something may be meant otherwise than it is read.
+     * Reads the entries of all files, prepending `prefix` to each key. `onFault` receives each invalid record and the
+     * reason. `onNote` receives warnings about possibly misinterpreted values.
      */
     async *entries(
       prefix: string,

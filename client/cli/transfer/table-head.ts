@@ -8,7 +8,7 @@ export interface Head {
   readonly delimiter: string
   /** The names of the columns; empty for a column without one. */
   readonly names: readonly string[]
-  /** The name of the column with the keys, as it was asked for. */
+  /** The name of the key column, as requested. */
   readonly key: string
   /** The text of the header, without the line feed. */
   readonly raw: string
@@ -19,12 +19,12 @@ export interface Head {
 }
 
 const DELIMITERS = [',', ';', '\t', '|']
-/** So many rows may be above the header. */
+/** Maximum number of rows before the header. */
 const ROWS_ABOVE_MAX = 50
 
 /**
- * Finds the header of a table and the character between its cells: the header is the first row that has the name of the
- * key's column and another one. `sample` is the beginning of the file `name`. Throws `UsageError` if there is none.
+ * Detects a table's header and delimiter. The header is the first row that contains the key column's name and at least
+ * one other name. `sample` is the beginning of the file `name`. Throws `UsageError` if there is no header.
  */
 export function findHead(sample: string, name: string, key = KEY): Head {
   const text = Buffer.from(sample)
@@ -73,16 +73,16 @@ interface Row {
   readonly end: number
 }
 
-/** The rows of a text, up to the first one that is wrong. */
+/** The rows that precede the first malformed row. */
 interface Rows {
   readonly rows: readonly Row[]
-  /** What is wrong with the row after these: a quotation mark has no end, or there is text after its end. */
+  /** Why the next row is malformed: a quote is never closed, or text follows the closing quote. */
   readonly fault?: 'open' | 'closed early'
 }
 
 /**
- * Parses the text of a table, whose lines end with a line feed. Blanks around cells are dropped, except inside quotation
- * marks. A quotation mark within a cell that has none at its beginning is part of the text.
+ * Parses a table whose lines end with a line feed. Whitespace around cells is trimmed, except inside quotes. A
+ * quotation mark inside an unquoted cell is literal text.
  */
 export function parseRows(text: Uint8Array, delimiter: string, most = Number.POSITIVE_INFINITY): Rows {
   const rows: Row[] = []

@@ -7,12 +7,12 @@ import { type Head, parseRows } from './table-head.ts'
 const LINE_FEED = 10
 const SPACE = 32
 const TAB = 9
-/** After so many bytes, a quotation mark that does not end is taken for a mistake. No larger cell can be stored. */
+/** A quote that is still open after this many bytes is treated as an error. A larger cell could not be stored. */
 const OPEN_BYTES_MAX = 2 ** 21
-/** A longer line is no row of a table. */
+/** A longer line cannot be a table row. */
 const LINE_BYTES_MAX = 2 ** 24
 
-/** Reads the rows below the header of a table. `name` is the file's. */
+/** Reads the rows after a table's header. `name` is the file name. */
 export async function* readTable(
   texts: AsyncIterable<string>,
   name: string,
@@ -22,7 +22,7 @@ export async function* readTable(
   /** The line on which the next row begins. */
   let line = head.line + countLines(head.raw) + 1
 
-  /** Goes on behind a row, and returns its place. */
+  /** Advances past a row and returns its location. */
   const take = (row: Buffer): FilePlace => {
     let [start, first] = [0, line]
     for (let end = row.indexOf(LINE_FEED); end >= 0; end = row.indexOf(LINE_FEED, end + 1)) {
@@ -35,13 +35,13 @@ export async function* readTable(
     }
     return { line: first, raw: () => row.toString('utf8', start).replace(/\n$/, '') }
   }
-  /** Whether a row has no cells, or is the header again, as in files that were joined. */
+  /** Whether a row is empty or repeats the header, as in concatenated files. */
   const isSkipped = (cells: readonly string[], { raw }: FilePlace) =>
     cells.every((cell) => cell === '') || (cells[0] === head.names[0] && raw() === head.raw)
 
   /**
-   * Reads the rows of a text that ends with a line. `bytes` is the size of what was read. The rest, if any, is a row that
-   * may go on in the next part.
+   * Parses the rows of a chunk that ends at a line boundary. `bytes` is the number of bytes consumed. Any remainder is
+   * a row that may continue in the next chunk.
    */
   const read = (text: Buffer, isLast: boolean): { readonly all: Found[]; readonly bytes: number } => {
     const all: Found[] = []
@@ -54,7 +54,7 @@ export async function* readTable(
       }
       at += rows.at(-1)?.end ?? 0
       if (fault === 'open' && !isLast && text.length - at < OPEN_BYTES_MAX) return { all, bytes: at }
-      // Of a wrong row only the first line is given up: a quotation mark too many would include good lines after it.
+      // Reject only the first line of a malformed row, because a stray quote would swallow the valid lines after it.
       const end = fault === undefined ? text.length : endOfLine(text, at)
       const place = take(text.subarray(at, end))
       at = end

@@ -5,12 +5,14 @@ import { decoding } from '../text-input.ts'
 /** Enough bytes to recognize an encoding. */
 const MARK_BYTES = 4
 const LINE_FEED = 10
-/** Bytes below this one are characters of their own in every encoding but UTF-16. So are such units in UTF-16. */
+/**
+ * A byte below this value is a complete character in every encoding but UTF-16, where the same holds for code units.
+ */
 const DIGIT_ZERO = 0x30
 
 /**
- * Decodes a file that arrives in pieces. Each line of the text ends with a line feed, whatever the file has. `name` and
- * `encoding` are as for `readText`. Throws `UsageError`.
+ * Decodes a file that arrives in chunks, normalizing line endings to line feeds. See `readText` for `name` and
+ * `encoding`. Throws `UsageError`.
  */
 export async function* decodeStream(
   chunks: AsyncIterable<Uint8Array>,
@@ -29,7 +31,7 @@ export async function* decodeStream(
     lines += countLines(unified)
     return unified
   }
-  /** Decodes what is certain of `rest`, or all of it at the end of the file. */
+  /** Decodes the part of `rest` that is known to be complete, or all of it at the end of the file. */
   const take = (isLast: boolean): string => {
     if (found === undefined) {
       if (rest.length < MARK_BYTES && !isLast) return ''
@@ -48,7 +50,10 @@ export async function* decodeStream(
   yield take(true)
 }
 
-/** How many bytes can be decoded alone: up to the last line feed, else up to the last character that certainly ends. */
+/**
+ * Returns how many bytes can be decoded without further input: up to the last line feed, or else the last known
+ * character boundary.
+ */
 function decodableBytes(bytes: Uint8Array, encoding: string): number {
   const width = encoding.startsWith('utf-16') ? 2 : 1
   const low = encoding === 'utf-16be' ? 1 : 0

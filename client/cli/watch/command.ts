@@ -7,7 +7,7 @@ export function addWatchCommand(define: Define, streams: Streams): void {
   const description = 'prints the changes to the keys that start with PREFIX, or to all keys, until Ctrl-C'
   define<SharedOptions & { readonly after?: number }>('watch [prefix]', description, async (given, [prefix = '']) => {
     const watch = { prefix: checkArgument(prefix, 'the prefix'), after: given.after, json: given.json ?? false }
-    // Loaded when it is used, because other commands start faster without it.
+    // Loaded lazily, so that other commands start faster.
     const { watchChanges } = await import('./watch.ts')
     const interrupt = new AbortController()
     const stop = () => interrupt.abort()

@@ -5,7 +5,7 @@ import { reportingOutages } from './watch.ts'
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
-/** An outage that has begun. No server can be reached. */
+/** Starts an outage in which no server is reachable. */
 function begin() {
   const said: string[] = []
   const outage = reportingOutages(

@@ -56,7 +56,7 @@ export async function watchChanges(
   }
 }
 
-/** One line for each change. Before merged ones, a line tells how many they are. */
+/** Yields one line per change. Merged changes are preceded by a line with their count. */
 function* batchText({ revision, changes, merged, reset }: WholeBatch): Generator<string> {
   if (reset) yield `all entries at revision ${revision}: ${changes.length}\n`
   else if (merged) yield `${countText(changes.length, 'merged change')} up to revision ${revision}:\n`
@@ -73,12 +73,12 @@ function changeText({ key, value, revision }: KeyChange): string {
   return value === undefined ? `${revision} ${name} deleted` : `${revision} ${name}: ${formatValue(value, 'spaced')}`
 }
 
-/** An interruption is reported after this time. When a node fails, another one takes over sooner. */
+/** An outage is reported after this time. A normal failover is faster. */
 const PATIENCE_MS = 1_000
 
 /**
- * Reports that no node serves the changes, and why, and when one does again. Begins with an outage, until the first node serves.
- * `examine` finds out how the cluster is.
+ * Reports when and why no node is serving changes, and when service resumes. Starts in the outage state until the first
+ * node serves. `examine` returns the cluster's health.
  */
 export function reportingOutages(examine: () => Promise<Health>, say: (sentence: string) => void) {
   let timer: NodeJS.Timeout | undefined
@@ -107,7 +107,7 @@ export function reportingOutages(examine: () => Promise<Health>, say: (sentence:
       if (isReported) say('The cluster responds again. All changes follow.')
       isReported = false
     },
-    /** Nothing is reported any more. */
+    /** Stops reporting. */
     end() {
       hasEnded = true
       forget()

@@ -7,7 +7,7 @@ import { HELD_BY_ALL, idOf } from './statuses.ts'
 /** An address outside the cluster. */
 export const D = '10.0.0.4:50051'
 export const DOWN = { why: 'nothing listens there', isStopped: true }
-/** Peers from which nothing was heard for 150 s. */
+/** Peers that have been silent for 150 s. */
 export const silent = (...addresses: readonly string[]) =>
   addresses.map((address) => ({ address, silentMs: 150_000, roundTripMs: 0.4 }))
 /** A node with tombstones. */
@@ -17,16 +17,16 @@ export const added = (sinceMs: number) => ({
   change: { add: { id: idOf(D), address: D }, remove: undefined, timeMs: Date.now() - sinceMs },
 })
 
-/** What should be found, and only that. */
+/** A cluster state and the exact findings expected for it. */
 export interface Case {
   readonly servers: readonly ServerStatus[]
-  /** Default: as `servers`. */
+  /** Defaults to `servers`. */
   readonly before?: readonly ServerStatus[]
   readonly backups?: Series
-  /** What the finding's texts contain. */
+  /** Fragments that the finding's text must contain. */
   readonly says: readonly (string | RegExp)[]
   readonly nodes: readonly string[]
   readonly commands?: readonly (string | RegExp)[]
-  /** The codes of findings that come with it. */
+  /** Codes of the other findings expected alongside this one. */
   readonly also?: readonly FindingCode[]
 }

@@ -17,7 +17,7 @@ export const CLUSTER_CASES = {
       nodes: [A, B],
     },
     {
-      // It has heard of the cluster, which this machine cannot reach.
+      // Node A knows about the cluster, but this machine cannot reach the members.
       servers: healthy({ [A]: { ...EMPTY, members: MEMBERS }, [B]: AWAY, [C]: AWAY }),
       says: [`No member answers: ${B} (nobody answers there)`, `${A} runs, but without data`, 'the cluster works'],
       nodes: [A, B, C],
@@ -34,7 +34,7 @@ export const CLUSTER_CASES = {
       nodes: [A],
     },
     {
-      // A node without data knows no tokens, and answers. The others must not be started.
+      // An empty node has no tokens, so it responds. The finding must not suggest starting the other nodes.
       servers: healthy({ [A]: EMPTY, [B]: REFUSED, [C]: REFUSED }),
       says: [`${A} runs, but without data`, `${B} and ${C} run, but what they see is hidden from this command.`],
       nodes: [B, C],
@@ -92,7 +92,7 @@ export const CLUSTER_CASES = {
       also: ['node-down', 'node-without-data'],
     },
     {
-      // It may be this node that has lost its network.
+      // Node C may be the one that is partitioned.
       servers: healthy({ [A]: AWAY, [B]: AWAY, [C]: { peers: silent(A, B) } }),
       says: [
         `Only ${C} can be reached, and it hears nothing from ${A} and ${B}.`,
@@ -127,7 +127,7 @@ export const CLUSTER_CASES = {
       nodes: [C],
     },
     {
-      // As from nodes of older versions, and in a larger cluster.
+      // A larger cluster whose nodes report no peers, as in older versions.
       servers: healthy({ [D]: { peers: [] }, [C]: DOWN }, [A, B, C, D, '10.0.0.5:50051']).map((server) =>
         server.reached ? { ...server, status: { ...server.status, peers: [] } } : server,
       ),

@@ -184,7 +184,7 @@ export const MACHINE_CASES = {
     {
       servers: healthy({
         [A]: { process: { settings: settings([A, D]) } },
-        // The members have changed since these nodes started. They can start again all the same.
+        // The membership has changed since these nodes started, but they can still restart.
         [B]: { process: { settings: settings([A, B]) } },
         [C]: { process: { settings: settings([A, B, C, D]) } },
       }),

@@ -4,7 +4,7 @@ import type { ServerStatus } from '../../ask.ts'
 /** Addresses of the members of `healthy`. The first one leads. */
 export const [A, B, C] = ['10.0.0.1:50051', '10.0.0.2:50051', '10.0.0.3:50051'] as const
 
-/** What a test changes in the status of a node. */
+/** A test's overrides for a node's status. */
 type Changes = Partial<Omit<StatusResponse, 'process'>> & {
   readonly process?: Partial<ProcessStatus> | undefined
 }
@@ -68,7 +68,7 @@ function statusOf(address: string, addresses: readonly string[]): StatusResponse
   }
 }
 
-/** What each node of `healthy` holds. */
+/** The storage statistics of each node of `healthy`. */
 export const HELD_BY_ALL: HeldStatus = {
   entries: 100,
   tombstones: 0,

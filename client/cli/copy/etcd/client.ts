@@ -9,13 +9,13 @@ import type { EtcdUrl } from './url.ts'
 
 const OPTIONS = {
   ...OWN_CONNECTION_OPTIONS,
-  // A page has as many bytes as its entries.
+  // No limit, because a page's size depends on its entries.
   'grpc.max_receive_message_length': -1,
-  // No pings: etcd closes connections with many of them, and calls have deadlines.
+  // Disable pings: etcd closes connections that ping too often, and calls have deadlines anyway.
   'grpc.keepalive_time_ms': -1,
 } as const
 
-/** How long one member may take, in ms. */
+/** Response timeout per member, in ms. */
 const ANSWER_MS = 10_000
 
 /** A method, as ts-proto describes it. */
@@ -25,18 +25,18 @@ interface Method<Request, Response> {
   readonly responseType: { decode(bytes: Uint8Array): Response }
 }
 
-/** Asks the members of an etcd, one at a time. */
+/** Sends requests to an etcd cluster, using one member at a time. */
 export class EtcdClient {
   readonly #url: EtcdUrl
   readonly #patienceMs: number
   #client: Client | undefined
-  /** Number of members that gave no answer. */
+  /** Number of members that failed to respond. */
   #failures = 0
   #hasAnswered = false
-  /** Empty: none yet. */
+  /** Empty until authenticated. */
   #token = ''
 
-  /** `patienceMs`: how long a request is repeated after a member has answered an earlier one. */
+  /** `patienceMs` is how long to retry a request, once a member has answered an earlier request. */
   constructor(url: EtcdUrl, patienceMs: number) {
     this.#url = url
     this.#patienceMs = patienceMs
@@ -95,7 +95,7 @@ export class EtcdClient {
       this.#failures += 1
       this.close()
     }
-    // Tokens end after some minutes.
+    // Tokens expire after a few minutes.
     const hasNoToken = code === codes.UNAUTHENTICATED
     if (hasNoToken) this.#token = ''
     const mayPass = this.#hasAnswered ? isSilent || hasNoToken : isSilent && this.#failures < addresses.length

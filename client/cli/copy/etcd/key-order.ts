@@ -1,15 +1,15 @@
 import { compareKeys } from '../../../../lang/values.ts'
 import type { BackupEntry } from '../../../../proto/gen/decree/v1/store.ts'
 
-/** An entry of etcd. `isPlain`: its key is text, and sorts in Decree as in etcd. */
+/** An etcd entry. `isPlain` means that its key is text and sorts the same way in Decree and etcd. */
 export interface Placed {
   readonly entry: BackupEntry
   readonly isPlain: boolean
 }
 
 /**
- * Puts the entries of etcd, and those in `others`, into Decree's key order. Keys that are not plain come later there than in
- * etcd, so they wait for the first plain key behind them. Those that wait are in memory.
+ * Merges etcd's entries and `others` into Decree's key order. Non-plain keys sort later in Decree than in etcd, so they
+ * are buffered in memory until a greater plain key arrives.
  */
 export async function* inKeyOrder(
   others: readonly BackupEntry[],

@@ -17,31 +17,31 @@ import { EtcdClient } from './client.ts'
 import { inKeyOrder, type Placed } from './key-order.ts'
 import { parseEtcdUrl } from './url.ts'
 
-/** Entries of the first page. */
+/** Number of entries in the first page. */
 const PAGE_ENTRIES = 1_000
-/** etcd 3.4 looks at all keys behind it for each page, so there must not be many. */
+/** etcd 3.4 scans all remaining keys for each page, so the number of pages must stay small. */
 const PAGE_ENTRIES_MAX = 10_000
-/** The size of later pages, if their entries are like those before them. */
+/** Target size of later pages, assuming that their entries resemble earlier ones. */
 const PAGE_BYTES = 4 * 1024 * 1024
-/** Leases that are asked for at a time. */
+/** Number of leases queried concurrently. */
 const LEASES_AT_ONCE = 100
 
-/** As a key the first one; as an end behind all keys. */
+/** As a key, this is the smallest possible key. As a range end, it means no upper bound. */
 const ZERO = Buffer.of(0)
 const DEFAULTS = RangeRequest.fromJSON({})
 
-/** Reads an etcd as if its programs had always used Decree. Throws a `UsageError`. */
+/** Reads etcd's data as it would be stored if its applications had always used Decree. Throws a `UsageError`. */
 export function openEtcd(text: string, patienceMs: number): DataSource {
   const url = parseEtcdUrl(text)
   const client = new EtcdClient(url, patienceMs)
-  /** The present revision, apart from its keys. */
+  /** The state and leases of the current revision, without its keys. */
   let examined: Awaited<ReturnType<typeof examine>> | undefined
   return {
     name: url.name,
     read: async function* (): AsyncGenerator<BackupPiece> {
       const { header } = await client.ask(KVDefinition, KVDefinition.methods.range, { ...DEFAULTS, key: ZERO })
       const revision = header?.revision ?? 0n
-      // Leases come and go without a revision. For the comparison after a copy, that is no difference.
+      // Leases are granted and expire without a new revision. The comparison after a copy ignores such changes.
       if (examined?.state.revision !== Number(revision)) examined = await examine(client, revision)
       yield { state: examined.state, entries: [] }
       const pages = placed(pagesOf(client, revision))
@@ -52,7 +52,7 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
   }
 }
 
-/** Reads everything once, so that a copy that is not possible does not begin. */
+/** Reads all data once up front, so that an impossible copy fails before it starts. */
 async function examine(client: EtcdClient, revision: bigint) {
   const timeMs = Date.now()
   const { methods } = LeaseDefinition
@@ -76,7 +76,7 @@ async function examine(client: EtcdClient, revision: bigint) {
     for (const lease of await Promise.all(asked)) leases.push(leaseEntry(lease, Date.now()))
   }
   const state: BackupState = {
-    // An interrupted copy continues only with the same leases.
+    // An interrupted copy can resume only if the leases are unchanged.
     cluster: [header?.clusterId, ...leases.map(({ key }) => key)].join(),
     slot: 0,
     revision: Number(revision),
@@ -109,10 +109,10 @@ async function* placed(pages: AsyncIterable<readonly KeyValue[]>): AsyncGenerato
 
 // What the server would have stored if etcd's clients had written to it. See client/frontends/etcd.
 
-/** Characters of a key that an error shows. */
+/** Maximum number of key characters shown in an error. */
 const SHOWN_MAX = 200
 
-/** Throws a DecreeError if Decree cannot have such an entry. */
+/** Throws a DecreeError if Decree cannot store the entry. */
 function entryOf({ key, value, version, createRevision, modRevision, lease }: KeyValue): BackupEntry {
   const entry = {
     key: textOf(key),
@@ -140,7 +140,7 @@ function problemOf({ key, value }: BackupEntry): string | undefined {
     : undefined
 }
 
-/** `nowMs`: when etcd said so. A lease that it does not know any more has ended. */
+/** `nowMs` is the time of etcd's response. A lease that etcd no longer knows has expired. */
 function leaseEntry({ ID, TTL, grantedTTL }: LeaseTimeToLiveResponse, nowMs: number): BackupEntry {
   return {
     key: leaseKey(ID),

@@ -6,23 +6,23 @@ import { credentialsFor } from '../../../../proto/transport/channel.ts'
 import { contextOf, readIdentity, TlsError } from '../../../../proto/transport/tls/credentials.ts'
 import { UsageError } from '../../usage.ts'
 
-/** What the URL of an etcd says. */
+/** A parsed etcd URL. */
 export interface EtcdUrl {
   /** The URL without user and parameters. */
   readonly name: string
   /** `host:port` of members. */
   readonly addresses: readonly string[]
   readonly credentials: ChannelCredentials
-  /** Null: etcd has no users. */
+  /** Null if etcd does not use authentication. */
   readonly user: AuthenticateRequest | null
 }
 
 const FORM = /^(etcds?):\/\/(?:([^/?@:]*):([^/?]*)@)?([^/?@]+)\/?(?:\?(.*))?$/
 const DEFAULT_PORT = 2379
-/** As the options of `etcdctl` are named. */
+/** Named after the `etcdctl` options. */
 const TLS_NAMES = { ca: 'cacert', cert: 'cert', key: 'key' } as const
 
-/** Throws a `UsageError`, which does not show the password. */
+/** Throws a `UsageError` whose message omits the password. */
 export function parseEtcdUrl(text: string): EtcdUrl {
   const [, protocol, name, password, hosts = '', parameters = ''] = FORM.exec(text) ?? []
   const addresses = hosts.split(',').map((host) => (/:\d+$/.test(host) ? host : `${host}:${DEFAULT_PORT}`))
@@ -47,7 +47,7 @@ function credentialsOf(isSecure: boolean, parameters: URLSearchParams): ChannelC
   if (caFile === undefined) return credentials.createInsecure()
   try {
     const context = contextOf(readIdentity({ ca: caFile, cert: certFile, key: keyFile }, TLS_NAMES))
-    // Without pings, etcd may be silent.
+    // Pings are disabled, so a silent connection is not a failure.
     return credentialsFor({ tls: () => context, token: null, silentMsMax: Number.POSITIVE_INFINITY })
   } catch (error) {
     throw error instanceof TlsError ? new UsageError(`${error.message}.`) : error
