@@ -21,7 +21,10 @@ export { createMemoryNetwork, DividedNetwork, type Network } from '../peer/index
 export { type Storage, StoreError } from '../store/index.ts'
 export type { Log } from './node.ts'
 
-/** Where a node keeps its data: a directory, a storage, or null: in memory, which survives stops and crashes of the node. */
+/**
+ * Where a node keeps its data: a directory, a storage, or memory (null). In-memory data survives stops and crashes of
+ * the node.
+ */
 export type DataPlace = string | Storage | null
 
 export interface LocalNodeOptions {
@@ -44,8 +47,8 @@ export interface LocalNodeOptions {
 }
 
 /**
- * The configuration of the cluster that the data in a place belongs to: the addresses of its members, and a version
- * that rises with each change. Null: there is none yet. `isAlone`: whether there are no other nodes.
+ * Returns the cluster configuration stored in `place`: the members' addresses, and a version that increases with each
+ * change. Returns null if there is no configuration yet. `isAlone` is true if there are no other nodes.
  */
 export async function membersIn(
   place: DataPlace,
@@ -73,7 +76,7 @@ async function openPlace(place: string | Storage, isAlone: boolean): Promise<Sto
   }
 }
 
-/** A node inside this process. What users see of it, `ClusterNode` in client/in-process/cluster.ts describes. */
+/** An in-process node. Its public interface is documented on `ClusterNode` in client/in-process/cluster.ts. */
 export class LocalNode {
   /** `host:port`. It identifies the node only; nothing listens there. */
   readonly address: string
@@ -103,17 +106,17 @@ export class LocalNode {
     return this.#options.network.isIsolated(this.address)
   }
 
-  /** Null if the node does not run. */
+  /** Null if the node is not running. */
   get running(): Node | null {
     return this.#run?.node ?? null
   }
 
-  /** Whether the node has merged all decrees from before `timeMs`, and no key is left that had expired by then. */
+  /** Whether the node has merged all decrees from before `timeMs` and deleted all keys that had expired by then. */
   hasSettled(timeMs: number): boolean {
     return this.#run?.hasSettled(timeMs) ?? false
   }
 
-  /** Serves the node's clients. A text if the node does not run: the reason. */
+  /** The server for the node's clients, or a string that explains why the node is not running. */
   get server(): InProcessServer | string {
     return this.#run?.server ?? this.#absence
   }
@@ -219,7 +222,9 @@ export class LocalNode {
     return run
   }
 
-  /** Called when the node is not a member any more. It stops, and its clients go to the members. */
+  /**
+   * Called when the node is removed from the cluster. The node stops, and its clients move to the remaining members.
+   */
   #removed(run: () => Run | null): void {
     const { log } = this.#options
     log.info({}, `${this.address} was removed from the cluster`)
@@ -229,7 +234,7 @@ export class LocalNode {
     stopped.catch((trouble: unknown) => log.error({ err: trouble }, 'a removed node cannot be stopped'))
   }
 
-  /** Called when the node has failed: tells its clients the reason and releases its resources. */
+  /** Called when the node has failed. Reports the reason to its clients and releases its resources. */
   #failed(run: () => Run | null, why: string, error: unknown): void {
     const { log, place } = this.#options
     log.error({ err: error }, why)
@@ -249,7 +254,7 @@ type Run = ReturnType<typeof runOf>
 function runOf(node: Node, store: Store, peers: NetworkPeers) {
   const server = new InProcessServer(node)
   let end: () => void = () => {}
-  /** Resolves when nothing responds any more. */
+  /** Resolves when the node has stopped responding. */
   const ended = new Promise<null>((resolve) => {
     end = () => resolve(null)
   })
@@ -270,7 +275,7 @@ function runOf(node: Node, store: Store, peers: NetworkPeers) {
       end()
       await server.over()
     },
-    /** Cuts the node off at once, and resolves when all its resources are released. */
+    /** Disconnects the node immediately, and resolves when all its resources are released. */
     crash: async (why: string): Promise<void> => {
       end()
       const disconnected = peers.close()

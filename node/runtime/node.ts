@@ -32,24 +32,24 @@ export interface NodeOptions extends Omit<EngineOptions, 'id' | 'restored' | 'vi
   /** Already open; the node closes it. */
   readonly store: Store
   readonly peers: PeerTransportFactory
-  /** Whether the store may belong to a node at another address, which has moved here. Default false. */
+  /** Whether to accept a store whose node has moved here from another address. Default false. */
   readonly mayMove?: boolean
   /**
-   * Called when the node cannot go on. The host must end the node. `isRemoved`: because it is not a member of the cluster
-   * any more.
+   * Called when the node cannot continue. The host must shut the node down. `isRemoved` is true if the cause is the
+   * node's removal from the cluster.
    */
   readonly onFatal: (why: string, error?: unknown, isRemoved?: boolean) => void
   /** Describes the process for the node's status. Omit it for nodes that share a process. */
   readonly describeProcess?: () => ProcessStatus
-  /** Wall-clock time, ms since 1970. Default: that of the machine. */
+  /** Wall-clock time, ms since 1970. Defaults to the system clock. */
   readonly wallClockMs?: () => number
-  /** Measures what the node does. Without it, nothing is measured. */
+  /** Collects the node's metrics. If omitted, nothing is measured. */
   readonly observer?: Observer | undefined
 }
 
 /** How long a stopping leader waits for its last decree to be chosen and for a successor to take over. */
 const HANDOFF_MS_MAX = 1_000
-/** How often a stopping leader checks for both. */
+/** The polling interval during that wait. */
 const HANDOFF_POLL_MS = 5
 
 /** One running node: an engine on a store, a transport and the event loop. */
@@ -57,7 +57,7 @@ export class Node implements ApiHandler {
   readonly id: NodeId
   readonly engine: Engine
   readonly administration: AdminHandler
-  /** Set it before clients are served. */
+  /** Must be set before clients are served. */
   forwarder: RequestForwarder | undefined
   readonly #options: NodeOptions
   readonly #store: Store
@@ -208,7 +208,7 @@ export class Node implements ApiHandler {
     return this.engine.awaited
   }
 
-  /** How many chosen slots that this node has heard of are not complete on its disk. */
+  /** The number of slots that this node knows are chosen but that are not yet complete on its disk. */
   get lagSlots(): number {
     const state = this.engine.core?.state
     return state === undefined ? 0 : Math.max(0, state.knownChosen - state.durableComplete)
@@ -225,15 +225,15 @@ export class Node implements ApiHandler {
   }
 
   /**
-   * Hands leadership over, if this node leads and another member can take over. Meanwhile requests are accepted, and
-   * redirected once the new leader is known, so that clients need not search for it.
+   * Hands off leadership if this node is the leader and another member can take over. Requests are still accepted
+   * during the handoff and are redirected once the new leader is known, so that clients need not search for it.
    */
   async handOff(): Promise<void> {
     this.engine.handOff()
     await within(HANDOFF_MS_MAX, () => !this.engine.isHandingOver)
   }
 
-  /** Hands over if this node leads, answers requests where possible and makes everything durable. Idempotent. */
+  /** Hands off leadership if held, answers requests where possible and makes everything durable. Idempotent. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop()
     return this.#stopping
@@ -248,7 +248,7 @@ export class Node implements ApiHandler {
     this.#options.log.info({}, 'stopped')
   }
 
-  /** If there is an observer, it looks at the core after each call of `act`. */
+  /** Wraps `act` so that the observer, if any, inspects the core after each call. */
   #observed<A extends readonly unknown[]>(act: (...args: A) => void): (...args: A) => void {
     const { observer } = this.#options
     if (observer === undefined) return act

@@ -33,8 +33,8 @@ export function ownMemoryBytes(): number {
 }
 
 /**
- * Memory that this process can still take, in bytes. Includes what the operating system uses as a cache. A limit on the
- * process, as in a container, counts too, and so does that on JavaScript's heap, which `--max-old-space-size` sets.
+ * Memory that this process can still allocate, in bytes, including memory that the operating system uses as a cache.
+ * Respects any limit on the process, as in a container, and the JavaScript heap limit set by `--max-old-space-size`.
  */
 export function freeMemoryBytes(): number {
   // 0: there is no limit, or it is unknown.

@@ -14,19 +14,20 @@ type Clock = Pick<Alarm, 'nowMs' | 'set' | 'clear'>
 const EARLY_MS = 1
 
 /**
- * Gives a tick for each `TICK_MS`. Waking a process takes more processor time than a tick, so ticks that nobody waits for come
- * together: before the next event, or with the first one that must be on time.
+ * Delivers one tick per `TICK_MS`. Waking the process costs more CPU time than a tick does, so ticks that nothing
+ * depends on are deferred. They are delivered in a batch before the next event, or with the first tick that must be on
+ * time.
  *
- * In a busy process the timer fires a little late each time, and one tick more makes up for that. Otherwise, suspecting a leader would
- * take longer the busier the node is. After a longer stall of the event loop, the missed ticks are dropped, so that the messages that
- * arrived meanwhile are processed before the node suspects the leader.
+ * In a busy process the timer always fires slightly late, and an extra tick compensates for the drift. Otherwise, the
+ * busier the node, the longer it would take to suspect a leader. After a long event loop stall, the missed ticks are
+ * dropped, so that messages that arrived during the stall are processed before the node suspects the leader.
  */
 export class Ticker {
   readonly #ticked: Ticked
   readonly #alarm: Clock
   /** The time of the latest tick, by the alarm's clock. */
   #tickedAtMs: number
-  /** The number of the next tick that must be on time, from 1. */
+  /** The number of ticks until the next one that must be on time; at least 1. */
   #restTicks = 1
   #ringsAtMs = Number.POSITIVE_INFINITY
   #isTicking = false
@@ -39,23 +40,23 @@ export class Ticker {
     this.#restFor(1)
   }
 
-  /** An event follows: gives the ticks that were put off. The next one is on time, unless `rest` is called. */
+  /** Call before an event to deliver the deferred ticks. The next tick will be on time unless `rest` is called. */
   wake(): void {
     if (this.#restTicks === 1 || this.#isTicking) return
     this.catchUp()
     this.#restFor(1)
   }
 
-  /** As `wake`, if `rest` is called after the event. That saves setting the timer. */
+  /** Like `wake`, but avoids setting the timer. The caller must call `rest` after the event. */
   catchUp(): void {
     if (this.#restTicks > 1 && !this.#isTicking) this.#tick(this.#dueTicks())
   }
 
-  /** An event has been handled, and may have changed which tick must be on time. */
+  /** Call after handling an event, which may have changed which tick must be on time. */
   rest(): void {
     if (this.#isTicking) return
     const ticks = this.#ticked.restTicks()
-    // Ticks that a stall has delayed were not put off, and must not count as such.
+    // Ticks delayed by a stall must not be counted as deferred ticks.
     this.#restFor(ticks > 1 && this.#restTicks === 1 && this.#dueTicks() > 0 ? 1 : ticks)
   }
 
@@ -86,7 +87,7 @@ export class Ticker {
     }
   }
 
-  /** An alarm that is too early stays as it is: the process would wake up for it anyway. */
+  /** An alarm that is already set for an earlier time is left alone: the process would wake up for it anyway. */
   #restFor(ticks: number): void {
     this.#restTicks = ticks
     const atMs = this.#tickedAtMs + ticks * TICK_MS

@@ -24,9 +24,9 @@ export interface Entrance {
   /** `host:port` to listen on. */
   readonly address: string
   readonly connectionsMax: number
-  /** Null: there is no TLS. */
+  /** Null if TLS is disabled. */
   readonly protection: Protection | null
-  /** Told in the log; undefined: nothing is. */
+  /** Written to the log, if set. */
   readonly id?: string
 }
 
@@ -53,7 +53,7 @@ export class ClientServer {
     serveAdmin(this.server, admin)
   }
 
-  /** Serves a call from another thread of this process, as those over the network. Comes after `serve`. */
+  /** Serves a call from another thread of this process like a network call. Call `serve` first. */
   accept(threadCall: ThreadCall): void {
     const clients = this.#clients
     if (clients === null) throw new Error('a call came before anybody serves it')
@@ -73,7 +73,7 @@ export class ClientServer {
 
   readonly countStreams = (): number => this.#clients?.countStreams() ?? 0
 
-  /** Listens for clients from now on. Returns a function that counts their connections. */
+  /** Starts listening for clients. Returns a function that counts their connections. */
   async admit({ address, connectionsMax, protection, id }: Entrance): Promise<() => number> {
     const log = this.#log
     const onFull = () => log.warn({ connections: connectionsMax }, 'no room for more clients; they are refused')
@@ -88,17 +88,20 @@ export class ClientServer {
     return countClients
   }
 
-  /** Health checks say that clients should use another server. */
+  /** Makes health checks report that clients should use another server. */
   retire(): void {
     this.#health.setServing(false)
   }
 
-  /** Ends each stream of clients after its last response. Stop the handler at once, which refuses further requests. */
+  /**
+   * Closes each client stream after its last response. The caller must stop the handler immediately, so that further
+   * requests are rejected.
+   */
   endStreams(): void {
     this.#clients?.close()
   }
 
-  /** Ends the connections, first those that have ended their calls. */
+  /** Closes the connections, starting with those whose calls have finished. */
   async close(): Promise<void> {
     // tryShutdown waits for every connection, possibly forever.
     const patience = pause(SHUTDOWN_MS_MAX, undefined, { ref: false })
@@ -106,7 +109,7 @@ export class ClientServer {
     this.release()
   }
 
-  /** Ends everything at once. Idempotent. */
+  /** Closes everything immediately. Idempotent. */
   release(): void {
     this.#gate.close()
     this.server.forceShutdown()

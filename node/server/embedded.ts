@@ -6,7 +6,7 @@ import { type ServerEnd, ServerRun } from './server-run.ts'
 
 export type { Network } from '../peer/index.ts'
 export { PostgresRefusal } from '../postgres/failures.ts'
-// The interface of servers that a program starts: the only module of `node/` that `client/server.ts` imports.
+// The interface of servers embedded in an application: the only module of `node/` that `client/server.ts` imports.
 export type { Log } from '../runtime/node.ts'
 export { UsageError } from '../settings/index.ts'
 export { inCode, type SettingOptions } from '../settings/options.ts'
@@ -14,7 +14,7 @@ export type { Storage } from '../store/index.ts'
 export type { ServerEnd } from './server-run.ts'
 
 export interface EmbeddedOptions extends Extensions {
-  /** Receives the messages of the log. Default: they are printed as by the command. */
+  /** Receives log messages. By default they are printed as the `server` command prints them. */
   readonly log?: Log
 }
 
@@ -22,8 +22,8 @@ export interface EmbeddedOptions extends Extensions {
 export type EmbeddedServer = Awaited<ReturnType<typeof startEmbedded>>
 
 /**
- * Starts a server in this process. Rejects with a UsageError if a setting is wrong, and with an Error if the server cannot
- * start. Nothing of it is left then.
+ * Starts a server in this process. Rejects with a UsageError if a setting is invalid, and with an Error if the server
+ * cannot start. All resources are released on failure.
  */
 export async function startEmbedded(settings: SettingOptions, options: EmbeddedOptions) {
   const { log: given, ...extensions } = options
@@ -38,7 +38,9 @@ export async function startEmbedded(settings: SettingOptions, options: EmbeddedO
   const reportTrouble = (trouble: unknown) => log.error({ err: trouble }, 'not everything could be released')
   let failure: ServerEnd | null = null
   let hasEnded: () => void = () => undefined
-  /** Resolves when the server has ended and released everything: with why it could not go on, or with null. */
+  /**
+   * Resolves when the server has stopped and released everything, with the reason why it could not continue, or null.
+   */
   const ended = new Promise<ServerEnd | null>((resolve) => {
     hasEnded = () => resolve(failure)
   })

@@ -14,15 +14,15 @@ import type { ClientServer } from './client-server.ts'
 import type { ServerLog } from './log.ts'
 import { isExposed } from './protect.ts'
 
-/** Pause before a thread that has died is replaced, in ms. It doubles with each failure to listen again. */
+/** Delay before a dead thread is restarted, in ms. It doubles each time the new thread fails to listen. */
 const RESTART_MS = 1_000
 const RESTART_MS_MAX = 30_000
-/** A thread that has not ended by then is stopped, in ms. It gives requests in progress a second. */
+/** A thread that has not exited after this many ms is terminated. The thread allows in-flight requests one second. */
 const CLOSE_MS_MAX = 3_000
-/** The thread dies when its objects take more, in MiB, rather than take the memory of the node. */
+/** The thread's heap limit, in MiB. Beyond it, the thread dies rather than exhaust the node's memory. */
 const HEAP_MIB_MAX = 512
 
-/** What a thread can serve, by setting: its name in the log, and the script. */
+/** The frontends that a thread can run, keyed by setting, each with its log name and script. */
 export const FACES = {
   http: { name: 'HTTP', script: new URL('../../client/frontends/http/thread.js', import.meta.url) },
   etcd: { name: "etcd's clients", script: new URL('../../client/frontends/etcd/thread.js', import.meta.url) },
@@ -40,14 +40,14 @@ const LEADER_REPORT_MS = 100
 const NOT_YET = { code: status.UNAVAILABLE, details: 'This node is starting.' } as const
 
 /**
- * A thread that serves clients of other protocols. It is a client of the cluster like any other, with the same checks of
- * tokens and rights. It is restarted if it dies.
+ * A thread that serves clients of other protocols. It is an ordinary client of the cluster, subject to the same token
+ * and permission checks. It is restarted if it dies.
  */
 export class HttpThread {
   readonly #options: ServingOptions
   readonly #log: Pick<ServerLog, 'info' | 'warn' | 'error'>
   readonly #face: Face
-  /** Serves the thread's calls to the node; until then they are refused. */
+  /** Serves the thread's calls to the node. Calls are rejected until this is set. */
   serve: (call: ThreadCall) => void = (call) => new ServedThreadCall(call).refuse(NOT_YET)
   #worker: Worker | null = null
   #restarting: NodeJS.Timeout | undefined
@@ -59,15 +59,15 @@ export class HttpThread {
     this.#log = log
   }
 
-  /** Resolves when the thread listens. Throws an Error with a part of a sentence if it cannot. */
+  /** Resolves when the thread is listening. On failure, throws an Error whose message is a sentence fragment. */
   async open(): Promise<void> {
-    // The thread takes much longer to load its code and to find out.
+    // Fail fast: the thread would take much longer to load its code and discover that it cannot listen.
     await tryListening(this.#options.address)
     return new Promise((resolve, reject) => {
-      // The process ends, so nobody waits for the thread.
+      // The process is exiting, so nothing is waiting for the thread.
       if (this.#isClosing) return
       const resourceLimits = { maxOldGenerationSizeMb: HEAP_MIB_MAX }
-      // Otherwise Node makes standard output non-blocking, also for other processes that write to it.
+      // Otherwise Node makes standard output non-blocking, which also affects other processes that write to it.
       const output = { stdout: true, stderr: true }
       const worker = new Worker(this.#face.script, { workerData: this.#options, resourceLimits, ...output })
       this.#worker = worker
@@ -98,7 +98,7 @@ export class HttpThread {
     })
   }
 
-  /** Lets the thread end the requests in progress, but does not wait for long. */
+  /** Gives the thread a short time to finish in-flight requests. */
   async close(): Promise<void> {
     this.#isClosing = true
     clearTimeout(this.#restarting)
@@ -125,12 +125,12 @@ export class HttpThread {
   }
 }
 
-/** What serves clients of other protocols, besides the node itself. */
+/** The frontends that serve other protocols alongside the node. */
 export type OtherClients = ReturnType<typeof serveOthers>
 
 /**
- * Begins to serve HTTP and etcd's clients, if that is wanted, while the node starts. They take a part of the room for
- * `clients`. `failed` is called if one of them cannot be served.
+ * Starts the HTTP and etcd frontends, if enabled, while the node starts. They take a share of the connection limit
+ * `clients`. `failed` is called if a frontend cannot start.
  */
 export function serveOthers(settings: Settings, clients: number, log: ServerLog, failed: (error: UsageError) => void) {
   const { http, etcd, address, addresses, tls } = settings
@@ -165,11 +165,11 @@ export function serveOthers(settings: Settings, clients: number, log: ServerLog,
   }
   const opened = [open('http', http), open('etcd', etcd === null ? null : { address: etcd, origins: [] })]
   return {
-    /** How much of the room they take. */
+    /** The frontends' share of the connection limit. */
     connectionsMax: threads.length * connectionsMax,
-    /** Resolves when all are served. Never resolves if one of them has failed. */
+    /** Resolves when all frontends are serving. Never resolves if one of them has failed. */
     ready: Promise.all(opened).then(() => undefined),
-    /** The node now serves clients. */
+    /** Call when the node starts serving clients. */
     begin: (node: ClientServer): void => {
       server = node
       for (const thread of threads) thread.serve = (call) => node.accept(call)
@@ -181,7 +181,7 @@ export function serveOthers(settings: Settings, clients: number, log: ServerLog,
   }
 }
 
-/** Throws an Error with a part of a sentence if nothing can listen on `address` (`host:port`). */
+/** Checks that `address` (`host:port`) can be bound. If not, throws an Error whose message is a sentence fragment. */
 async function tryListening(address: string): Promise<void> {
   const server = createServer().listen(portOf(address), hostOf(address))
   try {

@@ -77,7 +77,7 @@ describe('the output of a log', () => {
       for (const line of ['a\n', 'b\n', 'c\n']) file.output.write(line)
       const before = file.refusals
       vi.advanceTimersByTime(5_000)
-      // It tries once a second, and does not wait each time.
+      // The output retries once a second, without blocking on each attempt.
       expect(file.refusals).toBe(before + 5)
       file.room = 100
       vi.advanceTimersByTime(1_000)
@@ -88,7 +88,7 @@ describe('the output of a log', () => {
   })
 })
 
-// Elsewhere, a descriptor cannot be opened again with other flags.
+// On other platforms, a descriptor cannot be reopened with different flags.
 describe.runIf(process.platform === 'linux')('a full pipe', () => {
   it('refuses a line at once, and stays as it is for other processes', () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-pipe-'))

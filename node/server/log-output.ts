@@ -6,7 +6,7 @@ export type WriteBytes = (bytes: Uint8Array, offset: number) => number
 /** How long a write may wait for the reader of a full pipe, in ms. */
 const WAIT_MS_MAX = 100
 const WAIT_MS = 5
-/** How often a log that has lost lines tries to say so, ms. */
+/** Interval between attempts to report dropped lines, in ms. */
 const RESUME_MS = 1_000
 
 /**
@@ -21,7 +21,7 @@ export class LogOutput {
   #why = ''
   /** Whether the last line was written only in part. */
   #isBroken = false
-  /** Whether the last write has failed. Then the next one does not wait for a slow reader. */
+  /** Whether the last write failed. If so, the next write does not wait for a slow reader. */
   #hasFailed = false
   #timer: NodeJS.Timeout | undefined
 
@@ -35,7 +35,7 @@ export class LogOutput {
     if (this.#lost > 0) this.#timer ??= setTimeout(() => this.#resume(), RESUME_MS).unref()
   }
 
-  /** Tells how many lines were lost. If that line is lost, too, the next attempt follows. */
+  /** Reports how many lines were dropped. Retries later if the report is dropped too. */
   #resume(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined
@@ -77,8 +77,8 @@ export class LogOutput {
 const STANDARD_OUTPUT = 1
 
 /**
- * Writes to standard output, or to another descriptor, without waiting for whoever reads it: if a pipe is full or a
- * terminal is stopped, the system's error is `EAGAIN`.
+ * Returns a non-blocking writer for standard output or another descriptor. Writes fail with `EAGAIN` if a pipe is full
+ * or a terminal is stopped.
  */
 export function writerTo(descriptor = STANDARD_OUTPUT): WriteBytes {
   const own = withoutWaiting(descriptor)
@@ -86,16 +86,16 @@ export function writerTo(descriptor = STANDARD_OUTPUT): WriteBytes {
 }
 
 /**
- * Other processes may use the same open file, as a shell does. They would not expect it to be non-blocking, so the pipe or
- * terminal is opened once more. A file never waits for a reader, and must keep its position.
+ * Other processes, such as a shell, may share the open file and would not expect it to be non-blocking, so a pipe or
+ * terminal is reopened. A regular file never blocks on a reader, and must keep its position.
  */
 function withoutWaiting(descriptor: number): number {
   if (fstatSync(descriptor).isFile()) return descriptor
   try {
     return openSync(`/dev/fd/${descriptor}`, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY)
   } catch {
-    // It is a socket, as that of systemd's journal, or a pipe that another user has made. Node makes standard output
-    // non-blocking when it is asked for the stream, and undoes that when the process ends.
+    // The descriptor is a socket, such as that of systemd's journal, or a pipe created by another user. Accessing
+    // `process.stdout` causes Node to make it non-blocking until the process exits.
     void process.stdout
     return descriptor
   }

@@ -6,7 +6,7 @@ import { LogOutput } from './log-output.ts'
 import { isJournal, withPriority } from './service-manager.ts'
 
 export interface ServerLog extends Log {
-  /** Why the server ends. */
+  /** Logs why the server is exiting. */
   fatal(fields: object, message: string): void
 }
 
@@ -52,7 +52,7 @@ async function prettyFormat(): Promise<(line: string) => string> {
   })
 }
 
-/** Formats the message and its fields as one line. A stack trace follows on lines of its own. */
+/** Formats the message and its fields as one line. A stack trace follows on separate lines. */
 export function describe({ err, ...line }: Record<string, unknown>): string {
   const fields = Object.entries(line)
     .filter(([name]) => !HIDDEN.has(name))
@@ -60,7 +60,7 @@ export function describe({ err, ...line }: Record<string, unknown>): string {
   // pino turns errors into objects with these fields. Anything else can be thrown, too.
   const { message, code, stack } = Object(err) as { readonly [field: string]: unknown }
   const reason = err === undefined ? '' : `: ${message || code || plain(err)}`
-  // The stack begins with the message, in which others may have had a part.
+  // The stack begins with the message, which may contain untrusted text.
   const trace = stack === undefined ? '' : `\n${String(stack).replace(String(message), onOneLine)}`
   return `${[onOneLine(`${String(line.msg ?? '')}${reason}`), ...fields].join('  ')}${trace}`
 }

@@ -7,8 +7,8 @@ import type { Extensions } from './extensions.ts'
 import type { SyncTimes } from './sync-times.ts'
 
 /**
- * The part of a node's status about its process. `filesMax`: number of files that the process may open. `clients`:
- * number of clients' connections. `protection`: null: without TLS.
+ * The process section of a node's status. `filesMax` is the open file limit, `clients` is the number of client
+ * connections, and `protection` is null if TLS is disabled.
  */
 export function processStatus(
   { addresses, joins, dataDirectory, store, storage, core, isPlacing }: Settings & Extensions,

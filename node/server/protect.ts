@@ -10,8 +10,8 @@ import { NodeIdentity } from '../tls/identity.ts'
 import type { ServerLog } from './log.ts'
 
 /**
- * Reads the certificates. Returns how others connect to this node, and the credentials with which it connects to other
- * nodes. Throws an Error that names the file that is wrong.
+ * Reads the certificates. Returns the TLS configuration for incoming connections, and the credentials for connecting to
+ * other nodes. If a file is invalid, throws an Error that names it.
  */
 export function protect(
   tls: Settings['tls'],

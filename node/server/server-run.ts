@@ -21,14 +21,14 @@ import { processStatus } from './process-status.ts'
 import { protect } from './protect.ts'
 import { SyncTimes } from './sync-times.ts'
 
-/** How often a server that starts looks for a leader, ms. */
+/** How often a starting server checks for a leader, in ms. */
 const LEADER_MS = 50
-/** How long a gateway waits for its database, ms, which may be starting at the same time. */
+/** How long a gateway waits for its database, in ms. The database may be starting at the same time. */
 const CONNECT_MS = 20_000
 
-/** Why a server cannot go on. */
+/** Why a server cannot continue. */
 export type ServerEnd =
-  /** It cannot do what a setting says. */
+  /** A setting cannot be applied. */
   | { readonly type: 'usage'; readonly error: UsageError }
   /** The node is not a member of its cluster any more. */
   | { readonly type: 'removed'; readonly why: string }
@@ -38,8 +38,8 @@ export type ServerEnd =
 type OnEnd = (end: ServerEnd) => void
 
 /**
- * One run of a server: a node with everything that it serves. The command and `startServer` use it. It ends no process and
- * prints nothing.
+ * One run of a server: a node and all its services. Used by the command and by `startServer`. It never exits the
+ * process or prints anything.
  */
 export class ServerRun {
   readonly #settings: Settings & Extensions
@@ -54,15 +54,15 @@ export class ServerRun {
   #stopNode = async () => this.#log.info({}, 'stopped')
   #stopping: Promise<void> | null = null
   #deletedFiles: DeletedFiles | null = null
-  /** Whether there is a leader for the requests. A database needs none. */
+  /** Whether there is a leader to handle requests. A gateway to a database needs none. */
   #hasLeader = () => true
   /** The node's id; null before its first start. */
   #id: string | null = null
 
   /**
-   * `ended` is called when the server cannot go on. If the process does not end then, call `end`. Throws a UsageError if
-   * the metrics cannot be served. They begin before there is a node, so that health checks are answered while the node
-   * converts its data.
+   * `ended` is called when the server cannot continue; the caller must then exit the process or call `end`. Throws a
+   * UsageError if metrics cannot be served. The metrics server starts before the node, so that health checks are
+   * answered while the node converts its data.
    */
   static async prepare(settings: Settings & Extensions, log: ServerLog, ended: OnEnd): Promise<ServerRun> {
     const run = new ServerRun(settings, log, ended, await openMetrics(settings, log))
@@ -78,16 +78,17 @@ export class ServerRun {
     this.#metrics = metrics
   }
 
-  /** Resolves when requests can be answered, over HTTP, too: the node knows of a leader. Comes after `start`. */
+  /** Resolves when the node knows a leader and can answer requests, including over HTTP. Call `start` first. */
   async serves(): Promise<void> {
     await this.#httpReady
     while (!this.#hasLeader()) await setTimeout(LEADER_MS)
   }
 
   /**
-   * Starts the node and serves clients. Rejects with an Error whose message is for operators; if the process does not
-   * end then, call `end`. `httpReady` resolves when HTTP and etcd's clients are served, or at once if neither is wanted.
-   * It never resolves if that fails: `ended` is called.
+   * Starts the node and serves clients. On failure, rejects with an Error whose message is meant for operators; the
+   * caller must then exit the process or call `end`. `httpReady` resolves when the HTTP and etcd frontends are serving,
+   * or immediately if neither is enabled. If a frontend fails to start, `httpReady` never resolves and `ended` is
+   * called.
    */
   async start(): Promise<{ readonly id: string; readonly httpReady: Promise<void> }> {
     const settings = this.#settings
@@ -173,8 +174,8 @@ export class ServerRun {
   }
 
   /**
-   * Serves clients as a node does, on a database. Any number of gateways can serve the same data. Rejects with a
-   * `PostgresRefusal` if the database cannot be used.
+   * Serves clients like a node, but backed by a database. Any number of gateways can serve the same data. Rejects with
+   * a `PostgresRefusal` if the database cannot be used.
    */
   async #openGateway(url: string, entrance: Entrance, others: OtherClients): Promise<string> {
     const { PostgresEngine } = await import('../postgres/index.ts')
@@ -204,7 +205,7 @@ export class ServerRun {
     return engine.id
   }
 
-  /** Hands over leadership, and answers requests where possible. The process may end then. Idempotent. */
+  /** Hands off leadership and answers requests where possible. The process may exit afterwards. Idempotent. */
   stop(): Promise<void> {
     this.#metrics?.stops()
     this.#stopping ??= this.#stopNode()
@@ -212,8 +213,8 @@ export class ServerRun {
   }
 
   /**
-   * Stops, and releases everything, for a process that goes on. Also after a failure. If a part cannot be released, the
-   * others are, and then this rejects.
+   * Stops the server and releases all resources, for a process that keeps running. May be called after a failure. If a
+   * resource cannot be released, this releases the rest and then rejects.
    */
   async end(): Promise<void> {
     await this.#release(() => this.stop()).finally(() => this.#metrics?.close())
@@ -238,7 +239,7 @@ export class ServerRun {
     this.#deletedFiles = { timeMs: this.#deletedFiles?.timeMs ?? Date.now(), saved: false, why }
   }
 
-  /** Starts the node again in this process, on files that were deleted and are there again. */
+  /** Restarts the node in this process after its deleted files have been restored. */
   async #startAgain(timeMs: number): Promise<void> {
     this.#deletedFiles = { timeMs, saved: true, why: '' }
     this.#log.warn({}, 'the deleted files are there again; the node starts again with them')
@@ -252,7 +253,7 @@ export class ServerRun {
     }
   }
 
-  /** The transport between nodes: that of `network`, or `usual`. */
+  /** Returns the peer transport: the `network` extension if there is one, otherwise `usual`. */
   async #connectPeers(usual: () => PeerTransportFactory): Promise<PeerTransportFactory> {
     const { network, address } = this.#settings
     if (network === undefined) return usual()
@@ -296,9 +297,9 @@ async function openMetrics(
 }
 
 /**
- * Writes a new access token into the data directory. It allows everything while the node runs, so that whoever has access
- * to the directory can use the cluster without any other token. Returns its hash, in base64url. A full disk must not keep
- * the node from starting.
+ * Writes a new access token into the data directory and returns its hash in base64url. The token grants all rights
+ * while the node runs, so anyone with access to the directory can use the cluster without another token. A full disk
+ * must not prevent the node from starting.
  */
 function localAdminOf(dataDirectory: string | null, log: ServerLog): string | undefined {
   if (dataDirectory === null) return undefined

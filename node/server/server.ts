@@ -50,8 +50,8 @@ function exit(end: ServerEnd): never {
 }
 
 /**
- * Stops in good order on SIGTERM, on SIGINT and, with `--exit-with-stdin`, at the end of standard input. A second
- * signal exits at once.
+ * Shuts down gracefully on SIGTERM, on SIGINT and, with `--exit-with-stdin`, when standard input closes. On a second
+ * signal, the process exits immediately.
  */
 function stopWhenTold({ exitsWithStdin }: Settings, signals: StopSignals, log: Logger, end: () => Promise<void>): void {
   let isStopping = false

@@ -3,12 +3,12 @@ import { fstatSync } from 'node:fs'
 import { promisify } from 'node:util'
 import type { Log } from '../runtime/node.ts'
 
-/** systemd's command waits until the message was read. */
+/** `systemd-notify` blocks until the message has been read. */
 const NOTIFY_MS_MAX = 10_000
 
 /**
- * Tells systemd that the service has started, once `serves` resolves. Does nothing if systemd does not wait for it, which
- * it does with `Type=notify`. Node.js cannot write to the socket that systemd reads, so a command of systemd does it.
+ * Notifies systemd that the service has started, once `serves` resolves. Does nothing unless systemd expects the
+ * notification (`Type=notify`). Uses `systemd-notify`, because Node.js cannot write to systemd's socket.
  */
 export async function notifyReady(serves: Promise<void>, log: Log): Promise<void> {
   if (!process.env.NOTIFY_SOCKET) return
@@ -20,16 +20,16 @@ export async function notifyReady(serves: Promise<void>, log: Log): Promise<void
   }
 }
 
-/** Whether systemd's journal reads what is written to a descriptor. */
+/** Whether a descriptor is connected to systemd's journal. */
 export function isJournal(descriptor: number, environment: NodeJS.ProcessEnv = process.env): boolean {
   const { dev, ino } = fstatSync(descriptor, { bigint: true })
   return environment.JOURNAL_STREAM === `${dev}:${ino}`
 }
 
-/** The priorities of syslog for pino's levels. */
+/** Maps pino levels to syslog priorities. */
 const PRIORITIES: Readonly<Record<number, number>> = { 60: 2, 50: 3, 40: 4, 30: 6, 20: 7 }
 
-/** Begins each line with the priority of the event, as the journal reads it. */
+/** Prefixes each line with the event's priority, in the journal's format. */
 export function withPriority(level: number, text: string): string {
   return text.replace(/^(?=.)/gm, `<${PRIORITIES[level] ?? 6}>`)
 }

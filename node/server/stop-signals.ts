@@ -1,6 +1,6 @@
 /**
- * Catches SIGTERM and SIGINT from its construction on. The first process of a container ignores signals that it has no
- * handler for: an early signal would be lost, and the container would be killed when its time to stop is over.
+ * Catches SIGTERM and SIGINT as soon as it is constructed. The first process of a container ignores signals that it has
+ * no handler for, so an early signal would be lost, and the container would be killed after its grace period.
  */
 export class StopSignals {
   #early: NodeJS.Signals[] = []

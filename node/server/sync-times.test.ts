@@ -9,7 +9,7 @@ it('tells the median and the longest of the last minute', () => {
   expect(times.summary).toMatchObject({ count: 3, medianMs: expect.closeTo(2, 1) })
   expect(times.summary.longestMs / 300).toBeCloseTo(1, 1)
 
-  // The half of the minute before still counts, the one before that does not.
+  // The previous 30-second window still counts, but older ones do not.
   nowMs += 40_000
   times.add(10)
   expect(times.summary.count).toBe(4)

@@ -1,9 +1,9 @@
 import { createHistogram, performance } from 'node:perf_hooks'
 import type { SyncsStatus } from '../../proto/gen/decree/v1/store.ts'
 
-/** The minute consists of the current half and the one before. */
+/** The reported minute consists of the current and the previous 30-second window. */
 const HALF_MS = 30_000
-/** Durations are counted in microseconds, up to an hour, to two digits. */
+/** Durations are recorded in microseconds, up to an hour, with two significant digits. */
 const HISTOGRAM = { lowest: 1, highest: 3_600_000_000, figures: 2 }
 
 /** Remembers how long recent writes took. Recording one takes less than a microsecond. */

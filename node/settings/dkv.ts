@@ -5,7 +5,7 @@ import type { SettingName } from './table.ts'
 
 const KNOWN = ['DKV_CLUSTER', 'DKV_RPC_PORT', 'DKV_REST_PORT', 'DKV_DB_PATH', 'DKV_LOG_LEVEL', 'DKV_NODE_ID']
 
-/** Levels that Decree lacks, with the nearest one. */
+/** Maps log levels that Decree does not have to the nearest equivalent. */
 const LEVELS: Readonly<Record<string, string>> = {
   trace: 'debug',
   warning: 'warn',
@@ -16,8 +16,8 @@ const LEVELS: Readonly<Record<string, string>> = {
 }
 
 /**
- * The settings in the environment variables of DKV, so that its users can start nodes of Decree with them. Null if there are
- * none. Throws `UsageError`.
+ * Reads settings from DKV's environment variables, so that DKV users can start Decree nodes with them. Returns null if
+ * there are none. Throws `UsageError`.
  */
 export function readDkvVariables(
   environment: Environment,
@@ -30,7 +30,8 @@ export function readDkvVariables(
   const warnings = checkVariables(environment, 'DKV_', KNOWN)
   const nodes = nodesIn(cluster)
   const own = ownAddress(nodes, variableIn(environment, 'DKV_NODE_ID'))
-  // The variable from which each setting comes. What another source gives is not read here, and so cannot be wrong.
+  // The variable for each setting. A setting that another source overrides is not read here, so it cannot cause an
+  // error.
   const settings: Readonly<Partial<Record<SettingName, readonly [from: string, read: () => string | undefined]>>> = {
     'my-ip': ['DKV_CLUSTER', () => own],
     'node-ips': ['DKV_CLUSTER', () => [...nodes.values()].join()],
@@ -72,8 +73,8 @@ function ownAddress(nodes: ReadonlyMap<string, string>, id: string | undefined):
 }
 
 /**
- * DKV listens on all interfaces. So does a node with its variables, unless the others reach it at a loopback address: then they
- * are on the same machine.
+ * DKV listens on all interfaces, and so does a node configured with DKV's variables. The exception is a node with a
+ * loopback address, whose peers must be on the same machine.
  */
 function addressAt(own: string, variable: string, environment: Environment): string | undefined {
   const port = variableIn(environment, variable)

@@ -17,9 +17,9 @@ export function variableIn(environment: Environment, name: string): string | und
 }
 
 /**
- * Refuses variables whose name resembles one of the `known`, because a server that ignores a misspelled setting would go
- * unnoticed. Returns warnings about other unknown variables with the prefix: for a service called `decree`, some environments
- * set DECREE_PORT and similar variables.
+ * Rejects variables whose name resembles one in `known`, because a misspelled setting would otherwise go unnoticed.
+ * Other unknown variables with the prefix only produce warnings, because some environments set DECREE_PORT and similar
+ * variables for a service called `decree`.
  */
 export function checkVariables(
   environment: Environment,

@@ -4,8 +4,8 @@ import { UsageError } from './error.ts'
 import { type Otherwise, SETTING_NAMES, SETTINGS, type SettingName, variableOf } from './table.ts'
 
 /**
- * The settings given on the command line, and `config`, the path of the settings file. Throws `UsageError`, also for `--help`
- * and `--version`.
+ * Returns the settings given on the command line, and `config`, the path of the settings file. Throws `UsageError`,
+ * including for `--help` and `--version`.
  */
 export function readFlags(args: readonly string[]) {
   const said: string[] = []

@@ -10,7 +10,7 @@ export { UsageError, usage } from './error.ts'
 /** The settings of a server, from its command line, environment and settings file. */
 export type Settings = Readonly<ReturnType<typeof parseSettings>>
 
-/** The URL of the PostgreSQL database that the server is a gateway to; null: it is a node. */
+/** The URL of the PostgreSQL database if the server is a gateway, or null if it is a node. */
 export function postgresOf({ store }: { readonly store: string | null }): string | null {
   return store !== null && isPostgresUrl(store) ? store : null
 }
@@ -62,13 +62,13 @@ export function parseSettings(args: readonly string[], environment: Environment 
     isForwarding: given.forward.value,
     logLevel: given['log-level'].value,
     logFormat: given['log-format'].value,
-    /** Null: without TLS. */
+    /** Null if TLS is disabled. */
     tls: tlsOf(given),
-    /** `host:port` that metrics and health checks are served on; null: there are none. */
+    /** `host:port` for metrics and health checks, or null if disabled. */
     metrics: given.metrics.value ?? null,
-    /** What serves the HTTP API and the web console, and the origins of other pages that may use it; null: nothing. */
+    /** Where the HTTP API and the web console are served, and the allowed origins. Null if disabled. */
     http: httpOf(given),
-    /** `host:port` that etcd's clients are served on; null: they are not. */
+    /** `host:port` for etcd clients, or null if disabled. */
     etcd: given.etcd.value ?? null,
     /** Whether the server stops when standard input ends, so that it stops with its parent process. */
     exitsWithStdin: given['exit-with-stdin'].value,
@@ -77,7 +77,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
   }
 }
 
-/** Settings of nodes that a gateway to a database cannot have. */
+/** Settings that apply only to nodes, not to database gateways. */
 const ONLY_NODES = [
   'join',
   'max-bytes',
@@ -122,7 +122,7 @@ function tlsOf(given: SourcedSettings): TlsSettings | null {
   )
 }
 
-/** Refuses a service at the address of the node or of another service. */
+/** Rejects a service that has the same address as the node or another service. */
 function refuseShared(listen: string, services: readonly SourcedSettings['http'][]): void {
   const users = new Map([[listen, 'the node itself listens on']])
   for (const { from, value } of services) {
@@ -140,8 +140,8 @@ function httpOf({ http, 'http-origin': origins }: SourcedSettings) {
 }
 
 /**
- * `--memory`, `--data-dir` and `--store` exclude each other. If they come from different sources, the one with the highest
- * rank wins.
+ * `--memory`, `--data-dir` and `--store` are mutually exclusive. If they come from different sources, the one with the
+ * highest rank wins.
  */
 function placeOfData(
   { memory, 'data-dir': directory, store }: SourcedSettings,
@@ -149,7 +149,7 @@ function placeOfData(
 ): {
   /** Null: the data is kept in `store`, or in memory only. */
   readonly dataDirectory: string | null
-  /** The URL of the database that keeps the data, perhaps with a password; null: there is none. */
+  /** The URL of the database that stores the data, or null if there is none. May contain a password. */
   readonly store: string | null
 } {
   const all = [...(memory.value ? [memory] : []), directory, store].filter(({ value }) => value !== undefined)

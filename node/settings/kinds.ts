@@ -5,7 +5,7 @@ import { usage } from './error.ts'
 /** The JSON types that a settings file can use for a value. */
 export type JsonType = 'string' | 'number' | 'boolean' | 'list of strings'
 
-/** A type of settings: how values are described, read and checked, regardless of their source. */
+/** A setting's type: how its values are described, parsed and validated, regardless of their source. */
 export interface Kind<T> {
   /** The value's placeholder in the help text; null: the flag has no value and means `true`. */
   readonly argument: string | null
@@ -34,14 +34,14 @@ export const ADDRESS: Kind<string> = {
   },
 }
 
-/** For services that have no usual port. */
+/** For services that have no default port. */
 export const ADDRESS_WITH_PORT: Kind<string> = {
   ...USUAL,
   argument: '<ip:port>',
   range: 'one address with its port, such as 127.0.0.1:9464',
   read: (texts) => {
     const address = ADDRESS.read(texts)
-    // Without a port, the text gets that of a node.
+    // An address without a port gets the default node port appended, and so differs from the input.
     return address === texts.join(' ').trim() ? address : undefined
   },
 }
@@ -57,7 +57,7 @@ export const ADDRESSES: Kind<readonly string[]> = {
   },
 }
 
-/** Origins of web pages, as browsers send them: scheme, host, and port unless it is the usual one. */
+/** Web origins, as browsers send them: the scheme, the host, and the port unless it is the default. */
 export const ORIGINS: Kind<readonly string[]> = {
   ...USUAL,
   argument: '<origins...>',
@@ -79,7 +79,7 @@ export const PATH: Kind<string> = {
   read: ([text = '']) => (text === '' ? undefined : parsePath(text)),
 }
 
-/** What the URLs of databases look like behind the host, by their schemes. */
+/** The valid form of a database URL after the host, for each scheme. */
 const STORE_URLS: Readonly<Record<string, RegExp>> = {
   'redis:': /^(\/\d*)?$/,
   'rediss:': /^(\/\d*)?$/,
@@ -182,8 +182,8 @@ export const TIME_OR_OFF: Kind<number> = {
 }
 
 /**
- * A setting's value from a file or from code, as it would follow the flag on the command line. `where` names it in the
- * UsageError that this throws if the value has another type.
+ * Converts a setting's value from a file or from code to command-line arguments. If the value has the wrong type,
+ * throws a UsageError that identifies the setting as `where`.
  */
 export function textsOf(value: unknown, types: readonly JsonType[], where: string): readonly string[] {
   const type = typeOf(value)

@@ -11,7 +11,7 @@ import { SETTING_NAMES, SETTINGS, type SettingName } from './table.ts'
 export interface SettingOptions {
   /** This node's address for other nodes and clients: `ip` or `ip:port`. The port is 50051 unless given. */
   readonly myIp: string
-  /** The addresses of all nodes, including this one; the same on all nodes. With `join`, some are enough. */
+  /** The addresses of all nodes, including this one. Must be the same on all nodes. With `join`, a subset is enough. */
   readonly nodeIps: string | readonly string[]
   /** Whether a node without data joins the cluster of `nodeIps`. Default false. */
   readonly join?: boolean
@@ -19,59 +19,65 @@ export interface SettingOptions {
   readonly listen?: string
   /** The directory for the data. Default: `./data/<ip>-<port>`. */
   readonly dataDir?: string
-  /** The URL of a database that keeps the data instead, such as `redis://127.0.0.1:6379`. */
+  /** The URL of a database to store the data in instead of a directory, such as `redis://127.0.0.1:6379`. */
   readonly store?: string
   /** Whether all data is in memory only, and lost when the node stops. Default false. */
   readonly memory?: boolean
-  /** Maximum size of the data, in bytes or as in `10GiB`. Default `off`: limited by the disk only. */
+  /** Maximum size of the data: bytes, or a string such as `10GiB`. Default `off`: limited only by the disk. */
   readonly maxBytes?: number | string
-  /** How long replaced values are kept for reads at earlier revisions: ms, or a text such as `60s` or `off`. Default: `300s` with `etcd`, else `off`. */
+  /**
+   * How long replaced values are kept for reads at earlier revisions: ms, or a string such as `60s` or `off`. Default:
+   * `300s` with `etcd`, otherwise `off`.
+   */
   readonly historyTime?: number | string
-  /** Maximum memory for the history, in bytes or as in `1GiB`. Default `64MiB`. */
+  /** Maximum memory for the history: bytes, or a string such as `1GiB`. Default `64MiB`. */
   readonly historyBytes?: number | string
-  /** How long a node leads before it hands over: ms, or a text such as `5s` or `off`. Default 5,000. */
+  /** How long a node leads before it hands off leadership: ms, or a string such as `5s` or `off`. Default 5,000. */
   readonly rotate?: number | string
-  /** Whether requests are passed on to the leader instead of redirected. Default false. */
+  /** Whether requests are forwarded to the leader instead of redirected. Default false. */
   readonly forward?: boolean
   /** `any`: rotation decides which node leads. `nearest`: the node with the lowest latency for callers. Default `any`. */
   readonly leader?: 'any' | 'nearest'
-  /** Interval between heartbeats of the leader: ms, or a text such as `50ms`. Default 50. */
+  /** Interval between the leader's heartbeats: ms, or a string such as `50ms`. Default 50. */
   readonly heartbeat?: number | string
-  /** Silence after which a leader is taken for failed: ms, or a text. At least two heartbeats. Default 150. */
+  /**
+   * How long a leader may be silent before it is presumed to have failed: ms, or a string. Must be at least two
+   * heartbeat intervals. Default 150.
+   */
   readonly suspect?: number | string
   /** The lowest level that is printed to standard output. Default `info`. */
   readonly logLevel?: 'fatal' | 'error' | 'warn' | 'info' | 'debug' | 'silent'
-  /** `pretty`: lines for people. `json`: one JSON object per line. Default `pretty`. */
+  /** `pretty`: human-readable lines. `json`: one JSON object per line. Default `pretty`. */
   readonly logFormat?: 'pretty' | 'json'
-  /** The files for TLS, in PEM format: the certificate, its key, and the authorities of others. Default: without TLS. */
+  /** PEM files for TLS: the certificate, its key, and the trusted certificate authorities. Default: no TLS. */
   readonly tlsCert?: string
   readonly tlsKey?: string
   readonly tlsCa?: string
   /** `optional`: connections without TLS are accepted, too. Default `required`. */
   readonly tls?: 'required' | 'optional'
-  /** `token`: clients need no certificate, but an access token. Default `certificate`. */
+  /** `token`: clients authenticate with an access token instead of a certificate. Default `certificate`. */
   readonly tlsClients?: 'certificate' | 'token'
   /** The address on which to serve metrics and health checks: `ip:port`. Default: none. */
   readonly metrics?: string
   /** The address on which to serve the HTTP API and the web console: `ip:port`. Default: none. */
   readonly http?: string
-  /** The origins of further web pages that may use the HTTP API. */
+  /** Additional web origins that may use the HTTP API. */
   readonly httpOrigin?: string | readonly string[]
   /** The address on which to serve etcd's clients: `ip:port`, with the same port on all nodes. Default: none. */
   readonly etcd?: string
 }
 
-/** `my-ip` as `myIp`. */
+/** Converts `my-ip` to `myIp`. */
 type CamelCase<Name extends string> = Name extends `${infer Word}-${infer Rest}`
   ? `${Word}${Capitalize<CamelCase<Rest>>}`
   : Name
 
-/** A program decides by itself when a server stops. */
+/** An application that embeds a server decides when to stop it. */
 const ONLY_FOR_THE_COMMAND = 'exit-with-stdin' satisfies SettingName
 
 const NAMES = SETTING_NAMES.filter((name) => name !== ONLY_FOR_THE_COMMAND)
 
-/** Throws a UsageError that calls the settings as the options do. */
+/** Throws a UsageError that refers to settings by their option names. */
 export function readOptions(options: SettingOptions): Settings {
   const values = new Map<string, unknown>(Object.entries(options).filter(([, value]) => value !== undefined))
   const names = new Map(NAMES.map((name) => [camelCase(name), name]))
@@ -94,7 +100,7 @@ function unknown(key: string, known: readonly string[]): UsageError {
   return usage(`${key} is no option of a server${meant === undefined ? '' : `; did you mean ${meant}?`}`)
 }
 
-/** A message for the command line, with the names that settings have in code. */
+/** Rewrites a command-line message to use option names instead of flags. */
 export function inCode(message: string): string {
   const flags = new RegExp(`--(${[...NAMES].sort((a, b) => b.length - a.length).join('|')})(?![a-z-])`, 'g')
   return message

@@ -12,8 +12,7 @@ export interface SourcedValue<T> {
   /** The setting's name in its source, for error messages: `--rotate`, `DECREE_ROTATE`, `"rotate" in decree.json`. */
   readonly from: string
   /**
-   * Precedence of the source; the highest wins. Flags are above the environment, the environment above the file, the
-   * file above the variables of DKV, and these above the default.
+   * Precedence of the source. From highest to lowest: flags, the environment, the file, DKV's variables, the default.
    */
   readonly rank: number
 }
@@ -50,10 +49,10 @@ export function gather(
     { rank: 3, label: variableOf, texts: (name) => variableTexts(environment, name) },
     ...(file === undefined || file === '' ? [] : [fileSource(read(PATH, [file], fileFrom))]),
   ]
-  // A gateway to a database has no other nodes, so nobody needs to name them.
+  // A database gateway has no peers, so the cluster settings are not required.
   const store = own.map(({ texts }) => texts('store')?.[0]).find((text) => text !== undefined)
   if (store !== undefined && isPostgresUrl(store)) own = [...own, aloneSource(own)]
-  // A node that is told its cluster otherwise may run beside a DKV, whose ports and path are not for the node.
+  // A node with its own cluster settings may be running alongside DKV, and must not use DKV's ports and path.
   const isToldCluster = CLUSTER.every((name) => own.some(({ texts }) => texts(name) !== undefined))
   const dkv = isToldCluster ? null : readDkvVariables(environment)
   const sources = dkv === null ? own : [...own, { ...dkv.source, rank: 1 }]
@@ -65,7 +64,7 @@ export function gather(
 /** The settings that every node needs. */
 const CLUSTER = ['my-ip', 'node-ips'] as const
 
-/** Where a gateway listens that is not told. */
+/** The default listen address of a gateway. */
 const GATEWAY_ADDRESS = '127.0.0.1'
 
 function aloneSource(sources: readonly Source[]): Source {

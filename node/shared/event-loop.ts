@@ -1,11 +1,11 @@
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import { later, setImmediate } from '../../proto/util/timers.ts'
 
-/** What code knows of its process if the simulator runs it, too. There, time is simulated. */
+/** Scheduling and time for code that also runs in the simulator, where time is simulated. */
 export interface EventLoop {
   /** Calls `run` in a later turn, after other waiting work. */
   soon(run: () => void): void
-  /** Calls `run` once after this time. Returns a function that prevents it. */
+  /** Calls `run` once after `ms`. Returns a function that cancels the call. */
   later(ms: number, run: () => void): () => void
   /** Monotonic time, ms. */
   nowMs(): number
@@ -25,12 +25,12 @@ export function after(ms: number, { later }: EventLoop = EVENT_LOOP): Promise<vo
   })
 }
 
-/** Between two pieces of its data, a node rests for this many times the time that it took to read one, */
+/** After reading a chunk of its data, a node pauses for this multiple of the time that the read took. */
 const REST_FACTOR = 5
-/** but not for longer, because the reader would turn to another node. */
+/** The longest pause. After a longer one, the reader would switch to another node. */
 const REST_MS_MAX = 250
 
-/** How long a node rests after reading a piece of its data, so that clients hardly notice. Times in ms. */
+/** How long a node pauses after reading a chunk of its data, to limit the impact on clients. Times are in ms. */
 export function restMs(tookMs: number): number {
   return Math.min(REST_MS_MAX, REST_FACTOR * tookMs)
 }

@@ -37,7 +37,7 @@ test('what was taken is not held on to', async () => {
   expect(fifo.length).toBe(99)
 })
 
-/** In a later turn, because a WeakRef that was read keeps its target alive until the turn ends. */
+/** Collects garbage in a later turn, because reading a WeakRef keeps its target alive until the turn ends. */
 async function collect(): Promise<void> {
   setFlagsFromString('--expose-gc')
   await new Promise((resolve) => setImmediate(resolve))

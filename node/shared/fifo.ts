@@ -48,5 +48,5 @@ export class Fifo<T> {
   }
 }
 
-/** Removed items are cut off in batches, because cutting off each one would copy the array each time. */
+/** The array is compacted in batches, because compacting after each removal would copy it every time. */
 const COMPACT_AT = 1_024

@@ -1,12 +1,12 @@
 import { unshared } from '../../proto/wire/encode.ts'
 
-/** For methods of gRPC whose handlers get the encoded requests. */
+/** For gRPC methods whose handlers receive encoded requests. */
 export const RAW_REQUESTS = {
   requestSerialize: (frame: Buffer) => frame,
   requestDeserialize: (frame: Buffer) => frame,
 } as const
 
-/** For methods of gRPC whose handlers encode the responses. */
+/** For gRPC methods whose handlers encode the responses. */
 export const RAW_RESPONSES = {
   responseSerialize: (frame: Buffer) => frame,
   responseDeserialize: (frame: Buffer) => frame,
@@ -18,10 +18,9 @@ export const RAW_RESPONSES = {
 export type WriteFrame = (frame: Buffer, written: () => void) => void
 
 /**
- * Joins encoded parts, in order, to frames of at most `frameBytesMax` bytes; a larger part becomes a frame of its own.
+ * Combines encoded parts, in order, into frames of at most `frameBytesMax` bytes. A larger part gets a separate frame.
  * At most two frames are being written at a time. The other parts wait in this queue, because gRPC's own buffers are
- * bounded by a number of frames, not by bytes. The queue itself has no bound: its owner checks `bytes` before it adds a
- * part.
+ * bounded by frame count, not by bytes. The queue itself is unbounded: its owner checks `bytes` before adding a part.
  *
  * Each part is an encoded frame message with one element in its repeated field. The concatenation of such encodings is
  * a valid frame message.
@@ -48,7 +47,7 @@ export class FrameQueue {
   }
 
   add(part: Uint8Array): void {
-    // A part that has to wait must not keep the memory that it shares with others from being freed.
+    // A part that has to wait must not keep a shared buffer alive.
     this.#parts.push(this.#writingFrames < this.#writingMax ? part : unshared(part))
     this.#waitingBytes += part.length
   }
@@ -86,7 +85,7 @@ export class FrameQueue {
     }
     const parts = this.#parts.splice(0, count)
     const [first] = parts
-    // A large message has memory of its own, and needs no copy.
+    // A large message has a dedicated buffer, so it need not be copied.
     const isWhole = first?.length === bytes && first.buffer.byteLength === bytes
     return isWhole ? Buffer.from(first.buffer) : Buffer.concat(parts, bytes)
   }

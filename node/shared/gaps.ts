@@ -12,7 +12,10 @@ interface Gap {
   readonly dead: number
 }
 
-/** A gap with fewer deleted keys is not remembered: restarting a scan behind it costs about as much as reading them. */
+/**
+ * Gaps with fewer deleted keys are not recorded: restarting a scan after the gap costs about as much as reading the
+ * keys.
+ */
 const DEAD_MIN = 16
 /** Maximum number of gaps. Beyond it, the half with the fewest deleted keys is forgotten. */
 const GAPS_MAX = 2_000
@@ -47,7 +50,7 @@ export class Gaps {
     return gap === undefined ? from : later(gap.to, from)
   }
 
-  /** `to`, or an earlier key with no live one in between: where a scan in reverse goes on. */
+  /** Returns where a reverse scan should continue: `to`, or an earlier key with no live key in between. */
   skipBack(to: string): string {
     const gap = this.#gaps.length === 0 ? undefined : this.#gaps[this.#indexOf(to)]
     return gap === undefined || compareKeys(gap.to, to) < 0 ? to : gap.from

@@ -35,7 +35,7 @@ export const LIMITS = {
    */
   peerDescriptors: 16,
   /**
-   * Connections accepted beyond the limit on clients, only to tell the client why it is refused. Further ones are
+   * Connections accepted beyond the client limit, only to report why the client is rejected. Further connections are
    * closed without a message.
    */
   refusedConnectionsMax: 16,
@@ -45,19 +45,19 @@ export const LIMITS = {
    */
   peerFrameBytesMax: 4 * MiB,
   /**
-   * The largest frame that a correct peer sends: a decree with its ballots and configuration, and some reserve. It is
-   * below `messageBytesMax`, so that the receiver can log which peer sent a frame that is too large. gRPC itself
-   * refuses frames above `messageBytesMax`.
+   * The largest frame that a correct peer sends: a decree with its ballots and configuration, plus some headroom. It is
+   * below `messageBytesMax`, so that the receiver can log which peer sent an oversized frame. gRPC itself rejects
+   * frames above `messageBytesMax`.
    */
   peerMessageBytesMax: 6 * MiB,
   /**
-   * Maximum size of the messages that wait for one peer, without heartbeats: four decrees of the largest size. Beyond
-   * it messages are dropped, which the protocol allows: a peer that is so far behind catches up by a sync.
+   * Maximum size of the messages queued for one peer, excluding heartbeats: four maximum-size decrees. Further messages
+   * are dropped, which the protocol allows: a peer that lags this far catches up through a sync.
    */
   peerBufferBytesMax: 16 * MiB,
   /**
-   * Revisions that are left out when the restore of a backup begins: as many as a very busy cluster gives out in a day, in
-   * case the clocks of the old cluster were ahead. By the gap, watches also notice a restore.
+   * Number of revisions skipped when a backup restore begins, in case the old cluster's clocks were ahead. It is what a
+   * very busy cluster assigns in a day. The gap also lets watches detect a restore.
    */
   restoreRevisions: 86_400_000_000,
   /** Maximum size of a row's key in the storage: lmdb's limit with pages of 4 KiB. */
@@ -88,15 +88,15 @@ export const LIMITS = {
    * requests.
    */
   clientBacklogBytesMax: 64 * MiB,
-  /** Maximum number of unanswered requests on one stream. Further ones are refused as `overloaded`. */
+  /** Maximum number of unanswered requests on one stream. Further requests are rejected as `overloaded`. */
   clientRequestsMax: 20_000,
-  /** Maximum size of a `RowsQuery`, which is decoded without a pause. */
+  /** Maximum size of a `RowsQuery`, which is decoded without yielding. */
   queryBytesMax: 256 * KiB,
   queryRangesMax: 4_096,
   /** Maximum number of watches in one call. */
   callWatchesMax: 10_000,
   /**
-   * Maximum number of unanswered requests that a node has forwarded to the leader. Further ones are refused as
+   * Maximum number of unanswered requests that a node has forwarded to the leader. Further requests are rejected as
    * `overloaded`.
    */
   forwardedRequestsMax: 50_000,
@@ -118,10 +118,10 @@ export const LIMITS = {
 export const SERVER_OPTIONS = {
   'grpc.max_send_message_length': LIMITS.messageBytesMax,
   'grpc.max_receive_message_length': LIMITS.messageBytesMax,
-  // Makes clients that send nothing else respond to a ping, so that those that are gone are noticed.
+  // Pings idle clients to detect dead ones.
   'grpc.keepalive_time_ms': 20_000,
-  // So long that gRPC never closes a connection for a late ping response; `node/connections` decides by all data that
-  // arrives.
+  // Long enough that gRPC never closes a connection because of a late ping response. `node/connections` judges liveness
+  // from all incoming data instead.
   'grpc.keepalive_timeout_ms': 600_000,
   // The server's address comes from the host name alone; DNS may not supply a service config.
   'grpc.service_config_disable_resolution': 1,

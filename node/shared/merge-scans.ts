@@ -4,9 +4,9 @@ import { compareKeys } from '../../lang/values.ts'
 export type Keyed<T> = readonly [key: string, value: T]
 
 /**
- * Merges several scans into one. Each scan must be in key order, or all in reverse, without duplicates, and so is the
- * result. If several scans contain a key, the value of the first of them wins. A caller that stops early must call the
- * iterator's `return`, as `for` does; that also ends the merged scans.
+ * Merges several scans into one. The scans must all be in key order or all in reverse order, each without duplicates.
+ * The result has the same properties. If several scans contain a key, the first scan's value wins. A caller that stops
+ * early must call the iterator's `return`, as `for` does, which also closes the input scans.
  */
 export function* mergeScans<T>(scans: readonly Iterable<Keyed<T>>[], isReverse = false): IterableIterator<Keyed<T>> {
   const sign = isReverse ? -1 : 1

@@ -3,8 +3,8 @@ import { endOfScan, later } from '../../lang/keys.ts'
 import { compareKeys } from '../../lang/values.ts'
 
 /**
- * The first key that programs can name. Those before it begin with U+0000 and hold records of the cluster itself, such as
- * its access tokens. Scans of programs, watches and exports leave them out.
+ * The lowest key that programs can access. Lower keys begin with U+0000 and hold internal cluster records, such as
+ * access tokens. They are excluded from programs' scans, watches and exports.
  */
 export const FIRST_NAMED = '\u0001'
 
@@ -14,14 +14,14 @@ export function isOwnRecord(key: string): boolean {
 }
 
 /**
- * The first key after `key`. There is none in between, since no key contains U+0000 behind its beginning. The empty string stays empty,
- * which means the first key of all.
+ * The immediate successor of `key`. No key lies in between, since U+0000 can only be a key's first character. The empty
+ * string, which stands for the start of the key space, is returned unchanged.
  */
 export function behind(key: string): string {
   return key === '' ? '' : `${key}\0`
 }
 
-/** The first key behind all that begin with `prefix`, as bytes. No byte of UTF-8 is 0xff. */
+/** The first key after all keys that begin with `prefix`, as bytes. UTF-8 never contains the byte 0xff. */
 export function behindAll(prefix: Uint8Array): Buffer {
   const end = Buffer.from(prefix.length === 0 ? [0xfe] : prefix)
   end.writeUInt8(end.readUInt8(end.length - 1) + 1, end.length - 1)
@@ -89,7 +89,7 @@ export class SortedKeys {
       const piece = this.#pieces[at] ?? []
       for (; index < piece.length; index += 1) {
         const key = piece[index] ?? ''
-        // Keys with the same prefix are adjacent, and the scan starts at the prefix or behind it.
+        // Keys with the same prefix are adjacent, and the scan starts at or after the prefix.
         if (!key.startsWith(prefix) || (to !== '' && compareKeys(key, to) >= 0)) return
         yield key
       }
@@ -122,7 +122,7 @@ export function lastUpTo<T>(items: readonly T[], keyOf: (item: T) => string, key
   return partition(items, (item) => compareKeys(keyOf(item), key) <= 0) - 1
 }
 
-/** The number of `items` for which `isBefore` is true. They come first. */
+/** The number of `items` for which `isBefore` is true. These must precede all other items. */
 export function partition<T>(items: ArrayLike<T>, isBefore: (item: T) => boolean): number {
   let low = 0
   let high = items.length

@@ -8,8 +8,8 @@ import { TABLES, type Table } from './tables.ts'
 import { type QueuedWrite, type WriteLimits, writeQueue } from './write-queue.ts'
 
 /**
- * Many databases limit what can be written atomically. `OpenBackend.write` promises the sum of these limits and of the rows in
- * one commit (`RecorderOptions.sliceRows`), of which each write takes only one.
+ * Many databases limit the size of an atomic write. The bound documented on `OpenBackend.write` is the sum of these
+ * limits and the rows in one commit (`RecorderOptions.sliceRows`). Each write includes at most one commit.
  */
 const LIMITS: WriteLimits = {
   waitingBytesMax: Number.POSITIVE_INFINITY,
@@ -18,7 +18,7 @@ const LIMITS: WriteLimits = {
   commitBytes: 1,
 }
 
-/** Makes a storage of a backend. All data is in memory, too, from where it is read. */
+/** Creates a storage from a backend. Reads are served from an in-memory copy of all data. */
 export function createStorage(backend: Backend): Storage {
   const { name: place } = backend
   let isInUse = false
@@ -39,7 +39,7 @@ export function createStorage(backend: Backend): Storage {
           log: recordLog(place, queue, range, records),
           measure: () => UNMEASURED,
           close: async () => {
-            // What is left to drop is dropped after the next start.
+            // Any remaining drops happen after the next start.
             queue.end()
             await Promise.allSettled([writing])
             await opened.close().finally(() => {
@@ -63,7 +63,7 @@ function pairsOf({ records, changes, dropped, log: { first, next } }: QueuedWrit
   ]
 }
 
-/** Opens the backend and reads what it has. */
+/** Opens the backend and reads its contents. */
 async function openBackend(backend: Backend) {
   const { name: place } = backend
   let opened: OpenBackend | null = null
@@ -71,9 +71,9 @@ async function openBackend(backend: Backend) {
     opened = await backend.open()
     return { opened, ...(await readPairs(place, opened)) }
   } catch (thrown) {
-    // The reason why it cannot be read says more than one why it cannot be closed then.
+    // Ignore a failure to close: the read error is more informative.
     await Promise.allSettled([opened?.close()])
-    // A backend can throw one to say more.
+    // A backend can throw a StoreError to be more specific.
     if (thrown instanceof StoreError) throw thrown
     const reason = reasonOf(thrown).replace(/\.$/, '')
     throw new StoreError('unusable', `The data in ${place} cannot be used: ${reason}.`, thrown)
@@ -102,8 +102,8 @@ async function readPairs(place: string, { pairs }: OpenBackend) {
   return { tables, range, records: numbers.flatMap((number) => numbered.get(number) ?? []) }
 }
 
-// A key in a backend is base64url, which every backend can store, of a byte for the place of the table in `TABLES` and the key
-// of the row. Records of the log have a byte of their own, and their number.
+// A backend key is one byte with the table's index in `TABLES`, followed by the row's key. Log records use a dedicated
+// first byte, followed by the record number. Keys are encoded as base64url, which every backend can store.
 
 const RECORD = 0xff
 const RECORD_KEY_BYTES = 9

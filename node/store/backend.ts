@@ -1,13 +1,13 @@
 /**
- * A place that can keep keys with values: a file, a bucket, a table of another database. `createStorage` makes a storage
- * of it. The node keeps a copy of all data in memory, and reads the backend only when it starts.
+ * Anything that can store key-value pairs, such as a file, a bucket or a table in another database. `createStorage`
+ * turns it into a storage. The node keeps a copy of all data in memory, and reads the backend only at startup.
  */
 export interface Backend {
-  /** What messages call it, such as `the bucket eu-1`. */
+  /** The name used in messages, such as `the bucket eu-1`. */
   readonly name: string
   /**
-   * Opens it for one node. Rejects if it cannot be used, or if another node has it open: two nodes with the same data
-   * break the cluster. The error may be a `StoreError`, such as `corrupt` for damaged data.
+   * Opens the backend for one node. Rejects if the backend is unusable or another node has it open, because two nodes
+   * that share data would break the cluster. The error may be a `StoreError`, such as `corrupt` for damaged data.
    */
   open(): Promise<OpenBackend>
 }
@@ -15,20 +15,20 @@ export interface Backend {
 /** A backend that one node has open. */
 export interface OpenBackend {
   /**
-   * What was written so far: the latest pair of each key in any order, or all pairs in the order of their writes. Read
-   * once, before the first write.
+   * The stored data: either the latest pair for each key, in any order, or all pairs in write order. Read once, before
+   * the first write.
    */
   readonly pairs: Iterable<Pair> | AsyncIterable<Pair>
   /**
-   * Writes all pairs, or none of them if the node or the machine crashes meanwhile. Resolves when they are durable: a
-   * crash or a loss of power must not undo them. The next call comes after that. Usually there are a few pairs of a few
-   * KiB; at most 500 pairs and 20 MiB. No key occurs twice.
+   * Writes the pairs atomically, even if the node or the machine crashes. Resolves when they are durable: a crash or
+   * power loss must not undo them. Calls never overlap. A typical call has a few pairs of a few KiB; the maximum is 500
+   * pairs and 20 MiB. No key occurs twice.
    *
-   * If it rejects, the node ends. The pairs may then be written or not. It must not remain pending for long: meanwhile
-   * the node confirms nothing, and cannot stop.
+   * If the promise rejects, the node shuts down, and the pairs may or may not have been written. The promise must not
+   * stay pending for long, because until it settles the node acknowledges nothing and cannot stop.
    */
   write(pairs: readonly Pair[]): Promise<void>
-  /** Called when no write is in progress, and nothing more is written. */
+  /** Called when no write is in progress. No writes follow. */
   close(): Promise<void>
 }
 

@@ -12,11 +12,11 @@ export interface Chunk {
   readonly sessions: readonly (readonly [id: string, session: Session])[]
 }
 
-/** A piece of the data, for another node. */
+/** A chunk of data to send to another node. */
 export interface ChunkRead {
   /** Encoded; see `readChunk`. */
   readonly chunk: Uint8Array
-  /** Where the next one begins; empty after the last one. */
+  /** Where the next chunk begins; empty after the last chunk. */
   readonly cursor: string
 }
 
@@ -27,11 +27,11 @@ export interface ChunkRead {
 export const CHUNK_ROWS_SEEN_MAX = 20_000
 
 /**
- * Reads the rows of slots above `after` that lie behind `position`: first the entries, then the sessions, both in key
- * order. A chunk holds as many rows as fit into `bytesMax`, or one larger row alone. It may be empty although more
- * follow; an empty cursor marks the end. The rows are as of the moment when they are read.
+ * Reads the rows that follow `position` and have a slot above `after`: first the entries, then the sessions, both in
+ * key order. A chunk holds as many rows as fit into `bytesMax`, or a single larger row. An empty chunk may be followed
+ * by more; only an empty cursor marks the end. Each row reflects the state at the moment it is read.
  *
- * Throws an Error on a row that cannot be read.
+ * Throws an Error if a row cannot be read.
  */
 export function* readChunk(
   source: Rows,

@@ -7,17 +7,17 @@ interface Sample {
 }
 
 /**
- * Finds out up to which revision tombstones may be gone. The floor is a slot, but those who watch for changes name a
- * revision. The result may be too high, never too low.
+ * Tracks the revision up to which tombstones may have been dropped. The floor is a slot, but watchers specify a
+ * revision. The result may be too high, but is never too low.
  */
 export class CollectedRevision {
-  /** Merged slots with the last revision given out by then, ascending, at least `#distance` slots apart. */
+  /** Merged slots, each with the last revision assigned by then. Ascending, and at least `#distance` slots apart. */
   #samples: Sample[] = []
   #distance = 1
   #latest: number
   #revision: number
 
-  /** `latest`: the last revision given out by any merged decree. `revision`: the result so far. */
+  /** `latest`: the last revision assigned by any merged decree. `revision`: the result so far. */
   constructor(revision: number, latest: number) {
     this.#revision = revision
     this.#latest = latest
@@ -28,10 +28,10 @@ export class CollectedRevision {
     return this.#revision
   }
 
-  /** The decree of `slot` is merged. */
+  /** Records that the decree of `slot` was merged. */
   merged(slot: number, revision: number): void {
     this.#latest = Math.max(this.#latest, revision)
-    // What is left out, such as a late decree, does no harm: the next sample has a higher revision.
+    // Skipping a decree, such as a late one, is safe: the next sample has a higher revision.
     if (slot < (this.#samples.at(-1)?.slot ?? 0) + this.#distance) return
     this.#samples.push({ slot, revision })
     if (this.#samples.length <= SAMPLES_MAX) return
@@ -39,7 +39,7 @@ export class CollectedRevision {
     this.#samples = this.#samples.filter((_, index) => index % 2 === 1)
   }
 
-  /** Rows of transactions up to this revision have come with a snapshot. */
+  /** Records that a snapshot delivered rows from transactions up to this revision. */
   received(revision: number): void {
     this.#latest = Math.max(this.#latest, revision)
   }

@@ -10,17 +10,17 @@ type Table = Position['table']
 
 export type OwnRows = Readonly<Record<Table, Pick<MergedTable<{ readonly slot: number }>, 'stored' | 'unstored'>>>
 
-/** An entry or a session that two nodes do not hold equally. */
+/** An entry or a session that differs between two nodes. */
 export interface UnequalRow {
-  /** Its place in a snapshot, as a cursor names it. */
+  /** Its position in a snapshot, as a cursor. */
   readonly at: string
-  /** The slot of the living row on this node; 0 if there is none, null if it cannot be read. */
+  /** The slot of the live row on this node; 0 if there is none, null if it cannot be read. */
   readonly own: number | null
   /** The slot of this node's tombstone; 0 if there is none. */
   readonly deleted: number
-  /** The slot of the living row in the chunk; 0 if there is none. */
+  /** The slot of the live row in the chunk; 0 if there is none. */
   readonly other: number
-  /** The living row in the chunk, encoded; null if there is none. */
+  /** The live row in the chunk, encoded; null if there is none. */
   readonly row: Uint8Array | null
 }
 
@@ -33,8 +33,8 @@ export interface Compared {
 }
 
 /**
- * Maximum number of this node's rows that are read for one chunk. The other node may have lost its rows, or be a new
- * one, and then its chunk covers many of them.
+ * Maximum number of local rows read for one chunk. If the other node is new or has lost its rows, its chunk spans many
+ * local rows.
  */
 export const COMPARED_ROWS_MAX = 2_000
 
@@ -55,7 +55,7 @@ export function compareRows(own: OwnRows, chunk: Uint8Array, behind: string, thr
   return { unequal, through, count: sum }
 }
 
-/** Adds what is unequal. Returns the number of this node's rows that were compared, and the key of the last one. */
+/** Collects the rows that differ. Returns the number of local rows compared, and the key of the last one. */
 function compareTable(
   table: Table,
   own: OwnRows[Table],
@@ -81,14 +81,14 @@ function compareTable(
   return { count, last }
 }
 
-/** The row if it is unequal. `own`: undefined if there is none, null if it cannot be read. */
+/** Returns the row if it differs. `own` is undefined if there is no local row, and null if it cannot be read. */
 function unequal(
   table: Table,
   key: string,
   own: Uint8Array | null | undefined,
   other: Uint8Array | undefined,
 ): readonly UnequalRow[] {
-  // Nearly all rows end here.
+  // Fast path for nearly all rows.
   if (own && other !== undefined && Buffer.compare(own, other) === 0) return EQUAL
   const here = own ? normalized(table, own) : own
   if (here && other !== undefined && here.equals(normalized(table, other) ?? other)) return EQUAL
@@ -114,7 +114,7 @@ export function isReadable(table: Table, row: Uint8Array): boolean {
   return normalized(table, row) !== null
 }
 
-/** The row as this software encodes it, because older software may have written it differently; null if it is damaged. */
+/** Re-encodes the row, because older versions may have encoded it differently. Returns null if it is damaged. */
 function normalized(table: Table, row: Uint8Array): Buffer | null {
   try {
     return Buffer.from(

@@ -56,7 +56,7 @@ function child(
   return spawn(command ?? '', [...before, ...flags], { stdio: ['ignore', 'pipe', 'ignore'] })
 }
 
-/** Resolves with the first line that `isIt` accepts; rejects when the child ends without it. */
+/** Resolves with the first line that `isIt` accepts. Rejects if the child exits first. */
 function line(process: ChildProcessByStdio<null, Readable, null>, isIt: (line: string) => boolean): Promise<string> {
   return new Promise((resolve, reject) => {
     createInterface(process.stdout)
@@ -205,7 +205,7 @@ describe('a disk that is full', () => {
         expect(failed).toBeGreaterThan(10)
 
         const store = await openLmdbStore(directory)
-        // A checkpoint fails beside the write in progress, which the log may have.
+        // A checkpoint fails concurrently with the write in progress, which may have reached the log.
         expect([failed - 1, failed]).toContain(store.view.revision)
         await store.close()
       } finally {

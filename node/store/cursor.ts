@@ -3,16 +3,16 @@ import type { SyncMark, WholeRange } from '../core/index.ts'
 
 type Merged = 'entries' | 'sessions'
 
-/** Where a chunk of a snapshot begins: behind the row `key` of `table`, or at its first row if the key is empty. */
+/** Where a snapshot chunk begins: after the row `key` of `table`, or at its first row if the key is empty. */
 export interface Position {
   readonly table: Merged
   readonly key: string
 }
 
 /**
- * Decodes a cursor. A snapshot has first the entries, then the sessions, both in key order. A cursor names the last row
- * sent: `e` and a key, or `s` and a session's id. It means the same on every node. An empty cursor is the start. Throws
- * an Error on anything else.
+ * Decodes a cursor. A snapshot contains the entries followed by the sessions, both in key order. A cursor identifies
+ * the last row sent: `e` plus a key, or `s` plus a session id. It has the same meaning on every node. An empty cursor
+ * is the start. Throws an Error on any other input.
  */
 export function positionOf(cursor: string): Position {
   const key = cursor.slice(1)
@@ -26,7 +26,7 @@ export function cursorOf({ table, key }: Position): string {
 }
 
 /**
- * Keys of one table behind `behind` (empty: from the first) up to `through` (null: to the last), and the slot up to
+ * The keys of one table after `behind` (empty: from the first) up to `through` (null: to the last), and the slot up to
  * which the source has merged everything.
  */
 export interface KeyRange {
@@ -47,8 +47,8 @@ export function rangesOf({ behind, through, upTo }: WholeRange): Readonly<Record
 }
 
 /**
- * Returns a function that tells whether the received part of a snapshot covers a key. Then the snapshot already
- * contains the effect on that key of decrees up to `slot`. `sync`: how far the snapshot has come; null if none is in
+ * Returns a predicate for whether the part of a snapshot received so far covers a key. If so, the snapshot already
+ * includes the effect of decrees up to `slot` on that key. `sync` is the snapshot's progress, or null if none is in
  * progress.
  */
 export function toldBy(sync: SyncMark | null, slot: number): (table: Merged, key: string) => boolean {

@@ -6,10 +6,10 @@ import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vites
 /** The inodes that were synced, and the error code with which syncing fails; empty: it succeeds. */
 const sync = vi.hoisted(() => ({ inodes: [] as number[], refusal: '' }))
 
-/** The free space of every file system in KiB; null: what it really is. */
+/** The mocked free space of every file system in KiB, or null to use the real value. */
 const disk = vi.hoisted(() => ({ freeKiB: null as number | null }))
 
-/** The end of the path that belongs to somebody else. The tests may run as root, who may use everything. */
+/** The suffix of a path that appears to belong to another user. Mocked because the tests may run as root. */
 const access = vi.hoisted(() => ({ refused: '/nothing' }))
 
 vi.mock('node:fs', async (importOriginal) => {
@@ -31,7 +31,8 @@ vi.mock('node:fs', async (importOriginal) => {
   return { ...fs, fsyncSync, accessSync, statfsSync }
 })
 
-// Test files share their modules: these are loaded again to get the mock, and dropped so that no other file does.
+// Test files share a module cache. Reload these modules to pick up the mock, then evict them so that the mock does not
+// leak.
 vi.resetModules()
 const { lackOfRoom, isMissing, prepareDirectory, refuseFull } = await import('./directory.ts')
 const { StoreError } = await import('./errors.ts')
@@ -71,7 +72,7 @@ describe('a directory for data', () => {
       expect(() => prepareDirectory(parent)).toThrow(/cannot be used: EACCES.*; the directory and all files in it must/)
     }
     access.refused = 'lost+found'
-    // As a file that another node deletes at this moment.
+    // Simulates a file that another node deletes concurrently.
     symlinkSync('nowhere', join(parent, 'journal-8'))
     prepareDirectory(parent)
   })
@@ -120,7 +121,7 @@ describe('a directory for data', () => {
   it('is said to lack room only where it does', () => {
     expect(lackOfRoom(parent)).toBe('')
     expect(lackOfRoom(join(parent, 'absent'))).toBe('')
-    // It reports no sizes, as some file systems on a network.
+    // Like some network file systems, /proc reports no sizes.
     if (existsSync('/proc/self')) expect(lackOfRoom('/proc')).toBe('')
     disk.freeKiB = 3
     expect(lackOfRoom(parent)).toMatch(/^, with 3 KiB left on its file system; make room/)

@@ -16,12 +16,12 @@ import { dirname, join } from 'node:path'
 import { reasonOf } from '../shared/reason.ts'
 import { StoreError } from './errors.ts'
 
-/** Only the user who runs the node can read its data: the modes of directories and of files. */
+/** Directory and file modes that let only the user who runs the node read its data. */
 export const OWNER_ONLY = 0o700
 export const OWNER_ONLY_FILE = 0o600
 const OTHERS = 0o077
 
-/** The files and directories that a node cannot do without. Others may belong to somebody else, as `lost+found` does. */
+/** The files and directories that a node requires. Anything else, such as `lost+found`, may belong to another user. */
 const NEEDED = /^(data\.mdb|lock\.mdb|journal-.*|compacted\.tmp)$/
 
 /** Directory for damaged files, in the data directory. */
@@ -36,7 +36,7 @@ export function prepareDirectory(path: string): void {
     if (!statSync(path).isDirectory()) throw new Error('it is a file')
     accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK)
     for (const name of readdirSync(path).filter((name) => NEEDED.test(name))) {
-      // A node that runs on this directory may have deleted it meanwhile.
+      // A node running in this directory may have just deleted the file.
       ignoring(['ENOENT'], () => accessSync(join(path, name), constants.R_OK | constants.W_OK))
     }
   } catch (thrown) {
@@ -46,8 +46,8 @@ export function prepareDirectory(path: string): void {
 }
 
 /**
- * Takes the rights to the node's files from other users. A directory that was not made by a node may be open to them, and
- * earlier versions left the files in it open, too. Lock the directory first.
+ * Revokes other users' permissions on the node's files. A directory that was not created by a node may be accessible to
+ * other users, and earlier versions left the files accessible too. Lock the directory first.
  */
 export function closeToOthers(directory: string): void {
   for (const name of readdirSync(directory)) {
@@ -58,7 +58,7 @@ export function closeToOthers(directory: string): void {
   }
 }
 
-/** The file belongs to somebody else who lets this user write, or its file system has no rights. */
+/** The file is writable but belongs to another user, or its file system does not support permissions. */
 const UNCHANGEABLE = ['EPERM', 'ENOTSUP']
 
 function ignoring(codes: readonly string[], act: () => void): void {
@@ -69,7 +69,7 @@ function ignoring(codes: readonly string[], act: () => void): void {
   }
 }
 
-/** A suffix for the error message if rights are missing, as after a start by another user, such as root. */
+/** A message suffix for permission errors, which occur after another user, such as root, has started the node. */
 function lackOfRights(thrown: unknown): string {
   if ((thrown as NodeJS.ErrnoException).code !== 'EACCES') return ''
   const user = process.getuid === undefined ? '' : ` (now uid ${process.getuid()})`
@@ -100,8 +100,8 @@ function makeOne(path: string, mode?: number): void {
 }
 
 /**
- * The inode that the file system has for the file. Null: there is no such file. Undefined: nobody can tell, because the
- * directory cannot be read, as without rights.
+ * Returns the file's inode, or null if the file does not exist. Returns undefined if the directory cannot be read, for
+ * example because of permissions.
  */
 export function inodeOf(path: string): number | null | undefined {
   try {
@@ -111,7 +111,7 @@ export function inodeOf(path: string): number | null | undefined {
   }
 }
 
-/** Whether there certainly is no such file. */
+/** Whether the file is known not to exist. */
 export function isMissing(path: string): boolean {
   return inodeOf(path) === null
 }
@@ -136,8 +136,8 @@ export const ROOM_FILE = 'room.tmp'
 const ROOM_BYTES = 256 * 1024
 
 /**
- * Throws a StoreError `unusable` if the directory has no room. lmdb maps its files to memory, and the process would end
- * without an error message. Writing a file detects every cause: full disks, quotas and process limits.
+ * Throws a StoreError `unusable` if the directory has no free space. lmdb memory-maps its files, so the process would
+ * otherwise die without an error message. Writing a file detects every cause: full disks, quotas and process limits.
  */
 export function refuseFull(directory: string): void {
   const file = join(directory, ROOM_FILE)
@@ -175,7 +175,7 @@ const ROOM_BYTES_MIN = 16 * 1024 * 1024
  * empty. lmdb reports every incomplete write as an input/output error, so the message would not mention the space.
  */
 export function lackOfRoom(directory: string): string {
-  // The disk whose failure is being reported may also fail to report its space, which is then infinite.
+  // A failing disk may also fail to report its free space, which then counts as infinite.
   const { freeBytes } = roomAt(directory)
   if (freeBytes >= ROOM_BYTES_MIN) return ''
   return `, with ${Math.floor(freeBytes / 1024)} KiB left on its file system; make room and start the node again`

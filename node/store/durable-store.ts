@@ -17,21 +17,22 @@ export interface DurableStoreOptions extends RecorderOptions {
   /** Whether `close` makes a checkpoint, so that the next start has no log to replay. Default true. */
   readonly checkpointsOnClose: boolean
   /**
-   * Called when the files were deleted while the store is open, and again with each reason why they cannot be written anew
-   * yet. When they are, the store ends with a RewrittenError. Without this function, nobody looks for them.
+   * Called when the files are deleted while the store is open, and again with the error of each failed attempt to
+   * rewrite them. Once they are rewritten, the store fails with a RewrittenError. Without this callback, the store does
+   * not check for deletion.
    */
   readonly onDeleted: (failure: unknown) => void
-  /** Pause before another attempt to write deleted files anew, ms. Default 10 s. */
+  /** Delay between attempts to rewrite deleted files, in ms. Default 10 s. */
   readonly saveAgainMs: number
-  /** Draws the id of a new store, 16 bytes. */
+  /** Generates the 16-byte id of a new store. */
   readonly newStoreId: () => Uint8Array
 }
 
 const SAVE_AGAIN_MS = 10_000
 
 /**
- * Opens the store in a storage. Closing the store closes the storage, and so does a failure to open it. `loop`: that of
- * this process, unless it is simulated.
+ * Opens the store in a storage. The storage is closed when the store closes or fails to open. `loop` is the process's
+ * event loop, except in simulation.
  *
  * Rejects with a StoreError as `Storage.open` does, and with a WriteError if a write fails.
  */
@@ -46,7 +47,7 @@ export async function openStore(
     first ??= failure
     handle(...failure)
   }
-  /** Passes failures to this function from now on, and the first one, too. */
+  /** Installs `next` as the failure handler, and replays the first failure if one has already occurred. */
   const handleBy = (next: DurableStore['fail']): void => {
     handle = next
     if (first !== null) next(...first)
@@ -76,8 +77,8 @@ export async function openStore(
 /**
  * The durable state of one node. Opened by `openStore`.
  *
- * Errors: when a write fails, its promise and those of all later writes reject. The content of the disk is then
- * unknown, and the node must end; the next process reads what is there.
+ * When a write fails, its promise and those of all later writes reject. The contents of the disk are then unknown, and
+ * the node must shut down. The next process recovers from whatever is on disk.
  */
 export class DurableStore {
   readonly recorder: Recorder
@@ -90,9 +91,9 @@ export class DurableStore {
   readonly #options: Partial<DurableStoreOptions>
   #isDeleted = false
   #saving: Promise<boolean> | null = null
-  /** Repeat the writes to the tables that have failed since the files were deleted. */
+  /** Callbacks that retry the table writes that have failed since the files were deleted. */
   readonly #failed: (() => void)[] = []
-  /** Prevent what waits for another attempt. */
+  /** Callbacks that cancel scheduled retries. */
   readonly #pauses = new Set<() => void>()
   /** The `reject` functions of operations in progress, called if the disk fails. */
   readonly #writing = new Set<(error: Error) => void>()
@@ -100,7 +101,7 @@ export class DurableStore {
   #ended: Error | null = null
   #hasFailed = false
   readonly #reads = new Set<Promise<unknown>>()
-  /** Those that are not released yet. */
+  /** Snapshots that have not been released yet. */
   readonly #snapshots = new Set<StoreSnapshot>()
   /** Called when no write is in progress. */
   #idle: (() => void) | null = null
@@ -118,9 +119,9 @@ export class DurableStore {
   }
 
   /**
-   * Applies all the writes, or none of them after a crash, in the order of the calls. `view` shows them when the call
-   * returns; the promise resolves when they are durable. Calls may overlap. A crash may lose the last calls, but never
-   * one before a call that survives.
+   * Applies the writes atomically, in call order. `view` reflects them when the call returns; the promise resolves when
+   * they are durable. Calls may overlap. A crash may lose the last calls, but if a call survives, so do all earlier
+   * ones.
    */
   write(writes: readonly (Write | IdentityWrite)[]): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -137,7 +138,7 @@ export class DurableStore {
     })
   }
 
-  /** Set once the storage has failed. From then on, `view` does not show any more what is written. */
+  /** Set once the storage has failed. From then on, `view` no longer reflects writes. */
   get failure(): Error | null {
     return this.#hasFailed ? this.#ended : null
   }
@@ -153,9 +154,9 @@ export class DurableStore {
   }
 
   /**
-   * Rows of slots above `after`, in key order behind `cursor` (empty: from the start), up to about `bytesMax` encoded
-   * bytes. A chunk may be empty although more follow; an empty cursor in the result marks the end. Includes every write
-   * made before the call.
+   * Returns rows with a slot above `after`, in key order following `cursor` (empty: from the start), up to about
+   * `bytesMax` encoded bytes. An empty chunk may be followed by more; only an empty cursor in the result marks the end.
+   * Includes every write made before the call.
    */
   async chunk(after: number, cursor: string, bytesMax: number): Promise<ChunkRead> {
     const { rows, view } = this.recorder.ledger
@@ -163,8 +164,9 @@ export class DurableStore {
   }
 
   /**
-   * All data, including every write made before the call. For this, it makes a checkpoint, unless the disk has every slot up to
-   * `slotMin`. Then it may have rows of some later slots, too. Release the snapshot in the end.
+   * Makes a checkpoint and returns a snapshot of all data, including every write made before the call. If the disk
+   * already has every slot up to `slotMin`, the checkpoint is skipped, and the snapshot may also contain rows from some
+   * later slots. The caller must release the snapshot.
    */
   async snapshot(slotMin = Number.POSITIVE_INFINITY): Promise<StoreSnapshot> {
     if (this.#closing !== null) throw closedError(this.#place)
@@ -180,12 +182,13 @@ export class DurableStore {
   }
 
   /**
-   * The space that the store takes. Reads no rows, but makes system calls: call it once a second, not for each request.
-   * `isSettled`: makes a checkpoint first. Without it, rows deleted or replaced lately may still count.
+   * Returns the space that the store uses. Reads no rows, but makes system calls, so call it once a second rather than
+   * per request. With `isSettled`, makes a checkpoint first; otherwise recently deleted or replaced rows may still be
+   * counted.
    */
   async measure(isSettled: boolean): Promise<Usage> {
     if (this.#closing !== null) throw closedError(this.#place)
-    // So a node that writes nothing also notices that its storage has failed.
+    // This lets a node that is not writing notice that its storage has failed.
     if (this.#hasFailed) throw this.#ended
     if (this.#noticesDeletion()) void this.#saveUntilDone()
     const measure = (): Usage => {
@@ -202,7 +205,10 @@ export class DurableStore {
     return this.#closing
   }
 
-  /** Rejects the writes in progress and all later ones, unless the files were deleted, so that their data must be saved. */
+  /**
+   * Rejects the writes in progress and all later ones, unless the files were deleted and their data must still be
+   * saved.
+   */
   fail(thrown: unknown, again?: Again): void {
     if (again !== undefined && this.#survives(thrown, again)) return
     const error = writeError(this.#place, thrown)
@@ -214,12 +220,14 @@ export class DurableStore {
     this.#idle?.()
   }
 
-  /** Whether the store outlives a failed write, because its files were deleted. It does not need their log any more. */
+  /**
+   * Whether the store can survive a failed write because its files were deleted. Their log is then no longer needed.
+   */
   #survives(thrown: unknown, again: Again): boolean {
     if (this.#noticesDeletion()) void this.#saveUntilDone()
     if (!this.#isDeleted) return false
     if (again === null) return true
-    // Who closes the store does not wait until the disk has room.
+    // Closing the store must not wait for disk space to become available.
     if (this.#closing !== null) return false
     if (this.#failed.length === 0) {
       this.#options.onDeleted?.(thrown)
@@ -231,21 +239,23 @@ export class DurableStore {
     return true
   }
 
-  /** Whether it turns out now that the files were deleted. Then no write is durable any more until they are saved. */
+  /**
+   * Returns true on first detecting that the files were deleted. No write is durable from then until they are saved.
+   */
   #noticesDeletion(): boolean {
     const { onDeleted } = this.#options
     if (this.#isDeleted || onDeleted === undefined || this.#storage.isDeleted?.() !== true) return false
     this.#isDeleted = true
     this.recorder.loseLog()
     onDeleted(null)
-    // The writes in progress do not end, so `close` must not wait for them.
+    // The writes in progress will never finish, so `close` must not wait for them.
     this.#idle?.()
     return true
   }
 
   /**
-   * The data that is saved may lack the latest writes. That does no harm, because nobody was told that they are durable: it
-   * is as if a crash had lost them.
+   * The saved data may be missing the latest writes. This is safe because they were never acknowledged as durable, so
+   * it is equivalent to losing them in a crash.
    */
   async #saveUntilDone(): Promise<void> {
     if (this.#closing !== null || this.#hasFailed) return
@@ -254,7 +264,7 @@ export class DurableStore {
     this.#afterPause(() => void this.#saveUntilDone())
   }
 
-  /** Calls `run` before the next attempt, unless the store is closed by then. */
+  /** Calls `run` after the retry delay, unless the store is closed by then. */
   #afterPause(run: () => void): void {
     const prevent = this.#loop.later(this.#options.saveAgainMs ?? SAVE_AGAIN_MS, () => {
       this.#pauses.delete(prevent)
@@ -291,7 +301,7 @@ export class DurableStore {
     await this.#storage.close(!this.#hasFailed && !this.#isDeleted && !this.recorder.hasNews)
   }
 
-  /** Waits for all operations in progress, then makes a last checkpoint if it is wanted. */
+  /** Waits for all operations in progress, then makes a final checkpoint if configured to. */
   async #settle(): Promise<void> {
     this.#noticesDeletion()
     if (this.#writing.size > 0 && !this.#isDeleted) {
@@ -326,7 +336,7 @@ export class DurableStore {
     })
   }
 
-  /** Runs work that reads rows, with a turn of the event loop at each of its pauses. */
+  /** Runs work that reads rows, yielding to the event loop at each of its pauses. */
   async #read<T>(work: Paused<T>): Promise<T> {
     if (this.#closing !== null) throw closedError(this.#place)
     const reading = this.#inTurns(work)
@@ -358,5 +368,5 @@ function writeError(place: string, thrown: unknown): WriteError {
   return new WriteError(`A write to ${place} failed: ${reasonOf(thrown)}.`, { cause: thrown })
 }
 
-/** Repeats a write to the tables that has failed. Null: the write was one to the log. */
+/** Retries a failed table write. Null if the failed write was to the log. */
 type Again = (() => void) | null

@@ -120,7 +120,7 @@ test('scans give what lives, and rows also the tombstones above the floor, at ev
         expect([...model.keys()].filter((name) => entries.get(name) !== undefined)).toEqual(
           living.map(([name]) => name),
         )
-        // Tombstones above the floor are kept, so that they hold back late writes.
+        // Tombstones above the floor are kept to suppress late writes.
         expect([...model].filter(([name, row]) => row.slot > floor && entries.held(name)?.slot !== row.slot)).toEqual(
           [],
         )

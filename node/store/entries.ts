@@ -32,7 +32,7 @@ export class Entries extends MergedTable<Entry> {
   /** Whether the store has ever had access tokens, an entry with `created` or `owner`, and modules. */
   readonly had: { isSecured: boolean; isTracked: boolean; hasModules: boolean }
 
-  /** `used`: what the store has ever had; see `NodeState`. */
+  /** `used`: the features that the store has ever used; see `NodeState`. */
   constructor(tables: Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>, marks: Marks, used: Used) {
     super(tables, KIND, marks)
     this.expiries = new Expiries(tables, used.expires)
@@ -68,7 +68,7 @@ export class Entries extends MergedTable<Entry> {
     }
   }
 
-  /** Living entries in the range, in key order or in reverse. See `ReadView.scan`. */
+  /** Live entries in the range, in key order or in reverse. See `ReadView.scan`. */
   scanLiving(range: ScanRange, isReplaced?: (key: string) => boolean): IterableIterator<Keyed<Entry>> {
     const substitute = isReplaced && ((key: string) => (isReplaced(key) ? PLACEHOLDER : undefined))
     return scanLiving(this.#gaps, range, (part) => this.scan(part, substitute))
@@ -81,7 +81,7 @@ export class Entries extends MergedTable<Entry> {
   merge(key: string, arriving: Entry, observer?: MergeObserver): void {
     const held = this.held(key, observer?.isOpen === true ? decodeEntry : decodeHead)
     if (held !== undefined && held.slot >= arriving.slot) {
-      // After a crash, an interrupted checkpoint may have written the entry and not its time.
+      // A checkpoint interrupted by a crash may have written the entry but not its expiry row.
       if (held.slot === arriving.slot) this.expiries.changed(key, undefined, endOf(held), held.slot)
       return
     }

@@ -28,26 +28,26 @@ export class WriteError extends Error {
 }
 
 /**
- * The files of the store were deleted while it was open, and are written anew. The store accepts no further writes, but can
- * be opened again.
+ * The store's files were deleted while it was open, and have been rewritten. The store accepts no further writes, but
+ * can be reopened.
  */
 export class RewrittenError extends WriteError {}
 
-/** Wraps an error of reading in a StoreError. `what` begins its sentence. */
+/** Wraps a read error in a StoreError whose message begins with `what`. */
 export function unreadable(what: string, thrown: unknown): StoreError {
   if (thrown instanceof StoreError) return thrown
   const code = isSystemError(thrown) ? 'unusable' : 'corrupt'
   return new StoreError(code, `${what} cannot be read: ${reasonOf(thrown)}.`, thrown)
 }
 
-/** The error of a store that is read or written after its end. */
+/** The error for reading from or writing to a closed store. */
 export function closedError(place: string): StoreError {
   return new StoreError('unusable', `${place} is closed.`)
 }
 
 /**
- * Whether the operating system has caused the error, and not the data. The codes of such errors are numbers above 0 in
- * lmdb; in Node they come with the name of the system call.
+ * Whether the error was caused by the operating system rather than by the data. lmdb reports such errors with a
+ * positive numeric code, and Node with the name of the system call.
  */
 function isSystemError(thrown: unknown): boolean {
   if (!(thrown instanceof Error && 'code' in thrown)) return false

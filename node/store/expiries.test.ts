@@ -39,7 +39,7 @@ class Node {
     this.entries.merge(...args)
   }
 
-  /** Writes so many rows of a checkpoint, or all that are left of it. */
+  /** Writes `rows` rows of a checkpoint, or all its remaining rows. */
   checkpoint(rows: number, isRest: boolean): void {
     if (this.#checkpoint === null) {
       this.#behind = this.#log
@@ -56,7 +56,7 @@ class Node {
 
   #changes(): Iterator<unknown> {
     const { entries, tables } = this
-    // The times come last, so that a crash can separate them from their entries.
+    // The expiry rows come last, so that a crash can separate them from their entries.
     const parts = [entries.freeze(0).changes, entries.expiries.freeze().changes, entries.expiries.mark]
     return (function* () {
       for (const part of parts) {

@@ -7,7 +7,7 @@ import { type Frozen, Overlay } from './overlay.ts'
 import { endOfRow } from './rows.ts'
 import { type FrozenRows, type RowChange, type Tables, textOf } from './tables.ts'
 
-/** A key was given this time, or (`isGone`) has lost it. */
+/** Records that a key's expiry was set or, with `isGone`, removed. */
 interface Mark {
   readonly slot: number
   readonly isGone: boolean
@@ -16,25 +16,27 @@ interface Mark {
 /** Enough for the next 30,000 years. */
 const TIME_DIGITS = 15
 
-/** Shows that the table is there. Software that does not know it drops it when it compacts the data file. */
+/**
+ * A marker row that proves the table exists. Versions that predate the table drop it when they compact the data file.
+ */
 const PRESENT = Buffer.from('present')
 const NOTHING = new Uint8Array()
 
 /**
- * The keys that expire, in the order of their times, and behind them those that have an owner, by that: the table `expiries`,
- * and the changes since the last checkpoint in front of it.
+ * An index of expiring keys, sorted by expiry time, followed by owned keys, sorted by owner. It consists of the table
+ * `expiries` and an overlay of the changes since the last checkpoint.
  *
- * The entries decide when a key ends. A row whose entry ends otherwise, or is gone, means nothing: an interrupted checkpoint
- * can leave such rows.
+ * The entries are authoritative. An index row is ignored if its entry is gone or has a different expiry or owner. An
+ * interrupted checkpoint can leave such rows.
  */
 export class Expiries {
   readonly #tables: Pick<Tables, 'scan' | 'get'>
   readonly #overlay = new Overlay<Mark>(({ isGone }) => isGone)
-  /** They spare scans the rows that are gone, but still on the disk. */
+  /** Lets scans skip rows that are deleted but still on disk. */
   readonly #gaps = new Gaps()
   /** Whether the store has ever had an entry that expires or has an owner. */
   isUsed: boolean
-  /** Whether a key has, or has had, an owner. It spares each deleted key a scan where none has. */
+  /** Whether any key has ever had an owner. If not, deleting a key needs no scan. */
   hasOwners = false
   /** The row prefixes of all owners, and perhaps of former ones. Null: they have not been collected, or there are too many. */
   #owners: Set<string> | null = null
@@ -53,7 +55,9 @@ export class Expiries {
     }
   }
 
-  /** The entry of the key is written in this slot. `before`, `after`: how it ended, and ends now; see `endOf`. */
+  /**
+   * Records that the key was written in `slot`. `before` and `after` are its old and new expiry or owner; see `endOf`.
+   */
   changed(key: string, before: End | undefined, after: End | undefined, slot: number): void {
     if (before !== undefined && before !== after) {
       const row = rowOf(before, key)
@@ -73,20 +77,20 @@ export class Expiries {
   }
 
   /**
-   * The rows with a time up to this one, ms since 1970, in order. Read them in one turn of the event loop, and change
-   * nothing in the meantime.
+   * The rows that expire at or before `timeMs` (ms since 1970), in order. Consume them in one turn of the event loop,
+   * and change nothing while iterating.
    */
   *until(timeMs: number): IterableIterator<readonly [key: string, expiresMs: number]> {
     if (!this.isUsed) return
     for (const [row] of this.#rows('')) {
       const expiresMs = Number(row.slice(0, TIME_DIGITS))
-      // Behind the times are the owners.
+      // Owner rows sort after all expiry rows and parse as NaN, which ends the scan.
       if (!(expiresMs <= timeMs)) return
       yield [row.slice(TIME_DIGITS), expiresMs]
     }
   }
 
-  /** The keys whose rows have this owner, in order, starting at `from`. Read them as those of `until`. */
+  /** The keys whose rows have this owner, in order, starting at `from`. The restrictions of `until` apply. */
   *with(owner: string, from = ''): IterableIterator<string> {
     if (!this.hasOwners) return
     const prefix = rowOf(owner, '')
@@ -121,7 +125,7 @@ export class Expiries {
     )
   }
 
-  /** Rows that have changed since come with undefined. */
+  /** Rows that are overridden by the overlay are yielded with the value undefined. */
   *#stored([prefix, from]: ScanRange): Iterable<Keyed<true | undefined>> {
     for (const { key } of this.#tables.scan('expiries', Buffer.from(prefix), Buffer.from(from))) {
       const row = textOf(key)
@@ -160,14 +164,14 @@ function* changesOf(rows: Frozen<Mark>['inOrder']): FrozenRows['changes'] {
 /** A time in ms since 1970, or the key of an owner. */
 type End = number | string
 
-/** The rows of keys with an owner begin with it: behind the digits of times and the row `present`. */
+/** The prefix of owner rows. It sorts after the digits of expiry rows and after the row `present`. */
 const OWNED = '~'
 
 const OWNER_PREFIX_LENGTH = OWNED.length + 64
 /** With more owners than this, each lookup is a scan. */
 const OWNERS_MAX = 500
 
-/** The hash of an owner, because a row could not have two of the longest keys. */
+/** The owner is hashed, because two maximum-length keys would not fit in a row key. */
 function rowOf(end: End, key: string): string {
   return typeof end === 'string'
     ? `${OWNED}${hash('sha256', end, 'hex')}${key}`

@@ -28,7 +28,7 @@ it('a key stays deleted when a checkpoint that removes its tombstone is cut shor
     const store = await openMemoryStore(disk)
     await store.write([deleted, ahead])
     await hashState(store)
-    // This write is only in the log; the tombstone that holds it back is in the tables.
+    // This write is only in the log; the tombstone that suppresses it is in the tables.
     await store.write([put, complete(3)])
     await store.write([complete(5)])
     hashState(store).catch(() => undefined)

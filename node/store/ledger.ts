@@ -37,16 +37,15 @@ type Prepared =
  */
 export interface Checkpoint extends FrozenRows {
   /**
-   * Changes that are committed last, in one commit. From then on, only the log behind the checkpoint's position is
+   * Changes that are committed last, in one commit. From then on, only the log after the checkpoint's position is
    * needed.
    */
   readonly state: readonly RowChange[]
 }
 
 /**
- * The state of a node, in memory in front of its tables. It applies the core's writes, encodes them as records for the
- * log, and prepares rows for checkpoints. It is synchronous and writes nothing to the disk itself: its owner writes the
- * log and the tables.
+ * A node's state, as an in-memory layer over its tables. It applies the core's writes, encodes them as log records, and
+ * prepares rows for checkpoints. It is synchronous and never writes to disk: its owner writes the log and the tables.
  */
 export class Ledger {
   readonly restored: Restored
@@ -54,7 +53,7 @@ export class Ledger {
   readonly merged: MergedRows
   /** Null if there is no log yet. */
   readonly log: StoreLog | null
-  /** What error messages call the store. */
+  /** The store's name in error messages. */
   readonly place: string
   readonly #journal: RecentDecrees
   readonly #entries: Entries
@@ -75,7 +74,7 @@ export class Ledger {
   })
 
   /**
-   * Restores everything that was durable: the content of the tables, and the log records behind it, which `read`
+   * Restores everything that was durable: the contents of the tables, and the subsequent log records, which `read`
    * returns. Writes nothing.
    *
    * Throws a StoreError `newer_format` or `corrupt` if something cannot be read.
@@ -194,9 +193,9 @@ export class Ledger {
   }
 
   /**
-   * Merges the patches that wait, until `budget` is spent if there is one. Returns whether all are merged. Every read of more
-   * than one row calls it first. A node without reads calls it after it has sent its responses, to send them sooner. Throws a
-   * StoreError `corrupt` if a row on the disk cannot be read; then the store must end.
+   * Merges pending patches until the optional `budget` is spent. Returns whether all were merged. Every multi-row read
+   * calls this first. Without reads, a node defers the call until it has sent its responses, to reduce latency. Throws
+   * a StoreError `corrupt` if a row on disk cannot be read, which is fatal for the store.
    */
   settle(budget?: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean {
     if (this.#pending.isEmpty) return true
@@ -223,7 +222,7 @@ export class Ledger {
 
   /**
    * Returns the changes that bring the tables up to the current state, which corresponds to the log position in `log`.
-   * Call `thaw` when they are written, and do not call `freeze` again before.
+   * Call `thaw` once they are written, before calling `freeze` again.
    */
   freeze(log: StoreLog): Checkpoint {
     this.settle()
@@ -331,8 +330,8 @@ export class Ledger {
   }
 
   /**
-   * Restored entries have the revisions of the backup, so those who watch could take them for old ones. They get the full
-   * state instead.
+   * Restored entries keep their revisions from the backup, so watchers could mistake them for old entries. Watchers
+   * receive the full state instead.
    */
   #lookForRestore({ revision, sessions }: Pick<Patch | Chunk, 'revision' | 'sessions'>): void {
     for (const [id] of sessions) if (isOfKind('restore', id)) this.#collected.raiseTo(revision)
@@ -366,7 +365,7 @@ export class Ledger {
   }
 }
 
-/** Names each field, because spreading them takes five times as long. */
+/** Lists the fields explicitly, because spreading them takes five times as long. */
 function inSlot(slot: number, entry: PatchEntry): Entry {
   const { revision, version, value, expiresMs = 0, created = 0, owner = '' } = entry
   return withTraits({ slot, revision, version, value }, expiresMs, created, owner)

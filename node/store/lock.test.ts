@@ -28,7 +28,7 @@ describe('the lock of a directory', () => {
     await (await lockDirectory(directory)).unlock()
   })
 
-  // Elsewhere the lock needs no file.
+  // On other platforms, the lock needs no file.
   if (process.platform === 'linux') {
     it('is that of a machine which may be alive, if several machines can use the directory', async () => {
       const other = 'held-by-17-0badb007-aabbccddeeff'
@@ -38,7 +38,7 @@ describe('the lock of a directory', () => {
         message: expect.stringContaining(`delete the file ${other} there.`),
       })
       expect(readdirSync(directory)).toEqual([other])
-      // On a disk of this machine, it is left from a process that has died with the machine.
+      // On a local disk, the file must be left over from a process that died with the machine.
       await (await lockBySocket(directory, () => false)).unlock()
       expect(readdirSync(directory)).toEqual([])
       const lock = await lockBySocket(directory, () => true)

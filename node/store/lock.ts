@@ -17,14 +17,14 @@ import { reasonOf } from '../shared/reason.ts'
 import { isMissing } from './directory.ts'
 import { StoreError } from './errors.ts'
 
-// A data directory belongs to one process. The lock must vanish with the process, however it ends. Node has no flock,
-// so the means differ:
+// A data directory belongs to one process, and the lock must be released however that process exits. Node has no flock,
+// so the mechanism depends on the platform:
 //
-// - Linux: the process listens on a socket in the directory. The kernel accepts connections as long as the process
-//   lives, even while it is busy or stopped, and refuses them as soon as it is dead. Processes in other containers see
-//   the same socket. (A pid in a file can belong to another process by now; an abstract socket is invisible from other
-//   network namespaces.) Only the kernel that has made the socket can tell. That matters where several machines can use
-//   the directory: there, a socket of another machine, or of this one before it was started again, counts as alive.
+// - Linux: the process listens on a socket in the directory. The kernel accepts connections as long as the process is
+//   alive, even while it is busy or stopped, and refuses them as soon as it dies. Processes in other containers see the
+//   same socket. (A pid in a file may have been reused; an abstract socket is invisible from other network namespaces.)
+//   Only the kernel that created the socket knows whether it is alive. If several machines can use the directory, a
+//   socket from another machine, or from before this machine rebooted, therefore counts as alive.
 // - macOS and the BSDs: `open` with O_EXLOCK, which is flock.
 
 const PREFIX = 'held-by-'
@@ -39,7 +39,7 @@ export function isLockFile(name: string): boolean {
 export interface Lock {
   /** Whether the lock's file is still there. Without it, another process can lock the directory, too. */
   isHeld(): boolean
-  /** Further calls do nothing. */
+  /** Idempotent. */
   unlock(): Promise<void>
 }
 
@@ -53,15 +53,17 @@ export async function lockDirectory(directory: string): Promise<Lock> {
   return process.platform === 'linux' ? lockBySocket(directory) : lockByFlock(directory)
 }
 
-/** A part of the names of sockets: the same for all processes on a machine, containers included, until it starts again. */
+/**
+ * Used in socket names. It is the same for all processes on a machine, including containers, until the machine reboots.
+ */
 function bootId(): string {
   return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').slice(0, 8)
 }
 
 /**
- * Each process listens under its own name before it looks for other sockets, so of two processes that start at once, at
- * least one sees the other. A socket gets its final name only after it listens; otherwise another process could take it
- * for dead. Names are never reused, so removing a dead socket cannot hit a live one.
+ * Each process listens under its own name before it looks for other sockets, so if two processes start concurrently, at
+ * least one sees the other. A socket gets its final name only once it is listening; otherwise another process could
+ * consider it dead. Names are never reused, so removing a dead socket cannot remove a live one.
  */
 export async function lockBySocket(
   directory: string,
@@ -156,7 +158,7 @@ function lockedBy(directory: string, pid: string | undefined): StoreError {
   return new StoreError('locked', `The data directory ${directory} is in use by ${holder}; two nodes cannot share one.`)
 }
 
-/** Types of file systems that several machines can use at once, as Linux calls them in its list of mounts. */
+/** File system types that several machines can use concurrently, as named in Linux's mount list. */
 const SHARED =
   /^(nfs4?|cifs|smb3|ceph|afs|lustre|beegfs|gpfs|gfs2|ocfs2|fuse\.(glusterfs|ceph|ceph-fuse|sshfs|juicefs))$/
 

@@ -13,7 +13,7 @@ export class MemoryTables implements Omit<Tables, 'commit'> {
     this.place = place
   }
 
-  // What `Tables` has are properties, because `committedBy` copies them.
+  // The members of `Tables` are properties rather than methods, because `committedBy` copies them.
   readonly get: Tables['get'] = (table, key) => this.#tables[table].get(key)
   readonly count: Tables['count'] = (table) => this.#tables[table].size
   readonly bytes: Tables['bytes'] = () => {
@@ -35,7 +35,10 @@ export class MemoryTables implements Omit<Tables, 'commit'> {
     }
   }
 
-  /** These tables, whose commits `write` makes durable before they are applied. It calls `done` later. */
+  /**
+   * Returns these tables with a `commit` that first makes the changes durable through `write`, then applies them.
+   * `write` must call `done` asynchronously.
+   */
   committedBy(write: (changes: readonly RowChange[], done: () => void) => void): Tables {
     return {
       ...this,
@@ -54,13 +57,13 @@ export class MemoryTables implements Omit<Tables, 'commit'> {
 }
 
 /**
- * The rows of one moment: those of the tables, except where they have changed since. So a snapshot costs only as much as
- * changes while it is in use.
+ * A copy-on-write snapshot. Unchanged rows are read from the tables, so its cost is proportional to the changes made
+ * while it is in use.
  */
 class MemorySnapshot implements Snapshot {
   readonly release: () => void
   readonly #tables: Readonly<Record<Table, MemoryTable>>
-  /** Rows as they were before they changed, and their keys in order. Undefined: there was none. */
+  /** The original values of changed rows, and their keys in order. Undefined means that the row did not exist. */
   readonly #replaced = forEachTable(() => {
     return { rows: new Map<string, Uint8Array | undefined>(), keys: new SortedKeys([]) }
   })
@@ -130,10 +133,10 @@ class MemoryTable {
     }
   }
 
-  /** Sorts the keys, which the first scan does otherwise. With a million keys it takes a second. */
+  /** Sorts the keys now rather than on the first scan. A million keys take one second. */
   sort(): void {
-    // The usual order of strings is right for keys with one byte per character. It takes a third of the time, and sorting
-    // what is sorted takes next to nothing.
+    // The default string order is correct for keys with one byte per character. The default sort takes a third of the
+    // time, and re-sorting sorted keys is nearly free.
     this.#keys ??= new SortedKeys([...this.#rows.keys()].sort())
   }
 

@@ -7,11 +7,11 @@ import { type Storage, UNMEASURED } from './storage.ts'
 
 /** The content of a memory store. Opening a store on the same disk again restores everything that was durable. */
 export interface MemoryDisk extends Storage {
-  /** Ends the open store as a crash would. The writes in progress are lost, and their promises never settle. */
+  /** Simulates a crash of the open store. The writes in progress are lost, and their promises never settle. */
   crash(): void
 }
 
-/** What error messages call a memory disk. */
+/** A memory disk's name in error messages. */
 const PLACE = 'the memory disk'
 
 /** An empty disk in memory. Writes become durable in their order, in a later turn of the event loop. */
@@ -20,7 +20,7 @@ export function createMemoryDisk(): MemoryDisk {
   /** The latest records of the log, and the number of the next one. */
   let records: Uint8Array[] = []
   let next = 1
-  /** Ends the open store; null: there is none. */
+  /** Crashes the open store. Null if no store is open. */
   let crash: (() => void) | null = null
   return {
     open: async () => {

@@ -10,6 +10,6 @@ export interface MergeObserver {
   replacing(key: string, entry: PatchEntry | undefined): void
   /** All patches so far are merged. */
   settled(): void
-  /** A snapshot changes entries, and the observer does not learn which ones. */
+  /** Called when a snapshot changes entries. The observer is not notified of the individual changes. */
   close(): void
 }

@@ -13,19 +13,19 @@ interface Tables {
 }
 
 /**
- * The merged state as rows, to compare it with that of other nodes and to find damage. Rows are named as by the cursors
- * of snapshots. All functions are synchronous, and include every write made so far.
+ * The merged state as rows, for comparing it with other nodes and detecting damage. Rows are identified by snapshot
+ * cursors. All functions are synchronous and reflect every write made so far.
  */
 export type MergedRows = ReturnType<typeof mergedRows>
 
-/** `tables` returns the tables when everything that waits has been merged into them. */
+/** `tables` merges all pending patches and returns the tables. */
 export function mergedRows(tables: () => Tables, observe: (observer: MergeObserver) => void) {
   return {
     /** Sets the only observer. */
     observe,
     /**
-     * Compares the rows with a chunk of another node's whole snapshot, which covers the rows behind one cursor up to
-     * another one. Returns null if the chunk has a format that this software does not know.
+     * Compares the rows with a chunk of another node's full snapshot. The chunk covers the rows after the cursor
+     * `behind`, up to the cursor `through`. Returns null if the chunk's format is unknown.
      */
     compare: (chunk: Uint8Array, behind: string, through: string): Compared | null =>
       compareRows(tables(), chunk, behind, through),
@@ -35,7 +35,7 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
      * call the iterator's `return`, as a `for` loop does.
      */
     entries: (prefix: string, from: string): Iterable<Keyed<Uint8Array>> => tables().entries.encodedRows(prefix, from),
-    /** The entry or tombstone of a key, as `entries` gives it. */
+    /** The entry or tombstone of a key, encoded as in `entries`. */
     entry: (key: string): Uint8Array | undefined => tables().entries.encodedRow(key),
     /** Tombstones of transactions up to this revision may have been dropped. */
     get collectedRevision(): number {
@@ -45,14 +45,14 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
     get hasOwners(): boolean {
       return tables().entries.expiries.hasOwners
     },
-    /** Whether an owner is half deleted. */
+    /** Whether the deletion of an owner is still in progress. */
     get hasMarkedOwner(): boolean {
       const [marked] = tables().entries.expiring(MARKED_MS)
       return marked !== undefined
     },
     /**
-     * Reads about `bytesMax` bytes of rows behind `cursor` (empty: from the first). Returns the rows that cannot be
-     * read, and where to continue; empty at the end.
+     * Reads about `bytesMax` bytes of rows after `cursor` (empty: from the start). Returns the unreadable rows and the
+     * cursor to continue from, which is empty at the end.
      */
     damaged: (cursor: string, bytesMax: number): { readonly at: readonly string[]; readonly cursor: string } => {
       const position = positionOf(cursor)
@@ -70,7 +70,7 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
       }
       return { at, cursor: '' }
     },
-    /** Puts another node's row in the place of one that cannot be read. The next checkpoint writes it to the disk. */
+    /** Replaces an unreadable row with another node's copy. The next checkpoint writes it to disk. */
     restore: (at: string, row: Uint8Array): void => {
       const { table, key } = positionOf(at)
       tables()[table].restore(key, row)

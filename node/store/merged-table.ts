@@ -11,16 +11,16 @@ import { type Frozen, Overlay } from './overlay.ts'
 import { type FrozenRows, type Row, scanBack, type Tables, textOf } from './tables.ts'
 import { Tombstones } from './tombstones.ts'
 
-/** How the rows of a table are named, judged and encoded. */
+/** How the rows of a table are named, recognized as tombstones, and encoded. */
 export interface RowKind<T> {
   readonly table: 'entries' | 'sessions'
   /** The table of their tombstones. */
   readonly deleted: 'deletedEntries' | 'deletedSessions'
-  /** What error messages call a row: `the entry of "a"`. */
+  /** The row's name in error messages, such as `the entry of "a"`. */
   name(key: string): string
   /** Whether the row is a tombstone. */
   isDead(row: T): boolean
-  /** The tombstone that replaces a living row. */
+  /** The tombstone that replaces a live row. */
   dead(row: T): T
   encode(row: T): Uint8Array
   /** Throws an Error on bytes that are not such a row. Keeps no reference to the bytes. */
@@ -30,8 +30,8 @@ export interface RowKind<T> {
 type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>
 
 /**
- * One table of the merged state: the living rows on the disk, the changes since the last checkpoint, and the tombstones
- * above the floor. Only merging looks at tombstones.
+ * One table of the merged state: the live rows on disk, the changes since the last checkpoint, and the tombstones above
+ * the floor. Only merging looks at tombstones.
  */
 export class MergedTable<T extends { readonly slot: number }> {
   readonly #tables: TableDisk
@@ -42,7 +42,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   #dead = new Fifo<{ readonly slot: number; readonly key: string }>()
   /** Number of tombstones when the checkpoint in progress began; null if none is in progress. */
   #deadBefore: number | null = null
-  /** Number of living rows. */
+  /** Number of live rows. */
   living: number
   #floor: number
   /**
@@ -51,7 +51,7 @@ export class MergedTable<T extends { readonly slot: number }> {
    * are not needed for the replay.
    */
   storedThrough: number
-  /** The same in the state that the checkpoint in progress will write. */
+  /** The `complete` mark that the checkpoint in progress will write. */
   #frozenComplete = 0
 
   constructor(tables: TableDisk, kind: RowKind<T>, { complete, applied, floor }: Marks) {
@@ -70,8 +70,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * The living row under the key. `decode` may replace the table's decoder, to skip parts of a stored row. Throws a StoreError
-   * `corrupt` if the row cannot be read.
+   * The live row for the key. `decode` may replace the table's decoder, to skip parts of a stored row. Throws a
+   * StoreError `corrupt` if the row cannot be read.
    */
   get(key: string, decode = this.#kind.decode): T | undefined {
     const held = this.#overlay.get(key)
@@ -80,7 +80,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     return bytes === undefined ? undefined : this.#read(key, bytes, decode)
   }
 
-  /** The living row under the key or its tombstone, with which an arriving row is merged. Otherwise like `get`. */
+  /** Like `get`, but also returns tombstones. An arriving row is merged with the result. */
   held(key: string, decode = this.#kind.decode): T | undefined {
     const held = this.#overlay.get(key)
     if (held !== undefined) return held
@@ -109,9 +109,9 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Scans the keys in the range, in key order or in reverse. A key whose row is deleted but still on the disk comes with
-   * undefined. Read lazily; set nothing in the meantime. If `substitute` returns a row for a key, the stored one is not read.
-   * Throws as `get` does.
+   * Scans the keys in the range, in key order or in reverse. A row that is deleted but still on disk is yielded as
+   * undefined. The scan is lazy, so do not call `set` while iterating. If `substitute` returns a row for a key, the
+   * stored row is not read. Throws as `get` does.
    */
   scan(range: ScanRange, substitute?: (key: string) => T | undefined): IterableIterator<Keyed<T | undefined>> {
     return mergeScans<T | undefined>(
@@ -150,14 +150,14 @@ export class MergedTable<T extends { readonly slot: number }> {
     }
   }
 
-  /** Every row behind the key `after` (empty: from the first), tombstones included, encoded as on the disk. */
+  /** Every row that follows the key `after` (empty: from the start), including tombstones, in the on-disk encoding. */
   *rows(after: Uint8Array): IterableIterator<Row> {
     for (const [key, value] of this.encodedRows('', behind(textOf(after)))) yield { key: Buffer.from(key), value }
   }
 
   /**
-   * The rows whose keys start with `prefix`, from `from` on (empty: all), in key order, tombstones included, encoded as
-   * on the disk. Read lazily; set nothing in the meantime.
+   * The rows whose keys start with `prefix`, starting at `from` (empty: all), in key order, including tombstones, in
+   * the on-disk encoding. The scan is lazy, so do not call `set` while iterating.
    */
   encodedRows(prefix: string, from: string): IterableIterator<Keyed<Uint8Array>> {
     const { table, encode } = this.#kind
@@ -180,8 +180,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * The keys of the living rows on the disk, behind the key `after` (empty: from the first), each with its latest row or
-   * tombstone, encoded. A row that cannot be read comes with null. Rows that only the memory has are left out.
+   * The keys of the live rows on disk that follow the key `after` (empty: from the start), each with its latest row or
+   * tombstone, encoded. An unreadable row is yielded as null. Rows that exist only in memory are omitted.
    */
   *stored(after: string): Iterable<Keyed<Uint8Array | null>> {
     for (const row of this.#tables.scan(this.#kind.table, new Uint8Array(), Buffer.from(behind(after)))) {
@@ -191,13 +191,13 @@ export class MergedTable<T extends { readonly slot: number }> {
     }
   }
 
-  /** The latest row or tombstone, encoded, of a key that has no living row on the disk. */
+  /** The latest row or tombstone, encoded, of a key that has no live row on disk. */
   unstored(key: string): Uint8Array | undefined {
     const held = this.#overlay.get(key)
     return held === undefined ? this.#tombstones.get(key) : this.#kind.encode(held)
   }
 
-  /** Puts this row in the place of one that cannot be read. The next checkpoint writes it. */
+  /** Replaces an unreadable row. The next checkpoint writes the replacement. */
   restore(key: string, bytes: Uint8Array): void {
     const row = this.#read(key, bytes, this.#kind.decode)
     this.set(key, row, row)
@@ -212,9 +212,9 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Deletes the living rows in this range of a whole snapshot that the snapshot lacks. `rows`: the snapshot's rows in
-   * the range. Tombstones among them count as missing, whatever their slot: the source may have dropped a newer one, or
-   * may have deleted the row here itself, which leaves a tombstone with the slot of the row.
+   * Deletes the live rows in this range that are missing from a full snapshot. `rows` are the snapshot's rows in the
+   * range. Tombstones among them count as missing, whatever their slot: the source may have dropped a newer tombstone,
+   * or may itself have deleted the row through this method, which leaves a tombstone with the row's slot.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
     const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))
@@ -227,8 +227,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * How much a checkpoint is worth beyond writing the `changes`, expressed in rows. A deleted row that is still on the
-   * disk weighs more than one row, because every scan meets it until a checkpoint removes it.
+   * The benefit of a checkpoint beyond writing the `changes`, expressed in rows. A deleted row that is still on disk
+   * counts as more than one row, because every scan has to skip it until a checkpoint removes it.
    */
   get urgency(): number {
     const isSweepDue = this.#tombstones.isWorthSweeping(Math.min(this.#floor, this.storedThrough))

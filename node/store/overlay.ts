@@ -3,9 +3,9 @@ import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { SortedKeys } from '../shared/sorted-keys.ts'
 
 /**
- * The rows of one table that have changed since the last checkpoint, in memory in front of the disk. There are two
- * generations: the frozen one is being written by a checkpoint; the other one holds later changes. A dead row is the
- * tombstone of a deleted one.
+ * An in-memory layer over one table, holding the rows that have changed since the last checkpoint. There are two
+ * generations: the frozen one is being written by a checkpoint, and the other holds later changes. A dead row is a
+ * tombstone.
  */
 export class Overlay<T extends { readonly slot: number }> {
   readonly #isDead: (value: T) => boolean
@@ -21,26 +21,24 @@ export class Overlay<T extends { readonly slot: number }> {
     return this.#changed.rows.get(key) ?? this.#frozen?.rows.get(key)
   }
 
-  /**
-   * `isStored`: whether the disk has a living row under the key. It matters only if the overlay has no row for the key.
-   */
+  /** `isStored`: whether the disk has a live row for the key. It matters only if the overlay has no row for the key. */
   set(key: string, value: T, isStored: boolean): void {
     const before = this.#changed.rows.get(key)
     const isDead = this.#isDead(value)
-    // The common case: a living key gets another value, and no index changes.
+    // The common case: a live key gets a new value, and no index changes.
     if (before !== undefined && !isDead && !this.#isDead(before)) {
       this.#changed.rows.set(key, value)
       return
     }
     const frozen = this.#frozen?.rows.get(key)
     this.#changed.set(key, value, frozen === undefined ? isStored : !this.#isDead(frozen))
-    // A scan of the other kind of rows must skip the row of the frozen generation.
+    // If the row changes between live and dead, scans must skip its frozen version.
     if (frozen !== undefined && this.#isDead(frozen) !== isDead) this.#frozen?.hide(key)
   }
 
   /**
-   * The tombstone of this slot is not needed for merging any more. It is removed, unless a checkpoint still has to
-   * delete a row on the disk.
+   * Call when the tombstone of this slot is no longer needed for merging. Removes it, unless a checkpoint still has to
+   * delete a row on disk.
    */
   forget(key: string, slot: number): void {
     const held = this.#changed.rows.get(key)
@@ -52,7 +50,7 @@ export class Overlay<T extends { readonly slot: number }> {
     return this.#changed.rows.size
   }
 
-  /** How many of them are dead while the disk has a living row under their key, which scans still meet. */
+  /** The number of changed rows that are tombstones hiding a live row on disk. Scans still have to skip those rows. */
   get hiding(): number {
     return this.#changed.hiding
   }
@@ -70,7 +68,7 @@ export class Overlay<T extends { readonly slot: number }> {
     this.#frozen = null
   }
 
-  /** Living rows, as `SortedKeys.scan` gives their keys. Set nothing in the meantime. */
+  /** The live rows in the range, ordered as by `SortedKeys.scan`. Do not call `set` while iterating. */
   living(...range: ScanRange): Iterable<Keyed<T>> {
     return this.#scan(false, range)
   }
@@ -87,19 +85,19 @@ export class Overlay<T extends { readonly slot: number }> {
   }
 }
 
-/** The changed rows of one moment. */
+/** The changed rows at a point in time. */
 export interface Frozen<T> {
   readonly size: number
   /**
-   * In key order, because neighbouring keys share pages on the disk, and each page is then written once. `isStored`:
-   * whether the disk has a living row under the key.
+   * In key order, because neighbouring keys share disk pages, so each page is written once. `isStored`: whether the
+   * disk has a live row for the key.
    */
   readonly inOrder: Iterable<{ readonly key: string; readonly value: T; readonly isStored: boolean }>
 }
 
 class Generation<T> {
   readonly rows = new Map<string, T>()
-  /** Changed keys under which the disk or the frozen generation has a living row. */
+  /** Changed keys that have a live row on disk or in the frozen generation. */
   readonly stored = new Set<string>()
   hiding = 0
   readonly #isDead: (value: T) => boolean

@@ -10,7 +10,7 @@ import { type Entry, inOrder, type Session, withTraits, writeCount, writeTraits 
 
 /** The changes of a batch of transactions: the body of a decree. */
 export interface Patch {
-  /** The latest revision given out, by this batch or an earlier one. */
+  /** The latest revision assigned by this batch or an earlier one. */
   readonly revision: number
   /** The batch's time, ms since 1970; never below that of an earlier slot. */
   readonly timeMs: number
@@ -27,7 +27,7 @@ export type ReplacedEntry = readonly [key: string, entry: PatchEntry]
 /** A key's new state. Its slot is that of the decree. */
 export type PatchEntry = Omit<Entry, 'slot'>
 
-/** The changes of a patch to one session. */
+/** A patch's changes to one session. */
 export type SessionUpdate = Omit<Session, 'slot' | 'timeMs'>
 
 /** Encodes the body of a decree. Throws an Error on a value that cannot be encoded (see `writeValue`). */
@@ -138,7 +138,7 @@ function readSession(reader: WireReader, end: number, sessions: Map<string, Sess
   sessions.set(id, { dropped, acked, results })
 }
 
-/** `memory` has a copy of the bytes, `shift` bytes further on. */
+/** `memory` contains a copy of the reader's bytes, offset by `shift`. */
 function readResult(
   reader: WireReader,
   end: number,

@@ -13,7 +13,10 @@ interface Pending {
   /** The rows that the background merge has not reached. */
   entries: Iterator<[string, PatchEntry]>
   sessions: Iterator<[string, SessionUpdate]>
-  /** The sessions that were merged ahead of it. Merging a session is expensive, and each request reads its own. */
+  /**
+   * The sessions merged ahead of the background merge. Merging a session is expensive, and every request reads its
+   * session.
+   */
   readonly mergedSessions: Set<string>
 }
 
@@ -78,7 +81,7 @@ export class PendingPatches {
         if (this.#mergeNext(pending)) budget?.charge()
         else this.#pending.shift()
       } catch (error) {
-        // Later reads must fail too, and not see a part of the patch.
+        // Later reads must fail too, rather than see a partially merged patch.
         pending.entries = pending.patch.entries.entries()
         pending.sessions = pending.patch.sessions.entries()
         throw error

@@ -12,9 +12,9 @@ import type { FrozenRows, RowChange, Snapshot } from './tables.ts'
 const KEPT_BYTES_MAX = 2 * 2 ** 20
 
 /**
- * The decrees that a node holds: the accepted one, and recent ones that are known to be chosen. The table `journal` has
- * the latest chosen ones by slot; big-endian keys put them in slot order. The accepted decree has a key of its own,
- * because another decree may have been chosen for its slot.
+ * The decrees that a node holds: the accepted one, and recent ones that are known to be chosen. The table `journal`
+ * stores the latest chosen decrees by slot, with big-endian keys to keep them in order. The accepted decree has a
+ * separate key, because another decree may have been chosen for its slot.
  */
 export class RecentDecrees {
   #accepted: Accepted | null = null
@@ -28,8 +28,8 @@ export class RecentDecrees {
   readonly #restored = new Map<number, Decree>()
 
   /**
-   * `mark`: what the state tells of the accepted decree, which is here. Throws an Error if a record cannot be read or this
-   * decree is missing.
+   * `mark` is the state record's reference to the accepted decree, which is stored in this table. Throws an Error if a
+   * record cannot be read or the accepted decree is missing.
    */
   constructor(snapshot: Snapshot, mark: AcceptedMark | undefined) {
     const apart = snapshot.get('journal', APART)
@@ -51,7 +51,8 @@ export class RecentDecrees {
   }
 
   /**
-   * The chosen decrees that the store had when it was opened, by ascending slot. Call it once: it releases them here.
+   * The chosen decrees that the store had when it was opened, by ascending slot. Call it only once, because it releases
+   * them.
    */
   takeRestored(): readonly ChosenDecree[] {
     const restored = this.#chosen.flatMap((slot) => {

@@ -17,8 +17,8 @@ export interface RecordWriter {
 }
 
 /**
- * A log of numbered records, in a storage that reads all of them when it is opened. In its positions only `sequence`
- * counts: the number of the last record before the position. `stored`: the records that are there.
+ * A log of numbered records, for a storage that reads them all when it is opened. Its positions use only `sequence`,
+ * the number of the last record before the position. `stored` contains the existing records.
  */
 export function recordLog(
   place: string,
@@ -55,7 +55,7 @@ export function recordLog(
   }
 }
 
-/** `end`: the number of the last record. `size`: that of all records, in bytes. */
+/** `end` is the number of the last record, and `size` is the total size of the records in bytes. */
 function openLog(writer: RecordWriter, end: number, size: number): WriteAheadLog {
   let [last, bytes, waiting] = [end, size, 0]
   const quiet: (() => void)[] = []

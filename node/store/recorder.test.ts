@@ -172,7 +172,7 @@ describe('a recorder', () => {
     const [records, checkpoints] = read(() => 'hot')
     expect(records).toBeLessThan(150)
     expect(checkpoints).toBeGreaterThan(5)
-    // If each record changes a different row, an early checkpoint is not worth while.
+    // If each record changes a different row, an early checkpoint is not worthwhile.
     expect(read((slot) => `k${slot}`)).toEqual([1_000, 0])
   })
 

@@ -15,8 +15,8 @@ export interface RecorderHost {
   /** A new random id for a store, 16 bytes. */
   newStoreId(): Uint8Array
   /**
-   * Called when the disk has failed; the recorder calls nothing after that. `again`: repeats a commit to the tables that has
-   * failed, and the recorder goes on if that succeeds.
+   * Called when the disk has failed. The recorder makes no further calls, unless `again`, which retries a failed commit
+   * to the tables, is called and succeeds.
    */
   failed(failure: unknown, again?: () => void): void
 }
@@ -80,14 +80,14 @@ interface Pass {
  * Owns a ledger: makes its writes durable in the log, and copies them to the tables in the background, one slice per
  * turn of the event loop.
  *
- * A **checkpoint** is the ledger's content at a moment when every write is durable. Later changes stay in memory, in
- * front of the checkpoint. Its rows are written in any order; the state is written last, with the log's position at
- * that moment. After a crash the tables therefore hold an older state and perhaps some newer rows. Replaying the log
+ * A **checkpoint** is the ledger's content at a moment when every write is durable. Later changes stay in memory,
+ * layered over the checkpoint. Its rows are written in any order; the state is written last, with the log's position at
+ * that moment. After a crash the tables therefore hold an older state and possibly some newer rows. Replaying the log
  * from that state's position restores the rest: merging is idempotent, and everything that is not idempotent is part of
  * the state's commit.
  *
- * Writes continue during a checkpoint as long as the checkpoint progresses faster than they come; otherwise they wait
- * for it. This limits memory to about twice `checkpointRows` rows, and the log to about twice `checkpointBytes`.
+ * Writes continue during a checkpoint as long as the checkpoint outpaces them; otherwise they wait for it. This limits
+ * memory to about twice `checkpointRows` rows, and the log to about twice `checkpointBytes`.
  */
 export class Recorder {
   readonly ledger: Ledger
@@ -157,9 +157,9 @@ export class Recorder {
   }
 
   /**
-   * Applies the writes at once. `durable` is called later, never before this call returns.
+   * Applies the writes immediately. `durable` is always called asynchronously.
    *
-   * Throws as `Ledger.apply` does; then the store must end.
+   * Throws as `Ledger.apply` does, which is fatal for the store.
    */
   write(writes: readonly (Write | IdentityWrite)[], durable: () => void): void {
     const record = this.ledger.apply(writes)
@@ -170,7 +170,10 @@ export class Recorder {
     if (this.ledger.isUnsettled) this.#settleSoon()
   }
 
-  /** Merges one turn after the log has written the record. If it is durable then, the messages that wait for that leave first. */
+  /**
+   * Merges one turn after the log has written the record. If the record is durable by then, the messages waiting for it
+   * are sent first.
+   */
   #settleSoon(): void {
     if (this.#isSettlingDue) return
     this.#isSettlingDue = true
@@ -195,21 +198,21 @@ export class Recorder {
   }
 
   /**
-   * The log is lost. From now on no write is reported as durable, so that the node neither votes nor promises anything.
-   * Checkpoints go on, and contain everything that was reported before.
+   * Call when the log is lost. From then on no write is reported as durable, so the node neither votes nor promises.
+   * Checkpoints continue, and contain everything that was previously reported as durable.
    */
   loseLog(): void {
     this.#hasLostLog = true
-    // The log may never be quiet any more.
+    // The log may never become idle again.
     if (this.#isBeginning) this.#begin()
   }
 
-  /** Stops the checkpoint in progress, and begins no more. */
+  /** Stops the checkpoint in progress and prevents new ones. */
   end(): void {
     this.#hasEnded = true
   }
 
-  /** Whether the tables lack some writes, or a checkpoint is in progress. */
+  /** Whether some writes are not in the tables yet, or a checkpoint is in progress. */
   get hasNews(): boolean {
     // Restored rows are changes without a record in the log.
     return this.#pass !== null || this.#recordBytes > this.#bytesBefore || this.ledger.changes > 0
@@ -246,8 +249,8 @@ export class Recorder {
   }
 
   /**
-   * Whether writes must wait for the checkpoint in progress. The load that is allowed grows with the part of the
-   * checkpoint that is written, from a quarter to 1.
+   * Whether writes must wait for the checkpoint in progress. The allowed load grows from 0.25 to 1 as the checkpoint
+   * progresses.
    */
   #isBehind(): boolean {
     const pass = this.#pass
@@ -290,7 +293,8 @@ export class Recorder {
     const { position } = this.#theLog()
     let checkpoint: Checkpoint
     try {
-      // Freezing would finish a large merge without a pause. `#settleSlice` begins the checkpoint afterwards instead.
+      // Freezing would finish a large merge without yielding. Instead, `#settleSlice` begins the checkpoint after the
+      // merge.
       if (this.#load() < LOAD_DEFERRED_MAX && !this.ledger.settle(this.#mergeBudget.renew())) return
       checkpoint = this.ledger.freeze({ storeId: this.#storeId, position })
     } catch (thrown) {

@@ -16,21 +16,21 @@ export interface Entry {
   readonly slot: number
   /** The transaction that wrote it. */
   readonly revision: number
-  /** Puts since the one that created the key (0); 0 for a tombstone. */
+  /** Number of puts since the key was created; 0 for a new key or a tombstone. */
   readonly version: number
   readonly value: Value
-  /** When a decree may delete the key, by the time of decrees, ms since 1970. Absent: it does not expire. */
+  /** The decree time from which the key may be deleted, ms since 1970. Absent if the key does not expire. */
   readonly expiresMs?: number
-  /** The transaction that created the key. Absent: `revision` if the version is 0; otherwise not known. */
+  /** The transaction that created the key. If absent, it equals `revision` for version 0 and is unknown otherwise. */
   readonly created?: number
-  /** The key with which this one is deleted. Absent: none. */
+  /** The owning key, if any. Deleting the owner also deletes this key. */
   readonly owner?: string
 }
 
-/** The parts of an entry that most lack. */
+/** The optional fields, which most entries do not have. */
 type Traits = Pick<Entry, 'expiresMs' | 'created' | 'owner'>
 
-/** Adds to an entry what messages and records write as 0 or as an empty string where it lacks. */
+/** Adds the optional fields to an entry. Messages and records encode an absent field as 0 or an empty string. */
 export function withTraits<T extends object>(entry: T, expiresMs: number, created: number, owner: string): T & Traits {
   const traits: { -readonly [name in keyof Traits]: Traits[name] } = entry
   if (expiresMs !== 0) traits.expiresMs = expiresMs
@@ -101,7 +101,7 @@ export function decodeEntry(bytes: Uint8Array, readValue: ReadValue = readTruste
   return withTraits(checked({ slot, revision, version, value }), expiresMs, created, owner)
 }
 
-/** Like `decodeEntry`, but skips the value. A living entry gets a placeholder instead. */
+/** Like `decodeEntry`, but skips the value. A live entry gets a placeholder instead. */
 export function decodeHead(bytes: Uint8Array): Entry {
   return decodeEntry(bytes, skipValue)
 }
@@ -153,7 +153,7 @@ export function timeOf(bytes: Uint8Array): number {
   return Number(fieldOf(bytes, SessionRowTag.timeMs)?.uint64() ?? 0)
 }
 
-/** Reads only when an entry ends (see `endOf`). Throws an Error on bytes that are not an entry. */
+/** Reads only an entry's expiry time or owner (see `endOf`). Throws an Error on bytes that are not an entry. */
 export function endOfRow(bytes: Uint8Array): number | string | undefined {
   return (
     fieldOf(bytes, EntryRowTag.owner)?.string() ??
@@ -161,7 +161,7 @@ export function endOfRow(bytes: Uint8Array): number | string | undefined {
   )
 }
 
-/** When an entry expires, or the key with which it ends; undefined: neither. */
+/** An entry's expiry time or its owner's key, or undefined if it has neither. */
 export function endOf(entry: Traits | undefined): number | string | undefined {
   return entry?.expiresMs ?? entry?.owner
 }

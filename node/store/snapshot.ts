@@ -7,12 +7,12 @@ import { isDeadRow, slotOf } from './rows.ts'
 import { readState } from './state.ts'
 import { type Paused, type Row, type Rows, type Snapshot, type Table, type Tables, walk } from './tables.ts'
 
-/** All data on the disk as of one moment, while later writes go on. Reading them costs writes nothing. */
+/** A point-in-time view of all data on disk. Reading the snapshot does not block writes. */
 export type StoreSnapshot = ReturnType<typeof takeSnapshot>
 
 /**
- * Takes a snapshot of the tables. `read` runs work on it, between other work of the process. `released` is called in the
- * end.
+ * Takes a snapshot of the tables. `read` runs work on the snapshot, interleaved with the process's other work.
+ * `released` is called when the snapshot is released.
  */
 export function takeSnapshot(
   tables: Tables,
@@ -35,12 +35,12 @@ export function takeSnapshot(
       slot: marks.applied,
       /** Whether it is exactly the state after that slot. False if earlier decrees are missing. */
       isComplete: marks.complete === marks.applied && sync === null,
-      /** The latest revision given out up to that slot, and the time of its decree, ms since 1970. */
+      /** The latest revision assigned up to that slot, and the time of its decree, ms since 1970. */
       revision,
       timeMs,
       /** Number of entries. */
       count,
-      /** What some of them may have or be: see `NodeState`. */
+      /** The features that the entries may use; see `NodeState`. */
       expires,
       isSecured,
       isTracked,
@@ -58,25 +58,25 @@ export function takeSnapshot(
   return {
     /** It includes every slot up to this one. */
     complete: storedThrough,
-    /** What the state in the snapshot is. Throws an Error if it cannot be read. */
+    /** Describes the snapshot's state. Throws an Error if it cannot be read. */
     state,
     /** As `DurableStore.chunk`, for the rows of all slots. */
     chunk: async (cursor: string, bytesMax: number) => read(readChunk(rows, view, 0, positionOf(cursor), bytesMax)),
     /** SHA-256 over all entries and sessions without tombstones, in key order. Equal states have equal hashes. */
     hash: () => read(hashRows(rows)),
     /**
-     * The encoded entries (`EntryRow`) by key, in key order. Each piece is about 1 ms of work, and may be empty; use it in the
-     * turn of the event loop in which it was read. Throws an Error if the entries turn out not to be the state after
-     * its slot, and when the store is closed.
+     * Yields the encoded entries (`EntryRow`) in key order. Each chunk takes about 1 ms of work and may be empty; use
+     * it in the event loop turn in which it was read. Throws an Error if the entries turn out not to be the state after
+     * the snapshot's slot, or if the store is closed.
      */
     *entries(): Iterable<readonly Row[]> {
-      // A sync that was given up may have left rows of later slots, and deleted others. Their tombstones are still there, so
-      // they are examined first.
+      // An abandoned sync may have added rows from later slots and deleted others. The deleted rows' tombstones still
+      // exist, so check those first.
       const { slot } = state()
       for (const _ of upTo(slot, 'deletedEntries')) yield []
       yield* upTo(slot, 'entries')
     },
-    /** Until then the disk cannot reuse the space of replaced rows. Idempotent. */
+    /** Releases the snapshot, so that the disk space of replaced rows can be reused. Idempotent. */
     release: (): void => {
       held?.release()
       held = null
@@ -85,7 +85,7 @@ export function takeSnapshot(
   }
 }
 
-/** The hash of all data that were written before the call, and the slot of that state. See `StoreSnapshot.hash`. */
+/** The hash of all data written before the call, and the slot of that state. See `StoreSnapshot.hash`. */
 export async function hashState(store: { snapshot(): Promise<StoreSnapshot> }) {
   const snapshot = await store.snapshot()
   try {

@@ -10,13 +10,13 @@ import type { LogPosition } from './wal/log.ts'
 
 /** The format of the whole store: its tables, all records in them, and its log. */
 export const STORE_FORMAT = 4
-/** The format since the first entry that expires. Older software would keep such entries for ever. */
+/** Used once the store has had an expiring entry. Older versions would keep such entries forever. */
 const EXPIRING_FORMAT = 5
-/** The format since the first access token. Older software would serve everybody. */
+/** Used once the store has had an access token. Older versions would serve any client. */
 const SECURED_FORMAT = 6
-/** The format since the first entry with `created` or `owner`. Older software would lose that. */
+/** Used once the store has had an entry with `created` or `owner`. Older versions would lose these fields. */
 const TRACKED_FORMAT = 7
-/** The format since the first stored module or call grant. Older software would drop the grants. */
+/** Used once the store has had a module or call grant. Older versions would drop the grants. */
 const MODULES_FORMAT = 8
 /** The latest format that this software reads. */
 export const LATEST_STORE_FORMAT = MODULES_FORMAT
@@ -110,7 +110,7 @@ export function readState(
     )
   }
   if (format < STORE_FORMAT) throw new Error(`the state is of format ${format}`)
-  // Software that did not record it may have dropped any tombstone.
+  // Versions that did not record `collectedRevision` may have dropped any tombstone.
   const { complete, from, applied, floor, revision, timeMs, collectedRevision = revision } = record
   if (applied < complete) throw new Error(`the state is complete up to ${complete} but applied up to ${applied} only`)
   return {

@@ -2,14 +2,15 @@ import type { Tables } from './tables.ts'
 import type { LogPlace } from './wal/log.ts'
 
 /**
- * A place that keeps the durable state of one node. Lmdb, memory and Redis are implementations. `createStorage` makes one of
- * a `Backend`, which is simpler. `storageTests` of `decree/conformance` checks an implementation.
+ * Holds the durable state of one node. There are implementations for lmdb, memory and Redis. `createStorage` builds one
+ * from the simpler `Backend` interface. Use `storageTests` from `decree/conformance` to test an implementation.
  */
 export interface Storage {
   /**
-   * Opens it for one node alone.
+   * Opens the storage for exclusive use by one node.
    *
-   * `failed`: called at most once, when the storage finds that it can no longer be written. The node then ends.
+   * `failed` is called at most once, when the storage detects that it can no longer be written. The node then shuts
+   * down.
    *
    * Rejects with a StoreError: `locked`, `newer_format`, `corrupt` or `unusable`.
    */
@@ -23,36 +24,40 @@ export interface OpenStorage {
   /** Called about once a second, so it must be cheap. */
   measure(): StorageUsage
   /**
-   * Whether no other process can have opened the storage meanwhile. While it is false, the node does not confirm that reads are
-   * up to date: another process may have voted in its place. Called often, so it must be cheap. Absent: always true.
+   * Whether this process is certain that it still has exclusive access. While this is false, the node does not confirm
+   * that reads are up to date, because another process may have voted in its place. Called often, so it must be cheap.
+   * Defaults to true.
    */
   isHeld?(): boolean
-  /** Whether writes take so long that reads should not wait for them. Called often, so it must be cheap. Absent: never. */
+  /**
+   * Whether writes are so slow that reads should not wait for them. Called often, so it must be cheap. Defaults to
+   * false.
+   */
   isSlow?(): boolean
   /**
-   * Whether someone has deleted its files while they are open. The process can still read them, but the next one cannot.
-   * Called about once a second. Absent: never.
+   * Whether the storage's files were deleted while open. This process can still read them, but the next one cannot.
+   * Called about once a second. Defaults to false.
    */
   isDeleted?(): boolean
   /**
-   * Writes the data anew, with an empty log, for the next process. Called only after `isDeleted`, and at once: from this call
-   * on, nothing that is written to the log becomes durable. `checkpoint` calls `act` at a moment when the tables have
-   * everything that was written before.
+   * Rewrites the data, with an empty log, for the next process. Called only after `isDeleted` returns true, and
+   * immediately after. From this call on, nothing written to the log becomes durable. `checkpoint` calls `act` at a
+   * moment when the tables contain all earlier writes.
    *
-   * Rejects with an Error if that is impossible at present: with a StoreError `locked` if another process uses the same data,
-   * so that this one must end.
+   * Rejects with an Error if saving is currently impossible. A StoreError `locked` means that another process is using
+   * the same data, so this process must shut down.
    */
   save?(checkpoint: <T>(act: () => T) => Promise<T>): Promise<void>
   /**
-   * Resolves if the storage is taken away, as by a simulated crash. Operations in progress then never end. Absent: that
-   * never happens, because a storage that fails calls `failed`.
+   * Resolves if the storage disappears, as in a simulated crash. Operations in progress then never finish. Omit it if
+   * this cannot happen; a storage that fails calls `failed` instead.
    */
   readonly lost?: Promise<void>
-  /** Called when all operations have ended. `isComplete`: whether the tables hold everything that the log has. */
+  /** Called when all operations have finished. `isComplete` is true if the tables contain everything in the log. */
   close(isComplete: boolean): Promise<void>
 }
 
-/** The space that a storage takes, and the space around it, in bytes. The cluster refuses writes before it is full. */
+/** A storage's used and available space, in bytes. The cluster starts rejecting writes before the storage is full. */
 export interface StorageUsage {
   /** Size of its files; 0 if it has none. */
   readonly fileBytes: number
@@ -62,11 +67,11 @@ export interface StorageUsage {
   readonly diskBytes: number
   /** Space in its files that the write-ahead log can use before it needs more of the disk. Default 0. */
   readonly logReserveBytes?: number
-  /** What messages call the place whose size this is. Default `its disk`. */
+  /** How messages refer to the resource that limits the size. Default `its disk`. */
   readonly limitedBy?: string
 }
 
-/** The usage of a storage without files, around which the space is not known. */
+/** The usage of a storage that has no files and whose available space is unknown. */
 export const UNMEASURED: StorageUsage = {
   fileBytes: 0,
   freeBytes: Number.POSITIVE_INFINITY,

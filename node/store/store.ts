@@ -8,11 +8,13 @@ export interface ReadView {
   /** Undefined if the key is absent. */
   get(key: string): Entry | undefined
   /**
-   * Entries whose keys start with `prefix`, from `from` on (empty: all) up to before `to` (absent or empty: all), in key
-   * order (by code point) or in reverse, read lazily. Ranges where an earlier scan found only deleted keys are skipped.
-   * Read them in one turn of the event loop, and before anything is written. If you stop early, call the iterator's
-   * `return`, as a `for` loop does. If the caller has newer entries for some keys, `isReplaced` spares reading their rows: such
-   * a key may come with a placeholder.
+   * Lazily yields the entries whose keys start with `prefix`, from `from` (inclusive) to `to` (exclusive), in code
+   * point order or in reverse. An empty or absent bound means unbounded. Ranges where an earlier scan found only
+   * deleted keys are skipped.
+   *
+   * Consume the scan in one turn of the event loop, before anything is written. If you stop early, call the iterator's
+   * `return`, as a `for` loop does. If the caller has newer entries for some keys, `isReplaced` avoids reading their
+   * rows, and such keys may be yielded with a placeholder.
    */
   scan(
     prefix: string,
@@ -24,18 +26,21 @@ export interface ReadView {
   /** Undefined if the session does not exist or has expired. */
   session(id: string): Session | undefined
   /**
-   * The time of each session's latest change, ms since 1970, by id, for ids behind `after` (empty: all). Some ids of
-   * expired sessions come with undefined. Read it as `scan` is read.
+   * The time of each session's latest change, ms since 1970, by id, for ids greater than `after` (empty: all). Expired
+   * sessions may be yielded with undefined. The restrictions of `scan` apply.
    */
   sessionTimes(after: string): Iterable<readonly [id: string, timeMs: number | undefined]>
   /**
-   * The keys that expire up to this time, ms since 1970, in the order of their times. Keys for which `isSkipped` returns true
-   * are left out without reading their entries. Read it as `scan` is read.
+   * The keys that expire at or before `timeMs` (ms since 1970), in expiry order. Keys for which `isSkipped` returns
+   * true are omitted without reading their entries. The restrictions of `scan` apply.
    */
   expiring(timeMs: number, isSkipped?: (key: string) => boolean): Iterable<string>
   /** Whether an entry that expires, or has an owner, was ever merged. */
   readonly expires: boolean
-  /** The keys that `owner` owns, and perhaps some that it has owned, in order, starting at `from`. Read it as `scan` is read. */
+  /**
+   * The keys that `owner` owns, in order, starting at `from`. May include formerly owned keys. The restrictions of
+   * `scan` apply.
+   */
   owned(owner: string, from?: string): Iterable<string>
   /** Whether access tokens were ever merged. */
   readonly isSecured: boolean
@@ -44,9 +49,9 @@ export interface ReadView {
   /** Whether a stored module or a call grant was ever merged. */
   readonly hasModules: boolean
   readonly held: Held
-  /** The last revision given out by any merged decree. */
+  /** The last revision assigned by any merged decree. */
   readonly revision: number
-  /** The time of the latest merged decree, ms since 1970; never goes back. */
+  /** The time of the latest merged decree, ms since 1970. It never decreases. */
   readonly timeMs: number
   /**
    * The store merges chosen decrees in the background. Iterations and `held` first finish that work, which can block the event

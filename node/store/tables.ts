@@ -54,19 +54,19 @@ export interface TableBytes {
   readonly reusable: number
 }
 
-/** The changes of one moment, encoded lazily. */
+/** The changes at a point in time, encoded lazily. */
 export interface FrozenRows {
   readonly size: number
   /** Undefined marks a point where the reader may pause. */
   readonly changes: Iterable<RowChange | undefined>
 }
 
-/** The rows of one moment; later commits do not change them. */
+/** The rows at a point in time, unaffected by later commits. */
 export interface Snapshot {
   get(table: Table, key: Uint8Array): Uint8Array | undefined
   /**
-   * The rows behind `after` (empty: from the first), in key order, read lazily. Read them in one turn of the event
-   * loop.
+   * Lazily yields the rows with keys greater than `after` (empty: all), in key order. Consume them in one turn of the
+   * event loop.
    */
   rows(table: Table, after: Uint8Array): Iterable<Row>
   /** Call it once, when no read is in progress. Until then the disk cannot reuse the space of replaced rows. */
@@ -74,7 +74,7 @@ export interface Snapshot {
 }
 
 export interface Tables {
-  /** What error messages call the storage. */
+  /** The storage's name in error messages. */
   readonly place: string
   /** A committed row. The bytes are valid until the next call only. Throws a StoreError `corrupt` if it is damaged. */
   get(table: Table, key: Uint8Array): Uint8Array | undefined
@@ -89,17 +89,17 @@ export interface Tables {
    */
   scan(table: Table, prefix: Uint8Array, from: Uint8Array): Iterable<Row>
   /**
-   * Likewise in reverse: the rows whose keys begin with `prefix` and come before `to` (empty: all). Absent: all of these
-   * are read with `scan` first, which takes longer.
+   * Like `scan` in reverse: the rows whose keys begin with `prefix` and come before `to` (empty: all). If this is not
+   * implemented, all those rows are first read with `scan`, which is slower.
    */
   scanBack?(table: Table, prefix: Uint8Array, to: Uint8Array): Iterable<Row>
   /**
-   * Makes all changes, or none of them after a crash. Calls `done`, never before this call returns, with null when the
-   * changes are durable, or with the failure. After a failure the content of the disk is unknown, and nothing more may
-   * be called.
+   * Applies the changes atomically, even across a crash. Calls `done` asynchronously, with null once the changes are
+   * durable, or with the failure. After a failure the contents of the disk are unknown, and no further calls are
+   * allowed.
    *
-   * When `done` is called, `get`, `scan` and new snapshots show the changes. Do not change their bytes before. Commits
-   * may overlap, and may become durable in any order.
+   * By the time `done` is called, `get`, `scan` and new snapshots reflect the changes. The caller must not modify the
+   * changes' bytes until then. Commits may overlap, and may become durable in any order.
    */
   commit(changes: readonly RowChange[], done: (failure: unknown) => void): void
   snapshot(): Snapshot
@@ -131,7 +131,7 @@ export type Paused<T> = Generator<undefined, T>
 /** Rows that can be read in key order. */
 export type Rows = Pick<Snapshot, 'rows'>
 
-/** All rows behind `after`, in key order, in pieces between which the caller may pause. */
+/** All rows with keys greater than `after`, in key order, in chunks between which the caller may pause. */
 export function* walk(snapshot: Rows, table: Table, after: Uint8Array): Generator<readonly Row[]> {
   let next: Uint8Array | null = after
   while (next !== null) {

@@ -2,18 +2,18 @@ import { behind } from '../shared/sorted-keys.ts'
 import { slotOf } from './rows.ts'
 import { type Row, type RowChange, type Table, type Tables, walk } from './tables.ts'
 
-/** Number of tombstones from which a sweep is worth a checkpoint of its own. */
+/** Minimum number of tombstones for which a sweep is worth a dedicated checkpoint. */
 const SWEPT_MIN = 10_000
 /**
- * Number of rows that one checkpoint examines, plus at most one piece. It is limited because writes may wait for the
- * end of a checkpoint.
+ * Maximum number of rows that one checkpoint examines; it may be exceeded by one chunk. There is a limit because writes
+ * may be waiting for the checkpoint to finish.
  */
 const LOOKED_AT_MAX = 100_000
 
 /**
- * The tombstones of one table that are on the disk, because they were still needed at a checkpoint. There are usually
- * few, since all members merge a delete within moments. While a member is away, there is one for each key deleted
- * since.
+ * The tombstones of one table that were written to disk because they were still needed at a checkpoint. There are
+ * usually few, since all members merge a delete within moments. While a member is unavailable, every deleted key adds
+ * one.
  */
 export class Tombstones {
   readonly #tables: Pick<Tables, 'get' | 'scan' | 'count'>
@@ -44,7 +44,7 @@ export class Tombstones {
     return this.size === 0 ? undefined : this.#tables.get(this.#table, Buffer.from(key))
   }
 
-  /** Those whose keys start with `prefix`, from `from` on (empty: all), in key order. */
+  /** The tombstones whose keys start with `prefix`, starting at `from` (empty: all), in key order. */
   scan(prefix: string, from: string): Iterable<Row> {
     return this.size === 0 ? [] : this.#tables.scan(this.#table, Buffer.from(prefix), Buffer.from(from))
   }
@@ -65,8 +65,8 @@ export class Tombstones {
   }
 
   /**
-   * Whether a sweep deserves a checkpoint of its own: one is in progress, or `floor` has reached all tombstones and
-   * there are many.
+   * Whether a sweep warrants a dedicated checkpoint: either a sweep is in progress, or there are many tombstones and
+   * `floor` has reached all of them.
    */
   isWorthSweeping(floor: number): boolean {
     return this.#round !== null || (floor >= this.#newest && this.size >= SWEPT_MIN)

@@ -3,26 +3,26 @@ import { WriteError } from './errors.ts'
 import type { LogRange } from './record-log.ts'
 import type { RowChange } from './tables.ts'
 
-/** How much may wait, and how much of it one write takes. That also ends with the record with which its records have 4 MiB. */
+/** Limits on the queue and on each write. A write also takes no more records once they total 4 MiB. */
 export interface WriteLimits {
   /** Total size of the records that may wait. */
   readonly waitingBytesMax: number
   readonly recordsMax: number
-  /** Maximum number of records that it drops. More than it adds, so that dropping does not fall behind. */
+  /** Maximum number of records that a write drops. It exceeds `recordsMax`, so that dropping keeps up. */
   readonly dropsMax: number
-  /** Size from which on it takes no further commit of the tables, so that records do not wait for many rows. */
+  /** A write takes no more table commits once they reach this size, so that records do not wait for many rows. */
   readonly commitBytes: number
 }
 
 const RECORDS_BYTES = 4 * 2 ** 20
 
-/** What becomes durable at once. */
+/** The changes that become durable atomically. */
 export interface QueuedWrite {
   readonly records: readonly Uint8Array[]
   readonly changes: readonly RowChange[]
   /** Number of records that are dropped from the beginning of the log. */
   readonly dropped: number
-  /** The log behind this write. */
+  /** The log's range after this write. */
   readonly log: LogRange
 }
 
@@ -33,9 +33,9 @@ interface Waiting<T> {
 }
 
 /**
- * Writes the records of a log and the commits of its tables, one write after the other. What waits at the same time goes out
- * together. `place`: what messages call the place that has them. `log`: the records that are there. `failed` is called when a
- * write fails, and then no other one follows.
+ * Writes log records and table commits, one write at a time, batching whatever is queued. `place` is the storage's name
+ * in messages, and `log` is the range of existing records. If a write fails, `failed` is called and no further writes
+ * follow.
  */
 export function writeQueue(
   place: string,
@@ -53,7 +53,7 @@ export function writeQueue(
 
   const nextWrite = (adding: typeof records, committing: typeof commits): QueuedWrite => {
     const next = log.next + adding.length
-    // The newest record always stays, because some places have only the numbers of their records to continue with.
+    // Always keep the newest record, because some storages derive the next record number from the existing records.
     const dropped = Math.max(0, Math.min(kept - log.first, limits.dropsMax, next - 1 - log.first))
     return {
       records: adding.map(({ content }) => content),
@@ -77,7 +77,7 @@ export function writeQueue(
       log = next.log
       for (const { bytes } of adding) waitingBytes -= bytes
       for (const { done } of [...adding, ...committing]) done()
-      // A place that writes synchronously would otherwise keep the node from everything else.
+      // A storage that writes synchronously would otherwise starve the event loop.
       await nextTurn()
     }
     isRunning = false
@@ -104,7 +104,7 @@ export function writeQueue(
     append: (record: Uint8Array, done: () => void): void => {
       records.push({ content: record, bytes: record.length, done })
       waitingBytes += record.length
-      // The node goes on accepting what the other nodes decide, and would run out of memory.
+      // The node keeps accepting the other nodes' decisions, and would otherwise run out of memory.
       if (waitingBytes > limits.waitingBytesMax) queueMicrotask(refuseMore)
       run()
     },
@@ -116,13 +116,13 @@ export function writeQueue(
     drop: (first: number): void => {
       kept = Math.max(kept, first)
     },
-    /** Calls `write` even if nothing waits. */
+    /** Calls `write` even if nothing is queued. */
     touch: (): void => {
       isDue = true
       run()
     },
     isOver: (): boolean => isOver,
-    /** Writes nothing more. Returns what could still be dropped; null if a write is in progress. */
+    /** Stops the queue. Returns a final write with the pending drops, or null if a write is in progress. */
     end: (): QueuedWrite | null => {
       const isIdle = !isWriting && !isOver
       isOver = true
@@ -131,7 +131,7 @@ export function writeQueue(
   }
 }
 
-/** Removes the first items, as many as are needed for this size, or all, but at most `countMax`. */
+/** Removes items from the front until they total `bytesMin`, `countMax` items are taken, or none are left. */
 function take<T>(waiting: Waiting<T>[], bytesMin: number, countMax = Number.POSITIVE_INFINITY): Waiting<T>[] {
   let [bytes, count] = [0, 0]
   for (const item of waiting) {

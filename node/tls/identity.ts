@@ -48,22 +48,22 @@ export class NodeIdentity {
     this.#timer = setInterval(() => this.look(), LOOK_MS).unref()
   }
 
-  /** Reads the files no more. */
+  /** Stops reloading the files. */
   close(): void {
     clearInterval(this.#timer)
   }
 
-  /** For connections of this node to others. */
+  /** For outgoing connections. */
   get context(): SecureContext {
     return this.#context
   }
 
-  /** For connections of others to this node. It is replaced by another object when the files change. */
+  /** For incoming connections. Replaced by a new object when the files change. */
   get serverOptions(): SecureContextOptions {
     return this.#serverOptions
   }
 
-  /** Whether a connection would be accepted again. */
+  /** Whether an existing connection would still be accepted. */
   trusts(trust: Trust): boolean {
     return isTrusted(trust, this.#identity, Date.now())
   }
@@ -73,7 +73,7 @@ export class NodeIdentity {
     return this.#identity.expiresMs
   }
 
-  /** Reads the files again. If they are wrong or do not belong together yet, the earlier certificate stays in use. */
+  /** Reloads the files. If they are invalid or do not match each other yet, the previous certificate stays in use. */
   look(): void {
     this.#remind()
     let identity: TlsIdentity

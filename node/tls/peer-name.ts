@@ -13,11 +13,11 @@ export function provesHost(
   return sslPeerCertificate !== undefined && namesHost(sslPeerCertificate, address)
 }
 
-/** Whether the certificate names the host of `address` (`host:port`) as one that it was made for. */
+/** Whether the certificate was issued for the host of `address` (`host:port`). */
 export function namesHost({ raw }: PeerCertificate, address: string): boolean {
   const host = hostOf(address)
   const certificate = new X509Certificate(raw)
-  // The common name does not count: a client chooses that of its own certificate.
+  // Ignore the common name, because a client chooses the common name of its own certificate.
   return (
     (isIP(host) === 0 ? certificate.checkHost(host, { subject: 'never' }) : certificate.checkIP(host)) !== undefined
   )

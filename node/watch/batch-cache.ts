@@ -2,7 +2,7 @@ import type { EncodedBatches } from './batch.ts'
 
 /** Enough for the blocks of the largest decree. */
 const BYTES_MAX = 8 * 1024 * 1024
-/** What an entry takes beside its key and its batches. */
+/** Memory overhead of an entry, in addition to its key and batches. */
 const ENTRY_BYTES = 200
 
 /** The batches that were encoded recently. Watches of the same prefix usually need the same ones, even in different calls. */

@@ -13,14 +13,14 @@ export interface Batch {
   readonly again?: boolean
 }
 
-/** What a watch can do when it is asked for the next batches. */
+/** The result of asking a watch for its next batches. */
 export type Progress<Result = EncodedBatches> =
   | Result
-  /** It has looked at many rows, and goes on in a later turn of the event loop. */
+  /** The watch has examined many rows, and continues in a later turn of the event loop. */
   | 'later'
-  /** It needs the next decree. */
+  /** The watch needs the next decree. */
   | 'waiting'
-  /** Its client knows all changes so far. */
+  /** The client is up to date. */
   | 'idle'
 
 /** Consecutive batches of a watch. They are encoded without the id of the watch, so that several watches can share them. */

@@ -6,37 +6,38 @@ import type { HubState } from './hub-state.ts'
 import { changeTo, deletion, headOf, ROW_BYTES } from './rows.ts'
 
 /**
- * One batch with the latest states of the keys that have changed, or of all keys. It is read in pieces while the state
- * goes on changing, and yet leads to exactly the state after one slot:
+ * One batch with the latest states of the changed keys, or of all keys. It is read in chunks while the state keeps
+ * changing, yet applying it produces exactly the state after one slot:
  *
- * 1. All rows are read, in key order. Some show changes of later slots than the one at which the reading began.
- * 2. The changes of all slots since then follow, up to the highest slot that any row has shown.
+ * 1. All rows are read in key order. Some reflect slots later than the one at which the scan began.
+ * 2. The changes of all slots since then follow, up to the highest slot that any row reflected.
  */
 export class CatchUp {
   readonly #prefix: string
   readonly #source: HubState
-  /** Rows of revisions above this one are wanted; null: all entries. */
+  /** Only rows with a higher revision are included. Null includes all entries. */
   #after: number | null
-  /** Where the next piece of the rows begins; null: there are no more. */
+  /** Where the next chunk of rows begins, or null if the scan is complete. */
   #from: string | null
-  /** The changes of slots up to this one, and of the next one up to the revision, are in the batch. */
+  /** The batch includes the changes of all slots up to this one, and those of the next slot up to `#revision`. */
   slot: number
   #revision: number
-  /** The next block in the slot after `slot`, and the next one among its changes with the prefix. */
+  /** The next block in the slot after `slot`, and the next index among that block's changes that match the prefix. */
   #block = 0
   #index = 0
   /** The highest slot whose effects the batch may show. */
   #shown = 0
-  /** The keys whose latest states are in the batch, each with the slot up to which that state has all changes. */
+  /** The keys whose latest states are in the batch, each with the slot through which that state is current. */
   readonly #named = new Map<string, number>()
   #isReset = false
   #hasBegun: boolean
-  /** Whether the client must forget what it has received of the batch. */
+  /** Whether the client must discard the parts of the batch that it has received. */
   #isAgain: boolean
 
   /**
-   * The client knows the changes up to `slot`, and of the next one those up to `revision`. Null: it needs all entries.
-   * `isAgain`: the client has received parts of another batch, which this one replaces.
+   * The client has all changes up to `known.slot`, and those of the next slot up to `known.revision`. If `known` is
+   * null, it needs all entries. `isAgain` means that the client has received parts of another batch, which this one
+   * replaces.
    */
   constructor(
     prefix: string,
@@ -55,13 +56,13 @@ export class CatchUp {
     if (known === null) this.#readAll()
   }
 
-  /** The next piece, of about `bytesMax` bytes. The last one does not say `more`. */
+  /** Returns the next chunk, of about `bytesMax` bytes. `more` is false in the last chunk. */
   read(bytesMax: number): Progress<Batch> {
     const { recent, rows } = this.#source
-    // Only when all rows have been looked at is everything up to the slot in the batch. If the decrees behind it are not
-    // remembered, the rows tell what has changed since.
+    // The batch is complete up to `slot` only once all rows have been scanned. If the following decrees are no longer
+    // retained, scan the rows for what has changed since.
     if (this.#from === null && this.slot < recent.from) this.#begin(this.#revision)
-    // A tombstone that is wanted may be gone.
+    // A required tombstone may have been dropped.
     if (this.#from !== null && this.#after !== null && this.#after < rows.collectedRevision) this.#readAll()
     const changes = this.#from === null ? this.#follow(bytesMax) : this.#scan(this.#from, bytesMax)
     const isWithinDecree = this.#index > 0 || this.#block > 0
@@ -76,8 +77,8 @@ export class CatchUp {
   }
 
   /**
-   * A batch with all entries serves as a read, for example in an export, so it must not show some of an owner's keys deleted.
-   * Only the latest rows tell whether an owner is marked, so the batch has to reach them.
+   * A batch with all entries serves as a read, for example in an export, so it must not show an owner's keys partially
+   * deleted. Only the latest rows reveal whether an owner is marked, so the batch has to catch up with them.
    */
   #mayShowHalfDeleted(): boolean {
     const { rows, shown } = this.#source
@@ -90,7 +91,7 @@ export class CatchUp {
     this.#begin(null)
   }
 
-  /** Begins with the rows of revisions above `after`; null: with all entries. */
+  /** Starts scanning the rows with revisions above `after`, or all entries if it is null. */
   #begin(after: number | null): void {
     const { recent } = this.#source
     this.#after = after
@@ -123,8 +124,8 @@ export class CatchUp {
   }
 
   /**
-   * The changes of the slots that follow: those since the rows were read, or those that the client has missed. The latter may
-   * be many, and of old ones only the names of the keys are known.
+   * Returns the changes of the following slots: either those made since the rows were read, or those that the client
+   * has missed. The client may have missed many, and only the key names of old changes are retained.
    */
   #follow(bytesMax: number): readonly Uint8Array[] {
     const { recent, options } = this.#source
@@ -142,7 +143,7 @@ export class CatchUp {
         const block = decree.blocks[this.#block] as ChangeBlock
         const matching = block.matching(this.#prefix, work)
         for (; this.#index < matching.length; this.#index += 1) {
-          // Each piece takes at least one step, even if the search alone has used up the budget.
+          // Each chunk advances at least one step, even if the search alone has used up the budget.
           if (hasStepped && isFull()) return changes
           hasStepped = true
           const change = this.#changeAt(decree, block, matching[this.#index] ?? 0, work)
@@ -163,17 +164,21 @@ export class CatchUp {
     return changes
   }
 
-  /** What the batch needs for a change of the next slot; null if the client has that change, or a later state of the key. */
+  /**
+   * What to add to the batch for a change in the next slot. Null if the client has that change or a later state of the
+   * key.
+   */
   #changeAt(decree: DecreeChanges, block: ChangeBlock, index: number, work: { rows: number }): Uint8Array | null {
     const { recent, options } = this.#source
     const [key = '', revision = 0] = [block.keys[index], block.revisions[index]]
     work.rows += NAME_ROWS
     if (!decree.isAfter(this.#revision, revision) || (this.#named.get(key) ?? 0) > this.slot) return null
-    // Far from the latest slot, the latest states are read, so that a key that changes often comes once.
+    // When far behind the latest slot, read the latest state instead, so that a frequently changed key is sent only
+    // once.
     if (decree.hasValues && recent.slot - this.slot <= options.nearSlots) return block.change(index)
     work.rows += 1
     const latest = this.#latest(key)
-    // Without a tombstone only the last one of the changes tells the revision of the delete.
+    // Without a tombstone, the revision of the delete is known only from the key's last change.
     if (latest === null) return decree.hasValues ? block.change(index) : deletion(key, revision)
     this.#named.set(key, recent.slot)
     return latest

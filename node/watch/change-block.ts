@@ -10,7 +10,7 @@ export interface Change {
 
 /** Scanning all keys is faster than sorting them for this many searches, or for this many keys. */
 const SCANS_MAX = 16
-/** Comparing a key with a prefix takes this share of the time for a row. */
+/** The cost of comparing a key with a prefix, as a fraction of the cost of a row. */
 export const NAME_ROWS = 0.05
 
 /** Consecutive changes of a decree, few enough to be searched and sent in one slice of work. */
@@ -55,7 +55,7 @@ export class ChangeBlock {
       return found
     }
     if (this.#byKey === null) {
-      // Any order will do in which keys with the same beginning are neighbours.
+      // Any order works as long as keys with a common prefix are adjacent.
       this.#byKey = Uint32Array.from(keys.keys()).sort((one, other) =>
         (keys[one] ?? '') < (keys[other] ?? '') ? -1 : 1,
       )

@@ -29,20 +29,20 @@ export class DecreeChanges implements Place {
   readonly revision: number
   /** Whether all writes of all transactions are here, so that they can be told apart by their revisions. */
   readonly isWhole: boolean
-  /** Whether the restore of a backup begins here. What clients know may come from the cluster that was lost. */
+  /** Whether a backup restore begins in this decree. Clients may hold state from the lost cluster. */
   readonly beginsRestore: boolean
   /** In a whole decree, the changes are in the order of their revisions. */
   readonly blocks: readonly ChangeBlock[]
   /** The number of changes. */
   readonly count: number
-  /** What the changes take in memory, estimated, in bytes. */
+  /** Estimated memory use of the changes, in bytes. */
   readonly bytes: number
   hasValues = true
 
   /** Reads the body of a decree. Throws an Error if it is malformed. */
   static *read(place: Place, body: Uint8Array, bounds: Bounds): Steps<DecreeChanges> {
     const { revision, isWhole, entries, replaced } = yield* readBody(body, bounds)
-    // Some replaced entries without all of them would only hide the latest states.
+    // An incomplete set of replaced entries would only hide the latest states.
     const batches = isWhole ? yield* groupByRevision([entries, replaced], bounds) : [entries]
     return new DecreeChanges(place, revision, isWhole, yield* splitIntoBlocks(body, batches, bounds), body.length)
   }
@@ -72,8 +72,8 @@ export class DecreeChanges implements Place {
   }
 
   /**
-   * Whether a client that knows everything up to `revision` lacks a change of the revision `own`. Restored entries have old
-   * revisions, below those of their decree.
+   * Whether a client that is up to date through `revision` is missing a change with revision `own`. Restored entries
+   * have old revisions, below those of their decree.
    */
   isAfter(revision: number, own: number): boolean {
     return own > revision || (own <= this.before && revision < this.revision)
@@ -181,7 +181,7 @@ function* readBody(body: Uint8Array, { rowsAtOnce }: Bounds) {
   return { revision, isWhole, entries, replaced }
 }
 
-/** Records of the cluster itself are no concern of clients. */
+/** Internal cluster records are hidden from clients. */
 function addNamed(changes: Change[], change: Change): void {
   if (!isOwnRecord(change.key)) changes.push(change)
 }

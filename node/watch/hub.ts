@@ -8,7 +8,7 @@ import { RecentChanges } from './recent-changes.ts'
 import type { WatchedRows } from './rows.ts'
 import { Watch, type WatchDetail } from './watch.ts'
 
-/** Decrees are read for this many times `rowsAtOnce` rows in a turn of the event loop. */
+/** Each turn of the event loop reads up to this multiple of `rowsAtOnce` rows from decrees. */
 const STEPS_AT_ONCE = 4
 
 /** How far the node has merged the chosen decrees. */
@@ -19,13 +19,13 @@ export interface Merged {
   readonly shown: number
   /** The body of the decree in slot `complete`; null: there is none, or the node does not have it. */
   readonly body: Uint8Array | null
-  /** Whether the node has it or there is none, so that the revision of the slot is known. */
+  /** Whether the slot's revision is known, because the node has the decree or there is none. */
   readonly isKnown: boolean
 }
 
 /**
- * Passes the changes of chosen decrees on to watches, in the order of their slots. It is told of each merged decree,
- * because merged means chosen. Unless an option says otherwise, it does nothing while nobody watches.
+ * Delivers the changes of chosen decrees to watches, in slot order. The hub is notified of each merged decree, since
+ * only chosen decrees are merged. By default, it is inactive while there are no watches.
  */
 export class WatchHub {
   readonly options: WatchOptions
@@ -34,11 +34,11 @@ export class WatchHub {
   readonly history: History | undefined
   readonly cache = new BatchCache()
   readonly mergedBatches: MergedBatches
-  /** Every watch that lacks a change up to this revision has been woken. */
+  /** Every watch that is missing a change up to this revision has been woken. */
   revision = 0
   ticks = 0
   readonly #soon: (run: () => void) => void
-  /** The latest state of the node. `recent` is behind it while large decrees are being read. */
+  /** The latest state of the node. `recent` lags while large decrees are being read. */
   #merged: Merged = { complete: 0, shown: 0, body: null, isKnown: false }
   /** The unfinished work of `#passOn`. */
   #steps: Steps | null = null
@@ -51,7 +51,7 @@ export class WatchHub {
   /** Merged decrees that have not been read yet, for example because an earlier one is missing. */
   readonly #early = new Map<number, Uint8Array>()
   #earlyBytes = 0
-  /** Whether the hub must be told of merged decrees. */
+  /** Whether the hub must be notified of merged decrees. */
   isActive: boolean
   /** Whether `recent` follows the merged decrees. False while the node catches up by a snapshot. */
   isReady = false
@@ -79,7 +79,7 @@ export class WatchHub {
     return this.#watches.size
   }
 
-  /** Begins a watch; see `Watch`. `merged`: the node's state now. The caller must call `close` in the end. */
+  /** Starts a watch; see `Watch`. `merged` is the node's current state. The caller must eventually call `close`. */
   open(prefix: string, after: number | null, merged: Merged, wake: () => void, detail: WatchDetail = {}): Watch {
     if (!this.isActive) {
       this.isActive = true
@@ -111,7 +111,7 @@ export class WatchHub {
     if (groups?.size === 0) this.#byPrefix.delete(prefix.length)
   }
 
-  /** `read` has said that the watch is waiting. */
+  /** Call when the watch's `read` has returned `waiting`. */
   await(watch: Watch): void {
     if (this.#watches.has(watch)) this.#waiting.add(watch)
   }
@@ -133,12 +133,16 @@ export class WatchHub {
     if (slot <= this.recent.slot || this.#early.has(slot)) return
     this.#early.set(slot, body)
     this.#earlyBytes += body.length
-    // Behind a gap or behind large decrees, decrees may wait for long. If there are too many, the watches read the rows instead.
+    // Decrees that follow a gap or a large decree may wait a long time. If too many accumulate, the watches read the
+    // rows instead.
     const isBehindGap = slot > this.recent.slot + 1
     if (isBehindGap && this.#earlyBytes > this.options.valueBytesMax) this.#forgetEarly()
   }
 
-  /** The node has merged something. Small decrees are passed on immediately, and large ones over several turns. */
+  /**
+   * Call after the node has merged something. Small decrees are delivered immediately, and large ones over several
+   * turns.
+   */
   proceed(merged: Merged): void {
     this.shown = Math.max(this.shown, merged.shown)
     this.#merged = merged
@@ -163,7 +167,7 @@ export class WatchHub {
     })
   }
 
-  /** Reads the merged decrees in order, and wakes the watches that they concern. */
+  /** Reads the merged decrees in order, and wakes the affected watches. */
   *#passOn(): Steps {
     if (!this.isReady) return this.#restart(this.#merged)
     while (this.recent.slot < this.#merged.complete) {
@@ -214,12 +218,12 @@ export class WatchHub {
     for (const watch of waiting) watch.wake()
   }
 
-  /** Continues behind slots that the hub was not told of. */
+  /** Resumes after slots that the hub was not notified of. */
   #restart({ complete, shown, body, isKnown }: Merged): void {
     this.shown = Math.max(this.shown, shown)
     const { slot, revision } = this.recent
     const wasReady = this.isReady
-    // Without its decree, the revision of the slot is not known. The next decree tells it.
+    // Without its decree, the slot's revision is unknown until the next decree arrives.
     this.isReady = isKnown
     for (const early of this.#early.keys()) {
       if (early > complete) continue

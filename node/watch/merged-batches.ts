@@ -21,7 +21,7 @@ export interface MergedReader {
   close(): void
 }
 
-/** What a key in a set, or a part in a list, takes in memory beside its content. */
+/** Memory overhead of a key in a set, and of a part in a list. */
 const KEY_BYTES = 50
 const PART_BYTES = 300
 
@@ -38,7 +38,7 @@ export class MergedBatches {
     this.#hub = hub
   }
 
-  /** Begins a batch for a watch that lacks all changes from this position on. */
+  /** Starts a batch for a watch that is missing all changes from this position on. */
   open(prefix: string, from: Position): MergedReader {
     const latest = this.#latest.get(prefix)
     const batch = latest !== undefined && latest.slot >= from.slot ? latest : new MergedBatch(prefix, this.#hub)
@@ -80,7 +80,7 @@ export class MergedBatches {
     const bytesBefore = batch.bytes
     const canExtend = batch.extend(to, work)
     this.#bytes += batch.bytes - bytesBefore
-    // Clients that do not read must not keep the memory from those that do.
+    // Stalled clients must not hold memory that active clients need.
     for (const oldest of this.#all) {
       if (this.#bytes <= this.#hub.options.mergedBytesMax) break
       this.#drop(oldest)
@@ -105,7 +105,7 @@ class MergedBatch {
   readonly prefix: string
   readonly slot: number
   readonly tick: number
-  /** The batch for a watch that lacks none of the parts. */
+  /** The batch for a watch that needs none of the parts. */
   readonly empty: EncodedBatches
   /** Newest first, which is the reverse of the order in which they are sent. */
   parts: { readonly position: Position; readonly batches: EncodedBatches }[] = []
@@ -125,7 +125,7 @@ class MergedBatch {
     this.empty = new EncodedBatches([{ revision: hub.recent.revision, changes: [], merged: true }])
   }
 
-  /** Does one slice of the work to reach back to `to`. Returns false if a change on the way is lost. */
+  /** Does one slice of the work of extending the batch back to `to`. Returns false if a required change is lost. */
   extend(to: Position, work: { rows: number }): boolean {
     const { recent, options } = this.#hub
     while (isBefore(to, this.start) && work.rows < options.rowsAtOnce) {

@@ -1,21 +1,30 @@
 /** Bounds on the work and memory for watches. */
 export interface WatchOptions {
-  /** Recent decrees with more bytes in total lose their values: only the names of the changed keys are kept. */
+  /**
+   * Maximum total size of the recent decrees that keep their values. Older decrees keep only the names of the changed
+   * keys.
+   */
   readonly valueBytesMax: number
   /** Maximum number of names kept. */
   readonly namesMax: number
   /** Maximum number of decrees kept. */
   readonly decreesMax: number
-  /** How long changes are kept when nobody watches any more, ticks. Infinity: also before anybody does. */
+  /**
+   * How long changes are kept after the last watch closes, in ticks. With Infinity, they are kept even before the first
+   * watch opens.
+   */
   readonly quietTicksMax: number
-  /** A watch lags if it has been behind for this many ticks, and lacks `lagRevisions` or more. If its prefix has other watches, it then gets a merged batch. */
+  /**
+   * A watch lags if it has been behind for this many ticks and is missing at least `lagRevisions` revisions. If its
+   * prefix has other watches, it then gets a merged batch.
+   */
   readonly lagTicks: number
   readonly lagRevisions: number
   /** Memory for the merged batches that are being sent to lagging watches, bytes. */
   readonly mergedBytesMax: number
-  /** Number of rows that one piece of a batch looks at: about a millisecond of work. */
+  /** Number of rows examined for one chunk of a batch: about a millisecond of work. */
   readonly rowsAtOnce: number
-  /** A merged batch ends with every change of so many slots; before that, each key comes once. */
+  /** A merged batch includes every change from this many final slots. For earlier slots, each key appears only once. */
   readonly nearSlots: number
   /** A response is closed at this size, bytes. A larger transaction is sent in parts. */
   readonly responseBytes: number

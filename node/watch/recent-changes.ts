@@ -3,12 +3,12 @@ import type { DecreeChanges } from './decree-changes.ts'
 import type { WatchOptions } from './options.ts'
 
 /**
- * The changes of the latest decrees, without gaps. The newest decrees have their values; of older ones only the names of
- * the changed keys are left.
+ * The changes of the latest decrees, without gaps. The newest decrees keep their values; older ones keep only the names
+ * of the changed keys.
  */
 export class RecentChanges {
   readonly #options: WatchOptions
-  /** In the order of their slots. Those before `#start` are forgotten. */
+  /** In slot order. Decrees before `#start` have been evicted. */
   #decrees: DecreeChanges[] = []
   #start = 0
   /** Index of the first decree with values. */
@@ -17,17 +17,17 @@ export class RecentChanges {
   #names = 0
   /** The latest slot. */
   slot: number
-  /** The last revision given out up to this slot. */
+  /** The last revision assigned up to this slot. */
   revision: number
 
-  /** The changes behind this slot. `revision`: the last one given out up to there. */
+  /** Tracks the changes after `slot`. `revision` is the last revision assigned up to that slot. */
   constructor(options: WatchOptions, slot = 0, revision = 0) {
     this.#options = options
     this.slot = slot
     this.revision = revision
   }
 
-  /** The slot before the first one that is remembered. */
+  /** The slot before the first retained one. */
   get from(): number {
     return this.slot - (this.#decrees.length - this.#start)
   }
@@ -42,7 +42,7 @@ export class RecentChanges {
     this.#trim()
   }
 
-  /** The decree of a slot behind `from`, up to `slot`. */
+  /** Returns the decree of a slot that is greater than `from` and at most `this.slot`. */
   at(slot: number): DecreeChanges {
     const decree = this.#decrees[this.#decrees.length - 1 - (this.slot - slot)]
     if (decree === undefined || slot <= this.from) throw new Error(`slot ${slot} is not remembered`)
@@ -50,13 +50,13 @@ export class RecentChanges {
   }
 
   /**
-   * The slot after which a reader continues that knows everything up to `revision`, perhaps within the next slot. Null if
-   * it lacks decrees that are not remembered.
+   * For a reader that is up to date through `revision`, returns the slot after which to continue, possibly partway
+   * through the next slot. Returns null if the reader needs decrees that are not retained.
    */
   slotAt(revision: number): number | null {
     if (revision >= this.revision) return this.slot
     if (revision < (this.#decrees[this.#start]?.before ?? this.revision)) return null
-    // Those that are forgotten have lower revisions.
+    // Evicted decrees have lower revisions.
     return this.from + partition(this.#decrees, (decree) => decree.revision <= revision) - this.#start
   }
 
@@ -86,5 +86,5 @@ export class RecentChanges {
   }
 }
 
-/** Forgotten decrees are cut off in batches, because cutting off each one would copy the array each time. */
+/** Evicted decrees are removed in batches, because removing them one by one would copy the array every time. */
 const COMPACT_AT = 1_024

@@ -3,7 +3,7 @@ import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 
-/** The merged entries with their tombstones, as encoded rows. `MergedRows` of the store has them. */
+/** The merged entries and their tombstones, as encoded rows. Implemented by the store's `MergedRows`. */
 export interface WatchedRows {
   entries(prefix: string, from: string): Iterable<readonly [key: string, row: Uint8Array]>
   entry(key: string): Uint8Array | undefined
@@ -15,7 +15,10 @@ export interface WatchedRows {
 /** Reading this many bytes of a large row takes as long as reading a small row. */
 export const ROW_BYTES = 1_024
 
-/** What a watch needs to know of an `EntryRow`. `restAt`: where the fields after the slot begin; they are those of a `KeyChange`. */
+/**
+ * Reads the fields of an `EntryRow` that a watch needs. `restAt` is the offset of the fields after the slot, which
+ * match those of a `KeyChange`.
+ */
 export function headOf(row: Uint8Array) {
   const reader = new WireReader(row)
   if (reader.uint32() !== EntryRowTag.slot) throw new Error('a row does not begin with its slot')

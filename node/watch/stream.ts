@@ -6,18 +6,18 @@ import { type EncodedBatches, encodeRefusal } from './batch.ts'
 import type { WatchOptions } from './options.ts'
 import type { Watch } from './watch.ts'
 
-/** The way to one client. */
+/** The response stream to one client. */
 export interface WatchCall {
-  /** Sends an encoded `WatchResponse`. Calls `written`, never before it returns, when the client has room for more. */
+  /** Sends an encoded `WatchResponse`. Calls `written` asynchronously when the client can accept more. */
   write(response: Uint8Array, written: () => void): void
-  /** Ends the call, because the client should turn to another node. `why` is a sentence. */
+  /** Ends the call so that the client switches to another node. `why` is a full sentence. */
   refuse(why: string): void
 }
 
-/** What it costs to look at `rowsAtOnce` rows, and to give a watch its turn, beside the bytes that are sent. */
+/** The costs of examining `rowsAtOnce` rows and of giving a watch its turn, in addition to the bytes sent. */
 const ROWS_UNITS = 256 * 1024
 const READ_UNITS = 1_024
-/** Usual size of the id of a further watch that gets the same batch. */
+/** Typical size of the id of each additional watch that shares a batch. */
 const ID_BYTES = 2
 /** Bounds on the watches that get the same batches in one response, and on the ids in all these batches together. */
 const SHARING_WATCHES_MAX = 1_000
@@ -26,11 +26,11 @@ const SHARED_IDS_MAX = 100_000
 /** One watch of a call. */
 export type StreamedWatch = Pick<Watch, 'prefix' | 'isBehind' | 'effort' | 'read'>
 
-/** What serves the watches, as `WatchHub` does. */
+/** The source of the watches, such as a `WatchHub`. */
 export interface StreamHub<W> {
   readonly options: Pick<WatchOptions, 'responseBytes' | 'unreadBytesMax'>
   readonly isReady: boolean
-  /** Every watch that lacks a change up to this revision has been woken. */
+  /** Every watch that is missing a change up to this revision has been woken. */
   readonly revision: number
   await(watch: W): void
   close(watch: W): void
@@ -70,7 +70,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     return this.#open.has(id)
   }
 
-  /** `watch` gets the function that must be called when the watch has something to send. */
+  /** `begin` receives the function to call when the watch has something to send. */
   add(id: number, begin: (wake: () => void) => W): void {
     const wake = (): void => {
       this.#waiting.delete(open)
@@ -82,7 +82,10 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     wake()
   }
 
-  /** Tells the client that a watch cannot begin. A client that asks again and again, and does not read, loses the call. */
+  /**
+   * Notifies the client that a watch cannot start. Ends the call if the client keeps asking without reading the
+   * responses.
+   */
   deny(id: number, why: string): void {
     if (this.#isOver) return
     if (this.#unreadBytes > LIMITS.clientBacklogBytesMax) return this.refuse('The client does not read the responses.')
@@ -98,7 +101,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     this.#hub.close(open.watch)
   }
 
-  /** Ends all watches. Nothing is sent any more. */
+  /** Closes all watches. Nothing is sent afterwards. */
   close(): void {
     this.#isOver = true
     this.#work.remove(this.#slice)
@@ -112,9 +115,9 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     this.#call.refuse(why)
   }
 
-  /** Shows the client that the node is alive, and how far it has come. */
+  /** Sends the client a heartbeat with the node's progress. */
   beat(): void {
-    // A client that does not read needs no further signs.
+    // A client with unread responses needs no heartbeat.
     if (this.#unreadBytes === 0) this.#send([])
   }
 
@@ -143,7 +146,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
         continue
       }
       if (batches !== null) {
-        // Two large values together could exceed the size of message that a client accepts.
+        // Two large values together could exceed the client's maximum message size.
         if (isFull) {
           this.#sendParts(parts, 0)
           parts = []
@@ -177,7 +180,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
       this.#hub.await(open.watch)
       return null
     }
-    // After the others, so that each gets its turn.
+    // Requeue at the back, so that every watch gets its turn.
     this.#ready.add(open)
     return progress === 'later' ? null : progress
   }

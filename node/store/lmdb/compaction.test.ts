@@ -56,7 +56,7 @@ describe('a data file', () => {
     await tables.close()
   }
 
-  /** Copies exactly `length` bytes, because lmdb's buffers have more bytes behind the value. */
+  /** Copies exactly `length` bytes, because lmdb's buffers extend past the value. */
   function textOf(tables: LmdbTables, of: Buffer): string {
     const bytes = tables.get('entries', of)
     return bytes === undefined ? '' : Buffer.from(bytes.subarray(0, bytes.length)).toString()

@@ -21,11 +21,11 @@ export const DATA_FILE = 'data.mdb'
 export const COPY_DIRECTORY = 'compacted.tmp'
 
 const MIB = 1024 ** 2
-/** Below this, a copy is not worth while, because the next commits would need as much free space again. */
+/** Below this, a copy is not worthwhile, because the next commits would need as much free space again. */
 const REUSABLE_BYTES_MIN = 4 * MIB
 /** Up to this size, copying takes a fraction of a second, which is acceptable at every start. */
 const QUICK_BYTES = 128 * MIB
-/** Space that a copy must leave on the file system. A node with less refuses writes that need more room. */
+/** Free space that a copy must leave on the file system. With less, a node rejects writes that need more space. */
 const FREE_BYTES_MIN = 256 * MIB
 
 /**
@@ -64,7 +64,7 @@ export function finishCopy(directory: string): void {
   }
 }
 
-/** Replaces the data file, which must not be open, by the copy. A crash leaves either the one or the other. */
+/** Atomically replaces the data file with the copy. The data file must not be open. */
 export function takeCopy(directory: string): void {
   renameSync(copyIn(directory), join(directory, DATA_FILE))
   syncDirectory(directory)

@@ -12,7 +12,8 @@ import type { Convert, LmdbTables } from './tables.ts'
 const OLDER_FORMAT = 2
 
 /**
- * How the rows must be converted; null if there are none, or if they have the present format or a newer one.
+ * Returns the conversion that the rows need, or null if there are no rows or they are in the current format or a newer
+ * one.
  *
  * Throws a StoreError `corrupt` if the format cannot be read.
  */
@@ -21,7 +22,7 @@ export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Co
   if (stored === undefined || unseal('state', STATE_KEY, stored) !== null) return null
   const state = decoded(stored)
   if (state?.format !== OLDER_FORMAT) {
-    // Every later format has a checksum here, so this one is damaged.
+    // Every later format has a checksum here, so the row is damaged.
     unsealed(tables.place, 'state', STATE_KEY, stored)
     return null
   }
@@ -57,8 +58,8 @@ function tableOf(from: Table, value: Uint8Array): Table {
 const MIB = 2 ** 20
 
 /**
- * Throws a StoreError `unusable` if the file system has no room for a copy. Checksums make a converted one slightly larger,
- * and its pages are full, which makes it smaller. `what` needs the copy.
+ * Throws a StoreError `unusable` if the file system has too little space for a copy. A converted copy grows slightly
+ * from checksums, but shrinks because its pages are full. `what` names the operation that needs the copy.
  */
 export function refuseNarrow(tables: Pick<LmdbTables, 'place' | 'bytes'>, what: string): void {
   const needed = Math.ceil((tables.bytes().used * 1.2) / MIB) + 16

@@ -6,10 +6,10 @@ import { lockDirectory } from '../lock.ts'
 import { isSegmentFile } from '../wal/files.ts'
 import { DATA_FILE } from './compaction.ts'
 
-/** The message about damage that a node has found while it ran. */
+/** The file that describes damage that a node found at runtime. */
 export const NOTE_FILE = 'damage-found'
 
-/** The message about damaged data that has caused the error; null if the error has another cause. */
+/** Returns the description of the data damage that caused the error, or null if the error has another cause. */
 export function damageIn(error: unknown): string | null {
   const cause = error instanceof WriteError ? error.cause : error
   return cause instanceof StoreError && cause.code === 'corrupt' ? cause.message : null
@@ -22,7 +22,7 @@ export function noteDamage(directory: string, message: string): void {
   syncDirectory(directory)
 }
 
-/** Throws a StoreError `corrupt` if a node has found damage while it ran. */
+/** Throws a StoreError `corrupt` if a previous run recorded damage. */
 export function refuseNoted(directory: string): void {
   const file = join(directory, NOTE_FILE)
   if (existsSync(file)) throw new StoreError('corrupt', readFileSync(file, 'utf8').trim())
@@ -37,10 +37,10 @@ export function wasSetAside(directory: string): boolean {
 const FREE_BYTES_MIN = 512 * 2 ** 20
 
 /**
- * Moves the damaged files of a data directory to a directory inside it, so that a new store can be opened. Deletes them
- * if the file system has no room for the new data beside them, and those of an earlier call.
+ * Moves the damaged files of a data directory into a subdirectory, so that a new store can be opened. Deletes them
+ * instead if there would not be enough space for the new data. Files set aside by an earlier call are deleted.
  *
- * Returns the path of the directory; null if the files were deleted. Rejects with a StoreError `locked`.
+ * Returns the path of the subdirectory, or null if the files were deleted. Rejects with a StoreError `locked`.
  */
 export async function setAside(directory: string): Promise<string | null> {
   const place = resolve(directory)
@@ -59,7 +59,7 @@ export async function setAside(directory: string): Promise<string | null> {
       renameSync(join(place, name), join(aside, name))
     }
     const hasRoom = roomAt(place).freeBytes >= 2 * bytes + FREE_BYTES_MIN
-    // The empty directory remains as a sign for `wasSetAside`.
+    // The empty directory remains as a marker for `wasSetAside`.
     if (!hasRoom) for (const name of readdirSync(aside)) rmSync(join(aside, name))
     syncDirectory(aside)
     syncDirectory(place)

@@ -34,7 +34,7 @@ describe('a store whose files someone deletes while it is open', () => {
     return store
   }
 
-  /** Tells which storage was opened. */
+  /** Records each opened storage in `opened`. */
   const spied = (opened: OpenStorage[]): Storage => ({
     open: async (failed) => {
       const one = await lmdbStorage(directory).open(failed)
@@ -47,9 +47,9 @@ describe('a store whose files someone deletes while it is open', () => {
     const store = await openLmdbStore(directory)
     expect(await hashOf(store)).toBe(hash)
     expect(store.restored).toMatchObject({ identity: IDENTITY, marks: { applied: 1 } })
-    // The second one was written too late to be reported. As after a crash, it may be there or not.
+    // The second promise was written too late to be acknowledged. As after a crash, it may or may not be there.
     expect([promise(7).ballot, promise(8).ballot]).toContainEqual(store.restored.promised)
-    // The log goes on, too.
+    // The log still works, too.
     await store.write([merge(2, { entries: { b: 'B' } }), marks(2)])
     await store.close()
     const next = await openLmdbStore(directory)
@@ -70,7 +70,7 @@ describe('a store whose files someone deletes while it is open', () => {
     const store = await fill()
     const hash = await hashOf(store)
     for (const name of names()) rmSync(join(directory, name), { recursive: true })
-    // Nobody relies on a write that the next process may not find, also if it was on its way to the log.
+    // A write that the next process may not find is never acknowledged, even if it was already on its way to the log.
     const late = vi.fn()
     store.write([promise(8)]).then(late, late)
     const measured = store.measure(false)

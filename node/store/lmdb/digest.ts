@@ -6,11 +6,11 @@ import { syncDirectory } from '../directory.ts'
 import { StoreError } from '../errors.ts'
 import { beginCopy, COPY_DIRECTORY, DATA_FILE, removeCopy } from './compaction.ts'
 
-// lmdb's pages have no checksums, and a damaged page can make lmdb miss rows or end the process. So while a node is
-// stopped, there is a digest of its whole data file.
+// lmdb's pages have no checksums, and a damaged page can make lmdb miss rows or crash the process. A stopped node's
+// whole data file is therefore protected by a digest.
 //
-// The digest is in the directory for unfinished copies, because all software that could replace the data file deletes
-// this directory first, older versions included. So a digest never outlives the file that it describes.
+// The digest is kept in the directory for unfinished copies, because every version that could replace the data file,
+// including older ones, deletes this directory first. A digest thus never outlives the file that it describes.
 
 const DIGEST_FILE = 'digest'
 
@@ -18,15 +18,15 @@ const DIGEST_FILE = 'digest'
 const DIGEST_BYTES = 16
 const SUMMED_BYTES = 12
 
-/** Bytes that are read at a time, while the CRC-32 of those before them is computed. */
+/** Size of each read. Reading overlaps with computing the CRC-32 of the previous chunk. */
 const READ_BYTES = 2 ** 20
 
 /** Maximum time for a digest, ms. A node with a larger file stops without one. */
 const DIGEST_MS_MAX = 5_000
 
 /**
- * Writes the digest of the data file, which must be closed. Without one, because it would take too long or the disk is
- * full, the next start works as after a crash.
+ * Writes the digest of the data file, which must be closed. If this takes too long or the disk is full, no digest is
+ * written, and the next start proceeds as after a crash.
  */
 export async function writeDigest(directory: string): Promise<void> {
   try {
@@ -67,7 +67,7 @@ function isWhole(digest: Buffer): boolean {
   return digest.length === DIGEST_BYTES && digest.readUInt32LE(SUMMED_BYTES) === crc32(digest.subarray(0, SUMMED_BYTES))
 }
 
-/** Null if it is not ready at the deadline. */
+/** Returns null if the deadline passes first. */
 async function digestOf(path: string, deadlineMs = Number.POSITIVE_INFINITY): Promise<Buffer | null> {
   let [bytes, sum] = [0, 0]
   for await (const chunk of createReadStream(path, { highWaterMark: READ_BYTES }) as AsyncIterable<Buffer>) {

@@ -54,7 +54,7 @@ describe('the first pages of a data file', () => {
     ['the whole page', 0, 4096],
   ]
 
-  // Without the check, each kind of damage makes lmdb end the process by a signal or return to an older commit.
+  // Without the check, each kind of damage makes lmdb crash with a signal or fall back to an older commit.
   it.each(PLACES)('are refused when %s is damaged in either of them', (_, at, length) => {
     for (const page of [0, 1]) {
       for (const damage of [Buffer.alloc(length), Buffer.alloc(length, 0xff), Buffer.alloc(length, 0xa5)]) {

@@ -1,8 +1,8 @@
 import { fstatSync, readSync } from 'node:fs'
 
-// lmdb trusts the first two pages of its file. If they are wrong, it ends the process without an error, or reads pages
-// that do not exist. Each commit writes one of these two pages, in turn; the one with the higher commit number is
-// valid. The checks here cover what all sound files have in common, and take only a few reads.
+// lmdb trusts the first two pages of its file. If they are damaged, it crashes without an error, or reads pages that do
+// not exist. Commits write these two pages alternately; the one with the higher commit number is current. The checks
+// here cover properties of all intact files, and take only a few reads.
 
 /** The smallest page size that lmdb uses. */
 const PAGE_BYTES_MIN = 4096

@@ -39,7 +39,7 @@ export async function openLmdbTables(
   return openTables(directory)
 }
 
-/** Writes a snapshot of the tables into a new data file in the same place, because the one that is open was deleted. */
+/** Writes a snapshot of the tables to a new data file at the same path, after the open file has been deleted. */
 export async function rewriteTables(tables: LmdbTables, snapshot: LmdbSnapshot): Promise<void> {
   const { place } = tables
   refuseNarrow(tables, 'Writing the data anew')
@@ -62,7 +62,7 @@ async function compact(tables: LmdbTables, onCompaction: OnCompaction): Promise<
   }
 }
 
-/** Copies the tables in the present format. Throws a StoreError `unusable` if that fails. */
+/** Copies the tables, converting them to the current format. Throws a StoreError `unusable` on failure. */
 async function convertTables(tables: LmdbTables, convert: Convert): Promise<void> {
   refuseNarrow(tables, 'Converting the data from an older version')
   try {
@@ -84,8 +84,8 @@ async function copyTables(tables: LmdbTables, convert: Convert | null): Promise<
 }
 
 /**
- * Copies row by row. lmdb's own copy without free pages is not usable: the process ends when the first commit after it
- * frees many pages.
+ * Copies row by row. lmdb's own compacting copy is unusable: the process crashes if the first commit after it frees
+ * many pages.
  */
 async function copySnapshot(directory: string, snapshot: LmdbSnapshot, convert: Convert | null): Promise<void> {
   // An unfinished copy is never used, so one sync at the end is enough.
@@ -112,8 +112,8 @@ async function openTables(directory: string, noSync = false): Promise<LmdbTables
 }
 
 /**
- * lmdb has native code, which may be missing in a program bundled into one file. It is loaded only here, because only
- * stores in a directory need it.
+ * lmdb contains native code, which may be missing from an application bundled into one file. It is loaded lazily,
+ * because only directory stores need it.
  */
 async function loadOpen(directory: string): Promise<typeof open> {
   try {
@@ -127,7 +127,7 @@ async function loadOpen(directory: string): Promise<typeof open> {
 
 function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Root {
   try {
-    // lmdb would let others read its new files.
+    // lmdb would create these files readable by other users.
     for (const name of ['data.mdb', 'lock.mdb']) {
       closeSync(openSync(join(directory, name), constants.O_RDWR | constants.O_CREAT, OWNER_ONLY_FILE))
     }
@@ -138,8 +138,8 @@ function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Ro
       // With `overlappingSync`, lmdb's default, a commit resolves when it is visible. Without it, a commit resolves
       // when it is durable.
       overlappingSync: false,
-      // By default, lmdb also makes one batch of all writes in a turn of the event loop, and a promise for it that nobody
-      // gets. If the disk is full, this promise rejects, which would end the process. `LmdbTables` makes its own batches.
+      // By default, lmdb also batches all writes in an event loop turn, with a promise that it never exposes. If the
+      // disk is full, that promise rejects and crashes the process. `LmdbTables` does its own batching.
       eventTurnBatching: false,
       noSync,
       ...BINARY,
@@ -155,8 +155,8 @@ function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Ro
 const EVER: readonly Table[] = ['state', 'journal', 'entries', 'sessions']
 
 /**
- * Refuses an lmdb environment of another program, recognized by its tables, and one that has lost a table by damage,
- * which would otherwise be created again, without rows.
+ * Rejects an lmdb environment whose tables show that it belongs to another application. Also rejects a damaged
+ * environment that has lost a table, which would otherwise be recreated empty.
  */
 function refuseForeign(root: Root, directory: string): void {
   const names = [...root.getKeys()].map((key) => Buffer.from(key).toString().replace(/\0$/, ''))
@@ -168,7 +168,7 @@ function refuseForeign(root: Root, directory: string): void {
       `The data file in ${directory} is not Decree's: it holds ${names.slice(0, 3).join(', ')}.`,
     )
   }
-  // A first start that was interrupted leaves some tables, without rows.
+  // An interrupted first start leaves a subset of the tables, all empty.
   const isNew = !lost.includes('state') && root.openDB('state', BINARY).getCount() === 0
   if (lost.length > 0 && !isNew) {
     throw new StoreError('corrupt', `The data file in ${directory} is damaged: it lacks the table ${lost[0]}.`)

@@ -8,8 +8,8 @@ import { reasonOf } from '../../shared/reason.ts'
 import { StoreError } from '../errors.ts'
 import { faultOf } from './meta.ts'
 
-// Some damaged data files make lmdb end the process instead of throwing an error. The functions here detect them before
-// lmdb opens them.
+// Some damaged data files make lmdb crash the process instead of throwing an error. These functions detect such files
+// before lmdb opens them.
 
 /** Throws a StoreError `corrupt` or `unusable` if lmdb could not open the files in the directory. */
 export function refuseUnopenable(directory: string): void {
@@ -46,11 +46,11 @@ const tables = names.map((name) => root.openDB(name, binary))
 for (const table of tables) for (const { value } of table.getRange()) value.at(-1)`
 
 /**
- * Throws a StoreError `corrupt` if the end of the data file is missing.
+ * Throws a StoreError `corrupt` if the data file is truncated.
  *
- * Reading behind the end of a mapped file kills the process without a message. The size of the file is not sufficient
- * evidence: lmdb also counts pages that it allocated and freed in one commit and never wrote. So another process reads
- * a short file first. Sound files are rarely short.
+ * Reading past the end of a mapped file kills the process without a message. The file size alone does not prove
+ * truncation, because lmdb also counts pages that it allocated and freed in one commit and never wrote. A short file is
+ * therefore read by a separate process first. Intact files are rarely short.
  */
 export function refuseTruncated(root: RootDatabase<Uint8Array, Uint8Array>, directory: string): void {
   const { env } = root as unknown as { env: { info(): { lastPageNumber: number }; stat(): { pageSize: number } } }

@@ -8,8 +8,8 @@ import { lockDirectory } from '../lock.ts'
 import { beginCopy, DATA_FILE, finishCopy, takeCopy } from './compaction.ts'
 
 /**
- * A data file that this process has written anew. Nothing changes it before the next store is open. Until then it stays open
- * here, so that it outlives a further deletion.
+ * A data file that this process has rewritten. It does not change until the next store is open, and is kept open until
+ * then so that it survives another deletion.
  */
 interface Saved {
   readonly descriptor: number
@@ -19,7 +19,7 @@ interface Saved {
   readonly writeLog: () => Promise<void>
 }
 
-/** Pause before another attempt, ms. */
+/** Retry delay, in ms. */
 const AGAIN_MS = 1_000
 
 const saved = new Map<string, Saved>()
@@ -31,8 +31,8 @@ export function keepSaved(directory: string, segment: string, writeLog: () => Pr
 }
 
 /**
- * Opens a store with `open`. If this process has saved its data there, the store has them, whatever is deleted meanwhile.
- * `failed` is called with each reason why that takes longer.
+ * Opens a store with `open`. If this process has saved its data in the directory, the store contains that data even if
+ * files are deleted in the meantime. `failed` is called with each error that forces a retry.
  */
 export async function openSaved(
   directory: string,
@@ -52,7 +52,7 @@ export async function openSaved(
         release(directory)
         return store
       }
-      // The files were deleted just before they were opened, and the store has begun without data.
+      // The files were deleted just before they were opened, so the store started empty.
       isReplaced = true
       await store.close()
     } catch (thrown) {

@@ -2,15 +2,15 @@ import { crc32 } from 'node:zlib'
 import { StoreError } from '../errors.ts'
 import { forEachTable, type Row, type Table } from '../tables.ts'
 
-// Each value in lmdb ends with a seal: a CRC-32 of table, key and value. In front of the CRC-32 stands the tag of a
-// protobuf field, number 17 of the type fixed32. Older software, which knows no seals, therefore skips it in the record
-// `State`, finds a format number that it does not know, and refuses the store.
+// Each value in lmdb ends with a seal: a CRC-32 of the table, key and value, preceded by the protobuf tag for field 17
+// of type fixed32. Versions that predate seals therefore skip the seal in the `State` record, find an unknown format
+// number, and reject the store.
 
 const TAG = Buffer.from([0x8d, 0x01]).readUInt16LE()
 const TAG_BYTES = 2
 const SEAL_BYTES = TAG_BYTES + 4
 
-/** The CRC-32 of each table's name, with which that of its rows begins. */
+/** The CRC-32 of each table's name, which seeds the checksums of its rows. */
 const NAMES = forEachTable((table) => crc32(table))
 
 /** The value as it is stored, with its seal. */
@@ -22,7 +22,7 @@ export function seal(table: Table, key: Uint8Array, value: Uint8Array): Uint8Arr
   return sealed
 }
 
-/** The value without its seal, in the same memory; null if the seal is missing or wrong. */
+/** Returns a view of the value without its seal, or null if the seal is missing or wrong. */
 export function unseal(table: Table, key: Uint8Array, sealed: Uint8Array): Uint8Array | null {
   const end = sealed.length - SEAL_BYTES
   if (end < 0) return null
@@ -33,13 +33,16 @@ export function unseal(table: Table, key: Uint8Array, sealed: Uint8Array): Uint8
   return sum === sumOf(table, key, value) || (end === 0 && sum === 0) ? value : null
 }
 
-/** For an empty array, Node.js returns either the sum so far or 0: it depends on whether its `buffer` was ever read. */
+/**
+ * For an empty array, Node's `crc32` returns either the running sum or 0, depending on whether the array's `buffer` was
+ * ever accessed.
+ */
 function sumOf(table: Table, key: Uint8Array, value: Uint8Array): number {
   const sum = crc32(key, NAMES[table])
   return value.length === 0 ? sum : crc32(value, sum)
 }
 
-/** Reads 32 bits without creating an object, because each read of a row calls it. */
+/** Reads 32 bits without allocating, because this runs for every row read. */
 function sumAt(bytes: Uint8Array, at: number): number {
   const byte = (index: number): number => bytes[at + index] ?? 0
   return (byte(0) | (byte(1) << 8) | (byte(2) << 16) | (byte(3) << 24)) >>> 0
@@ -53,8 +56,8 @@ export function unsealed(place: string, table: Table, key: Uint8Array, sealed: U
 }
 
 /**
- * A row whose value is fetched and verified when it is first read. A scan can so pass over a damaged row that has a newer
- * state in memory.
+ * A row whose value is fetched and verified on first access. This lets a scan skip a damaged row that has a newer
+ * version in memory.
  */
 export class SealedRow implements Row {
   readonly key: Uint8Array
@@ -78,7 +81,7 @@ export class SealedRow implements Row {
 
 const SLOT_BYTES = 8
 
-/** What error messages call a row. */
+/** The row's name in error messages. */
 function nameOf(table: Table, key: Uint8Array): string {
   const text = Buffer.from(key).toString()
   switch (table) {

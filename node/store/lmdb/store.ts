@@ -79,7 +79,7 @@ export interface LmdbStoreOptions extends DurableStoreOptions, SegmentLogOptions
   readonly slowSyncMs: number
 }
 
-/** An open directory: the tables in lmdb's file, the log in files of its own. */
+/** An open directory, with the tables in lmdb's file and the log in separate files. */
 function openedDirectory(
   path: string,
   tables: LmdbTables,
@@ -88,12 +88,12 @@ function openedDirectory(
   options: SegmentLogOptions,
 ): OpenStorage {
   const data = join(path, DATA_FILE)
-  /** Open as long as the directory is, because a deleted file cannot be looked at by its name. */
+  /** Kept open as long as the directory is, because a deleted file cannot be inspected by name. */
   const dataFile = openSync(data, 'r')
-  /** Whether the file system tells the same inode by the name of a file and by its descriptor. Some on a network do not. */
+  /** Whether a file's name and its descriptor report the same inode. On some network file systems they do not. */
   const hasStableInode = inodeOf(data) === fstatSync(dataFile).ino
   let lock = firstLock
-  /** Whether the data file in the directory, if there is another one now, comes from `save`. */
+  /** Whether any new data file in the directory was written by `save`. */
   let isSaving = false
 
   /** Whether the open data file is the one that the next start would find. */
@@ -111,7 +111,7 @@ function openedDirectory(
     if (!lock.isHeld()) {
       await lock.unlock()
       lock = await lockDirectory(path).catch((thrown: unknown) => {
-        // Another process that has begun without data is no reason to give up the data here.
+        // Do not give up our data just because another process has started with an empty store.
         throw hasItsData() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
       })
       isSaving = false
@@ -138,7 +138,7 @@ function openedDirectory(
       const logReserveBytes = sizeOf(names.filter((name) => files.isReserve(name)))
       return { fileBytes: sizeOf(names.filter(isDataFile)), logReserveBytes }
     } catch {
-      // A file may be removed meanwhile. The next measurement follows soon, so this must not end the node.
+      // A file may be removed concurrently. The next measurement follows soon, so this must not be fatal.
       return { fileBytes: 0, logReserveBytes: 0 }
     }
   }
@@ -150,7 +150,8 @@ function openedDirectory(
     save: async (checkpoint) => {
       const closed = files.close()
       prepareDirectory(path)
-      // A start refuses a segment without a data file. If this process ends too early, the next one founds no empty cluster.
+      // Startup rejects a segment without a data file, so if this process dies too early, the next one will not found
+      // an empty cluster.
       closeSync(openSync(join(path, segmentFile(1)), 'a', OWNER_ONLY_FILE))
       await closed
       await lockAgain()
@@ -187,7 +188,7 @@ function hasData(path: string): boolean {
   return !isMissing(join(path, DATA_FILE))
 }
 
-/** The node must end. Otherwise the files could be used a second time where they are now. */
+/** The node must shut down, because the files could otherwise be used a second time in their new location. */
 function movedFrom(path: string): StoreError {
   const undo = `to undo that, move them back and delete the file ${NOTE_FILE}`
   return new StoreError('corrupt', `The files of the node were moved out of ${path} while it ran (${undo}).`)
@@ -198,8 +199,7 @@ function isDataFile(name: string): boolean {
 }
 
 /**
- * Files that may lie in an otherwise empty directory: leftovers of an interrupted start, and files made by file
- * systems.
+ * Files allowed in an otherwise empty directory: leftovers of an interrupted start, and files created by file systems.
  */
 const HARMLESS = new Set([
   'lock.mdb',
@@ -211,7 +211,7 @@ const HARMLESS = new Set([
   '.DS_Store',
 ])
 
-/** Refuses a directory that contains other files but no data of Decree, because its name is probably a mistake. */
+/** Rejects a directory that contains other files but no Decree data, because the path is probably a mistake. */
 function refuseForeign(path: string): void {
   const names = readdirSync(path)
   if (names.includes(DATA_FILE)) return

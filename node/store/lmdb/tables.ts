@@ -17,7 +17,7 @@ import {
 } from '../tables.ts'
 import { SealedRow, seal, unsealed } from './seal.ts'
 
-/** The rows of a table as lmdb has them, with their seals. */
+/** The rows of a table as stored in lmdb, with their seals. */
 export type StoredRows = Database<Uint8Array, Uint8Array>
 export type Root = RootDatabase<Uint8Array, Uint8Array>
 
@@ -97,14 +97,15 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * A range of lmdb copies each value, even if the caller skips the row because it was deleted in memory. After the first large
-   * row, the scan therefore continues with keys alone, and fetches a value when it is read.
+   * An lmdb range copies every value, even if the caller skips the row because it was deleted in memory. After the
+   * first large row, the scan therefore iterates over keys only and fetches values on demand.
    */
   *#scan(table: Table, range: Range): Iterable<Row> {
     const rows = this.#tables[table]
     let large: Uint8Array | undefined
     for (const { key, value } of rows.getRange(range)) {
-      // V8 keeps small arrays on its heap, and moving one out of it for a view takes longer than a copy into Node's pool.
+      // V8 keeps small arrays on its heap. Moving one off the heap to create a view is slower than copying it into
+      // Node's pool.
       yield new SealedRow(this.place, table, key, () =>
         value.length <= ON_HEAP_BYTES_MAX ? Buffer.from(value) : value,
       )
@@ -161,8 +162,8 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * Copies all rows of a snapshot of other tables to these, which must be empty, and packs their pages as densely as possible.
-   * Without `convert`, checksums are copied and not verified, so a damaged row stays a damaged row.
+   * Copies all rows from a snapshot into these tables, which must be empty, packing the pages as densely as possible.
+   * Without `convert`, checksums are copied unverified, so a damaged row stays damaged.
    */
   async copy({ sealed }: LmdbSnapshot, convert: Convert | null): Promise<void> {
     for (const table of TABLES) {
@@ -173,7 +174,9 @@ export class LmdbTables implements Tables {
     }
   }
 
-  /** Rows of entries and sessions must be behind all rows of their table; a conversion adds tombstones in any order. */
+  /**
+   * Entry and session rows must sort after all existing rows of their table. A conversion adds tombstones in any order.
+   */
   #append(rows: readonly StoredRow[]): void {
     this.#root.transactionSync(() => {
       for (const { table, key, value } of rows) {
@@ -198,13 +201,13 @@ export interface StoredRow extends Row {
   readonly table: Table
 }
 
-/** Returns rows of an older format as they are stored today, perhaps in other tables. */
+/** Converts rows from an older format to the current one, possibly moving them to other tables. */
 export type Convert = (table: Table, rows: readonly Row[]) => readonly StoredRow[]
 
 const ON_HEAP_BYTES_MAX = 64
 /** From this size on, copying a value takes longer than looking it up. */
 const LARGE_ROW_BYTES = 4 * 1024
-/** Stands for a row that has vanished during a scan. Its checksum is wrong. */
+/** Placeholder for a row that vanished during a scan. It fails checksum verification. */
 const NO_ROW = new Uint8Array()
 
 const UNORDERED: ReadonlySet<Table> = new Set(['deletedEntries', 'deletedSessions'])

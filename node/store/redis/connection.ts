@@ -3,17 +3,17 @@ import type { createClient } from '@redis/client'
 import { reasonOf } from '../../shared/reason.ts'
 import { StoreError } from '../errors.ts'
 
-/** How long Redis may take to accept a connection, and to answer a call, ms. Afterwards the connection is given up. */
+/** Timeouts for connecting to Redis and for each call, in ms. A connection that times out is abandoned. */
 const CONNECT_MS_MAX = 5_000
 const ANSWER_MS_MAX = 10_000
 
-/** Names of the connections of nodes begin with it, and end with the node's token. */
+/** A node's connection name is this prefix followed by the node's token. */
 export const NAME = 'decree-node-'
 
 /** A reply of Redis, with all strings as bytes. */
 export type Reply = Buffer | string | number | null | readonly Reply[]
 
-/** Redis does not answer, or not now. The call may have had its effect or not. */
+/** Redis is unreachable or temporarily unavailable. The call may or may not have taken effect. */
 export class Unavailable extends Error {
   override readonly name = 'Unavailable'
   /** Whether the connection is lost. */
@@ -30,22 +30,25 @@ export class Refused extends Error {
   override readonly name = 'Refused'
 }
 
-/** Errors that pass: Redis reads its files, has no memory or disk left, runs a long script, or has too many clients. */
+/**
+ * Transient errors: Redis is loading its files, is out of memory or disk space, is running a long script, or has too
+ * many clients.
+ */
 const PASSING = /^(LOADING|OOM|MISCONF|BUSY|ERR max number of clients)\b/
 
-/** An error of Redis as a StoreError; any other as it is. */
+/** Converts a Redis error to a StoreError. Other errors are returned unchanged. */
 export function unusable(place: string, thrown: unknown): unknown {
   if (!(thrown instanceof Unavailable || thrown instanceof Refused)) return thrown
   return new StoreError('unusable', `${place} cannot be used: ${thrown.message}.`, thrown)
 }
 
-/** One connection to Redis, which is never opened again. Calls are answered in order. */
+/** One connection to Redis. It never reconnects. Calls are answered in order. */
 export interface Connection {
-  /** What messages call its Redis. */
+  /** The Redis instance's name in messages. */
   readonly place: string
-  /** Names the node, also as the owner of the data. */
+  /** Identifies the node, including as the owner of the data. */
   readonly token: string
-  /** Whether neither side has closed it, as far as is known here. */
+  /** True until either side is known to have closed the connection. */
   readonly isOpen: boolean
   /** Resolves when it breaks, or when Redis closes it. */
   readonly lost: Promise<void>
@@ -54,7 +57,7 @@ export interface Connection {
   close(): void
 }
 
-/** What messages call the Redis of a URL. They never have its password. */
+/** The name of the Redis instance at `url` for use in messages. It never includes the password. */
 export function placeOf(url: string): string {
   const { hostname, port } = new URL(url)
   return `Redis at ${hostname}:${port === '' ? 6379 : port}`
@@ -65,10 +68,11 @@ export function newToken(): string {
 }
 
 /**
- * Connects to the Redis of a `redis://` or `rediss://` URL. `token`: the node's, which stays the same when it connects
- * again. `password`: for a URL without one.
+ * Connects to a `redis://` or `rediss://` URL. `token` identifies the node and stays the same across reconnects.
+ * `password` is used if the URL has none.
  *
- * Rejects with `Unavailable`, or with a StoreError `unusable`, for example if the password is wrong or the client library is missing.
+ * Rejects with `Unavailable`, or with a StoreError `unusable`, for example if the password is wrong or the client
+ * library is missing.
  */
 export async function connect(url: string, token: string, password = process.env.REDISCLI_AUTH): Promise<Connection> {
   const place = placeOf(url)
@@ -85,7 +89,7 @@ export async function connect(url: string, token: string, password = process.env
     commandOptions: { typeMapping: bytes },
     socket: { connectTimeout: CONNECT_MS_MAX, reconnectStrategy: false },
   })
-  // Without a listener the process would end. The calls in progress reject, too.
+  // Without a listener, an error would crash the process. The calls in progress reject too.
   const lost = new Promise<void>((resolve) => {
     client.on('error', () => resolve())
   })
@@ -104,14 +108,15 @@ export async function connect(url: string, token: string, password = process.env
     }
   }
   try {
-    // `connectTimeout` ends when the system has accepted the connection, which it does also for a Redis that hangs.
+    // `connectTimeout` only applies until the operating system accepts the connection, which it does even if Redis
+    // hangs.
     await within(CONNECT_MS_MAX, client.connect())
   } catch (thrown) {
     client.destroy()
     const message = whyOf(thrown)
     if (!(thrown instanceof ErrorReply)) throw new Unavailable(`no connection (${message})`, true)
     if (PASSING.test(message)) throw new Unavailable(message, true)
-    // The variable is meant for another Redis.
+    // REDISCLI_AUTH is meant for a different Redis instance.
     if (password && /without any password configured/.test(message)) return connect(url, token, '')
     throw new StoreError('unusable', `${place} refuses the connection: ${message}.`, thrown)
   }

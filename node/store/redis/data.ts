@@ -5,17 +5,17 @@ import { type RowChange, TABLES, type Table } from '../tables.ts'
 import type { Connection, Reply } from './connection.ts'
 import { LOG, tableKey } from './scripts.ts'
 
-/** Rows that Redis is asked for at first, and at most, which keeps it busy for less than a millisecond. */
+/** The initial and maximum number of rows per call. The maximum keeps Redis busy for less than a millisecond. */
 const ROWS_AT_FIRST = 10
 const ROWS_AT_ONCE = 1_000
-/** Size of an answer with large rows. A thousand of 2 MiB would take longer than a call may. */
+/** Target reply size when rows are large. A thousand rows of 2 MiB would exceed the call timeout. */
 const ANSWER_BYTES = 4 * 2 ** 20
-/** Records of the log that Redis is asked for at once. All together have up to 64 MiB. */
+/** Log records fetched per call. The whole log can be up to 64 MiB. */
 const RECORDS_AT_ONCE = 50
 
 /**
- * Reads everything that a store has in Redis: its tables, and the records of its log. Nobody may write meanwhile. Rejects
- * with a StoreError `corrupt` if their numbers are not those in the head.
+ * Reads a store's tables and log records from Redis. There must be no concurrent writes. Rejects with a StoreError
+ * `corrupt` if their counts do not match the head.
  */
 export async function readData(connection: Connection, head: ReadonlyMap<string, string>, log: LogRange) {
   const { place } = connection

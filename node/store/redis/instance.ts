@@ -3,7 +3,7 @@ import { type Connection, Refused, type Reply } from './connection.ts'
 
 /** What a node must know about the Redis that it uses. */
 export interface Instance {
-  /** What messages call it. */
+  /** The instance's name in messages. */
   readonly place: string
   /** The fields of `INFO`. */
   readonly info: ReadonlyMap<string, string>
@@ -11,7 +11,7 @@ export interface Instance {
   readonly settings: ReadonlyMap<string, string>
 }
 
-/** The settings with which Redis syncs what it confirms. */
+/** The settings that make Redis sync writes before acknowledging them. */
 const SAFE: ReadonlyMap<string, string> = new Map([
   ['appendonly', 'yes'],
   ['appendfsync', 'always'],
@@ -22,7 +22,7 @@ const SETTINGS = [...SAFE.keys(), 'maxmemory', 'maxmemory-policy']
 /** The oldest version that has everything the store uses: `INFO` and `CONFIG GET` with several arguments, for example. */
 const MAJOR_MIN = 7
 
-/** Asks Redis about itself. Rejects with a StoreError if it does not say. */
+/** Queries the instance's status and settings. Rejects with a StoreError if Redis does not provide them. */
 export async function examine(connection: Connection): Promise<Instance> {
   const { place } = connection
   try {
@@ -40,14 +40,14 @@ export async function examine(connection: Connection): Promise<Instance> {
 }
 
 /**
- * Throws a StoreError `unusable` if Redis could lose what it has confirmed.
+ * Throws a StoreError `unusable` if Redis could lose acknowledged writes.
  *
- * With `appendfsync always`, Redis writes and syncs its append-only file in `beforeSleep`, before it sends the answers to
- * the commands of that turn. If the sync fails, Redis ends. `no-appendfsync-on-rewrite` would leave the sync out
- * while the file is rewritten (`flushAppendOnlyFile`).
+ * With `appendfsync always`, Redis writes and syncs its append-only file in `beforeSleep`, before it replies to the
+ * commands of that turn. If the sync fails, Redis exits. `no-appendfsync-on-rewrite` would skip the sync while the file
+ * is being rewritten (`flushAppendOnlyFile`).
  */
 export function refuseUnsafe({ place, info, settings }: Instance): void {
-  // Valkey calls the mode of the server differently from Redis. This field is the same.
+  // Valkey and Redis use different names for the server mode, but this field is the same in both.
   if (info.get('cluster_enabled') === '1') throw unusable(`${place} is part of a Redis cluster; use one that is not`)
   if (info.get('role') !== 'master') {
     throw unusable(`${place} is a replica, which does not accept writes; use a Redis of its own for each node`)
@@ -70,12 +70,12 @@ function refuseUnsynced(settings: ReadonlyMap<string, string>, place: string): v
   }
 }
 
-/** Rejects with a StoreError `unusable` if Redis does not sync what it confirms now. */
+/** Rejects with a StoreError `unusable` unless Redis currently syncs writes before acknowledging them. */
 export async function confirmSync(connection: Connection): Promise<void> {
   refuseUnsynced(pairsOf(await connection.call('CONFIG', 'GET', ...SAFE.keys())), connection.place)
 }
 
-/** Whether Redis still reads its files, or has no complete append-only file since that was switched on. */
+/** Whether Redis is still loading its files, or has not completed its append-only file since that was enabled. */
 export function isPreparing({ info }: Instance): boolean {
   return ['loading', 'aof_rewrite_in_progress', 'aof_rewrite_scheduled'].some((field) => info.get(field) === '1')
 }
@@ -93,7 +93,7 @@ function unusable(message: string): StoreError {
   return new StoreError('unusable', `${message}.`)
 }
 
-/** The lines `name:value` of an answer. */
+/** Parses the `name:value` lines of a reply. */
 function linesOf(reply: Reply): ReadonlyMap<string, string> {
   const lines = String(reply).split('\r\n')
   return new Map(
@@ -104,7 +104,7 @@ function linesOf(reply: Reply): ReadonlyMap<string, string> {
   )
 }
 
-/** An answer that consists of names and values in turn. */
+/** Parses a reply of alternating names and values. */
 export function pairsOf(reply: Reply): ReadonlyMap<string, string> {
   const parts = Array.isArray(reply) ? reply.map(String) : []
   return new Map(parts.flatMap((name, index) => (index % 2 === 0 ? [[name, parts[index + 1] ?? '']] : [])))

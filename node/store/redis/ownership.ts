@@ -6,13 +6,15 @@ import { type Instance, keyCount, pairsOf } from './instance.ts'
 import { CONDEMN, HEAD, KEYS, REDIS_FORMAT, REPLACED, RETURN, TAKE } from './scripts.ts'
 
 /**
- * A node that has not called Redis for so long is dead, frozen or cut off, s. Nodes call at every check. One that gets no
- * answers takes no part in the confirmation of reads by then: see `HELD_MS_MAX` in `writer.ts`.
+ * A node that has not called Redis for this many seconds is dead, frozen or disconnected, since nodes call at every
+ * check. By then, a node that receives no replies has stopped confirming reads; see `HELD_MS_MAX` in `writer.ts`.
  */
 const IDLE_S_MAX = 20
-/** How long a start waits for the connection of another node to go away, ms. */
+/** How long a starting node waits for another node's connection to close, in ms. */
 const LEAVING_MS_MAX = 1_000
-/** The same for a node that has lost its data to this start. It learns that at its next check, and ends. */
+/**
+ * The same timeout for a previous owner that was just displaced. That node finds out at its next check and shuts down.
+ */
 const OUSTED_MS_MAX = 5_000
 const COPIED = 'It comes from a replica, which may lack writes that were confirmed.'
 const SNAPSHOT = 'Redis was started without its append-only file, and may lack writes that were confirmed.'
@@ -21,8 +23,8 @@ const SNAPSHOT = 'Redis was started without its append-only file, and may lack w
 export type Head = ReadonlyMap<string, string>
 
 /**
- * Makes the node the owner of the data, and returns the head as the last owner has left it. Rejects with a
- * StoreError if the data belongs to somebody else or cannot be used.
+ * Makes the node the owner of the data, and returns the head as the previous owner left it. Rejects with a StoreError
+ * if the data has another owner or is unusable.
  */
 export async function takeOver(connection: Connection, instance: Instance): Promise<Head> {
   const { place, token } = connection
@@ -33,21 +35,21 @@ export async function takeOver(connection: Connection, instance: Instance): Prom
   const replid = instance.info.get('master_replid') ?? ''
   const taken = await connection.call('EVAL', TAKE, '0', token, head.get('owner') ?? '', replid, `${REDIS_FORMAT}`)
   if (taken !== 1) throw lockedBy(place, 'another node')
-  // The last owner may have returned since the first look, and hold the data until its next check.
+  // The previous owner may have reconnected since we first checked, and would hold the data until its next check.
   await refuseOthers(connection, OUSTED_MS_MAX)
   // A node that was frozen may have written until now.
   return headOf(connection)
 }
 
-/** Lets the owner go on after it has connected again. Rejects with a StoreError if the data cannot be used. */
+/** Lets the owner resume after reconnecting. Rejects with a StoreError if the data is unusable. */
 export async function returnTo(connection: Connection, instance: Instance): Promise<void> {
   await refuseUnusable(connection, await headOf(connection), instance)
   await connection.call('EVAL', RETURN, '0', connection.token, instance.info.get('master_replid') ?? '')
 }
 
 /**
- * Condemns the data if Redis was restarted while its append-only file is off. It then has what was in its latest snapshot,
- * and writes that to a new append-only file when this is switched on.
+ * Marks the data as unusable if Redis was restarted with its append-only file disabled. Redis then holds the contents
+ * of its latest snapshot, and writes them to a new append-only file once that is enabled.
  */
 export async function condemnSnapshot(connection: Connection, { info, settings }: Instance): Promise<void> {
   if (settings.get('appendonly') === 'yes' || info.get('role') !== 'master') return
@@ -61,8 +63,8 @@ export async function headOf(connection: Connection): Promise<Head> {
 }
 
 /**
- * Rejects with a StoreError `locked` if another node stays connected, no matter to which database of the instance. Redis may take
- * a moment to notice that a node was killed.
+ * Rejects with a StoreError `locked` if another node stays connected to any database of the instance. Redis may take a
+ * moment to notice that a node was killed.
  */
 export async function refuseOthers(connection: Connection, leavingMsMax = LEAVING_MS_MAX): Promise<void> {
   const startedMs = performance.now()
@@ -91,7 +93,7 @@ export function lockedBy(place: string, whom: string): StoreError {
   return new StoreError('locked', `${place} is in use by ${whom}; each node needs a Redis of its own.`)
 }
 
-/** Refuses to begin in an instance that is not empty. */
+/** Refuses to create a store in an instance that is not empty. */
 async function refuseForeign(connection: Connection, instance: Instance): Promise<void> {
   const { place } = instance
   const own = Number(await connection.call('EXISTS', ...KEYS))
@@ -104,11 +106,12 @@ async function refuseForeign(connection: Connection, instance: Instance): Promis
 }
 
 /**
- * Rejects with a StoreError if the data is of a newer format, damaged, or that of a replica.
+ * Rejects with a StoreError if the data has a newer format, is damaged, or comes from a replica.
  *
- * A replica may lack writes that its master has confirmed. It has the mark that `MARK_REPLICAS` leaves. One that was
- * connected too shortly to get it is recognized by `master_replid2`, the replication id of its former master: Redis sets
- * it when a replica is promoted, and forgets it at a restart from the append-only file. So later starts are told, too.
+ * A replica may be missing writes that its master acknowledged. It normally carries the mark left by `MARK_REPLICAS`. A
+ * replica that was connected too briefly to receive the mark is recognized by `master_replid2`, the replication id of
+ * its former master. Redis sets that field on promotion but loses it when restarting from the append-only file, so the
+ * finding is recorded for later starts.
  */
 async function refuseUnusable(connection: Connection, head: Head, { place, info }: Instance): Promise<void> {
   if (head.size === 0) return

@@ -3,7 +3,7 @@ import { examine, refuseUnsafe } from './instance.ts'
 import { headOf, lockedBy, refuseOthers } from './ownership.ts'
 import { CONDEMN, REPLACE, REPLACED } from './scripts.ts'
 
-/** Makes later starts refuse the data with this message. Does nothing if there is none. */
+/** Makes later starts reject the data with this message. Does nothing if there is no data. */
 export async function condemnRedisData(url: string, message: string): Promise<void> {
   await withRedis(url, (connection) => connection.call('EVAL', CONDEMN, '0', message))
 }
@@ -26,7 +26,7 @@ export function wasReplacedInRedis(url: string): Promise<boolean> {
   return withRedis(url, async (connection) => (await connection.call('EXISTS', REPLACED)) === 1)
 }
 
-/** Calls `use` with a connection of its own. Rejects with a StoreError if Redis cannot be used. */
+/** Calls `use` with a dedicated connection. Rejects with a StoreError if Redis cannot be used. */
 async function withRedis<T>(url: string, use: (connection: Connection) => Promise<T>): Promise<T> {
   try {
     const connection = await connect(url, newToken())

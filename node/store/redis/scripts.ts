@@ -1,17 +1,18 @@
-// The scripts with which a node changes its data in Redis. Each runs completely or not at all, and the append-only file
-// gets its effects as one transaction.
+// The scripts that a node uses to change its data in Redis. Each runs atomically, and its effects are written to the
+// append-only file as one transaction.
 //
-// The hash `decree:head` says whose data it is and how far it goes:
+// The hash `decree:head` records the data's owner and position:
 //
-// - `format`: of these keys.
-// - `id`: a random name of this data, which new data in the same Redis does not have.
-// - `owner`: a random token of the node that has opened the store last. Only its writes are accepted.
-// - `position`: the number of the last write. A change of the owner counts as one, so older data always has a lower number.
-// - `log`: the sequence number of the first record in `decree:log`, and of the next one behind it.
+// - `format`: the format of these keys.
+// - `id`: a random id that distinguishes this data from new data in the same Redis.
+// - `owner`: the random token of the node that last opened the store. Only that node's writes are accepted.
+// - `position`: the number of the last write. A change of owner counts as a write, so older data always has a lower
+//   number.
+// - `log`: the sequence numbers of the first record in `decree:log` and of the next record to be appended.
 // - `rows:<table>`: the number of rows in the hash `decree:<table>`.
-// - `replid`: the replication id that the instance had when the owner connected. Redis has a new one after a restart.
+// - `replid`: the instance's replication id when the owner connected. It changes when Redis restarts.
 // - `copy`: exists only in replicas. See `MARK_REPLICAS`.
-// - `damage`: a sentence that says why the data is not used any more.
+// - `damage`: a sentence that explains why the data is no longer used.
 
 import { TABLES } from '../tables.ts'
 
@@ -30,12 +31,12 @@ export const KEYS = [HEAD, LOG, REPLACED, ...TABLES.map(tableKey)] as const
 /** The format of everything in Redis except the rows and records themselves. */
 export const REDIS_FORMAT = 1
 
-/** Elements that are passed to one command of a script. Lua's stack has room for 8,000. */
+/** Maximum number of elements passed to one command in a script. Lua's stack holds 8,000. */
 const ELEMENTS_MAX = 4_000
 
 /**
- * Makes ARGV[1] the owner, if ARGV[2] still is (empty: there is no data yet) and the data is not damaged. ARGV[3]: the
- * replication id; ARGV[4]: the format. Returns whether it did.
+ * Makes ARGV[1] the owner if the current owner is still ARGV[2] (empty if there is no data yet) and the data is not
+ * damaged. ARGV[3] is the replication id and ARGV[4] the format. Returns whether it succeeded.
  */
 export const TAKE = `
 local head = redis.call('HMGET', '${HEAD}', 'owner', 'damage')
@@ -45,13 +46,13 @@ redis.call('HINCRBY', '${HEAD}', 'position', 1)
 redis.call('HSET', '${HEAD}', 'owner', ARGV[1], 'replid', ARGV[3])
 return 1`
 
-/** Notes the replication id ARGV[2] after the owner ARGV[1] has connected again. */
+/** Records the replication id ARGV[2] after the owner ARGV[1] has reconnected. */
 export const RETURN = `
 if redis.call('HGET', '${HEAD}', 'owner') == ARGV[1] then redis.call('HSET', '${HEAD}', 'replid', ARGV[2]) end`
 
 /**
- * Makes later starts refuse the data with this sentence, an expression in Lua. Redis accepts a deletion when it has no
- * memory left, and then everything else of the same script.
+ * Makes later starts reject the data with `sentence`, which is a Lua expression. The deletion comes first because Redis
+ * accepts it even when out of memory, and then accepts the rest of the script.
  */
 function condemn(sentence: string): string {
   return `redis.call('HDEL', '${HEAD}', 'damage') redis.call('HSET', '${HEAD}', 'damage', ${sentence})`
@@ -60,15 +61,16 @@ function condemn(sentence: string): string {
 const OLDER = 'Redis has gone back to older data while a node used it.'
 
 /**
- * One write: the id of the data, the owner's token, the position before it, the position behind it, the new value of
- * \`log\`, the number of records to drop, the number of records to add, and the records. Then for each changed table its
- * name, the number of elements to set, these (keys and values in turn), the number of keys to delete, and these.
+ * Applies one write. The arguments are the data's id, the owner's token, the positions before and after the write, the
+ * new value of `log`, the number of records to drop, the number of records to add, and the records. Then, for each
+ * changed table: its name, the number of elements to set, the elements (alternating keys and values), the number of
+ * keys to delete, and the keys.
  *
- * Returns `done`, `gone`, `taken`, or a sentence that says why the data cannot be used.
+ * Returns `done`, `gone`, `taken`, or a sentence that explains why the data cannot be used.
  *
- * A write that is sent again is applied once, and one that arrives late is not applied. A call with equal positions changes
- * nothing, and only checks. The first change is one that fails if Redis has no memory left, and no later change fails for
- * that reason. If one fails for another reason, such as missing rights, the data is damaged.
+ * A retried write is applied only once, and a write that arrives late is not applied. A call with equal positions only
+ * runs the checks. If Redis is out of memory, the first change fails; no later change can fail for that reason. If a
+ * change fails for another reason, such as missing permissions, the data is damaged.
  */
 export const WRITE = `
 local head = redis.call('HMGET', '${HEAD}', 'id', 'owner', 'position', 'damage')
@@ -115,8 +117,8 @@ ${condemn('damage')}
 return damage`
 
 /**
- * Leaves a mark in the replicas, and neither in this instance nor in its append-only file. A replica that becomes a
- * master may lack writes that its old master has confirmed, and is recognized by the mark.
+ * Leaves a mark in the replicas, but not in this instance or its append-only file. The mark identifies a promoted
+ * replica, which may be missing writes that its old master acknowledged.
  */
 export const MARK_REPLICAS = `
 redis.set_repl(redis.REPL_REPLICA)

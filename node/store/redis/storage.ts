@@ -11,7 +11,7 @@ import { condemnSnapshot, returnTo, takeOver } from './ownership.ts'
 import { MARK_REPLICAS } from './scripts.ts'
 import { redisWriter, type WriterOptions } from './writer.ts'
 
-/** Defaults: the node gives up when Redis has been away for 30 s, or when 256 MiB wait for it. */
+/** By default, the node gives up when Redis has been unavailable for 30 s or 256 MiB of writes are queued. */
 export interface RedisOptions extends Pick<WriterOptions, 'onSync' | 'warn' | 'patienceMs' | 'waitingBytesMax'> {
   /** Interval between checks of the instance, ms. Default 2 s. */
   readonly checkMs: number
@@ -25,7 +25,7 @@ const DEFAULTS: RedisOptions = {
   checkMs: 2_000,
 }
 
-/** How long a start waits for a Redis that rewrites its append-only file, ms. */
+/** How long a starting node waits for Redis to rewrite its append-only file, in ms. */
 const REWRITE_MS_MAX = 60_000
 
 /** Opens a store in a Redis instance, which belongs to this store alone. `url`: `redis://` or `rediss://`. */
@@ -37,7 +37,7 @@ export function openRedisStore(
 }
 
 /**
- * A storage in a Redis instance. All rows are also in memory, from where they are read; Redis is read only at the start.
+ * A storage in a Redis instance. Reads are served from an in-memory copy of all rows; Redis is read only at startup.
  */
 export function redisStorage(url: string, options: Partial<RedisOptions> = {}): Storage {
   return { open: (failed) => open(url, { ...DEFAULTS, ...options }, failed) }
@@ -91,7 +91,7 @@ function instanceMonitor(warn: (message: string) => void) {
   const see = async (connection: Connection, { place, info, settings }: Instance): Promise<void> => {
     const maxBytes = Number(settings.get('maxmemory')) || Number.POSITIVE_INFINITY
     usage = {
-      // The size of Redis's file says little: it also has what was replaced since it was rewritten.
+      // The size of Redis's file is not meaningful, because it includes all data overwritten since the last rewrite.
       fileBytes: 0,
       freeBytes: Math.max(0, maxBytes - Number(info.get('used_memory') ?? 0)),
       diskBytes: maxBytes,
@@ -106,7 +106,7 @@ function instanceMonitor(warn: (message: string) => void) {
   return {
     usage: (): StorageUsage => usage,
     see,
-    /** Rejects with a StoreError if Redis could now lose what it confirms. */
+    /** Rejects with a StoreError if Redis could now lose acknowledged writes. */
     look: async (connection: Connection): Promise<void> => {
       const instance = await examine(connection)
       refuseUnsafe(instance)

@@ -20,7 +20,7 @@ export interface WriterOptions {
   readonly position: number
   readonly log: LogRange
   readonly connection: Connection
-  /** Opens a new connection, after it has checked that Redis is still fit for use. */
+  /** Opens a new connection and checks that Redis is still usable. */
   readonly reconnect: () => Promise<Connection>
   /** How long a write may remain unconfirmed, ms. */
   readonly patienceMs: number
@@ -30,16 +30,16 @@ export interface WriterOptions {
   readonly failed: (failure: unknown) => void
   /** Receives how long each write took. */
   readonly onSync: OnSync
-  /** Receives what operators should know. */
+  /** Receives warnings for operators. */
   readonly warn: (message: string) => void
 }
 
 /**
- * A node that Redis has not answered for so long must reckon with another process that has its data, ms. It is less than the
- * time for which Redis refuses that other process: `IDLE_S_MAX` in `ownership.ts`.
+ * After this many ms without a reply from Redis, a node must assume that another process may own its data. This is less
+ * than the time for which that process is locked out: `IDLE_S_MAX` in `ownership.ts`.
  */
 const HELD_MS_MAX = 15_000
-/** After this time, operators are told that Redis does not answer, ms. */
+/** How long Redis may be unresponsive before operators are warned, in ms. */
 const QUIET_MS_MAX = 1_000
 const LIMITS: Omit<WriteLimits, 'waitingBytesMax'> = {
   recordsMax: Number.POSITIVE_INFINITY,
@@ -48,8 +48,8 @@ const LIMITS: Omit<WriteLimits, 'waitingBytesMax'> = {
 }
 
 /**
- * Returns a function that tells how long ago this was, ms, by the clock that has advanced more: monotonic time stands
- * still while a machine is suspended, and the other clock can be set back.
+ * Returns a function that reports the elapsed time in ms, by whichever clock has advanced more. Monotonic time stands
+ * still while a machine is suspended, and the wall clock can be set back.
  */
 function stopwatch(): () => number {
   const [monotonicMs, wallClockMs] = [performance.now(), Date.now()]
@@ -57,19 +57,19 @@ function stopwatch(): () => number {
 }
 
 /**
- * Sends the writes of a store.
+ * Sends a store's writes to Redis.
  *
- * Each write has a number. One that Redis has not confirmed is sent again, over a new connection if necessary, and Redis
- * applies it only if it has not done so yet.
+ * Writes are numbered. An unacknowledged write is retried, over a new connection if necessary, and Redis applies it at
+ * most once.
  */
 export function redisWriter(options: WriterOptions) {
   const { id, patienceMs, reconnect, warn } = options
   const { place, token } = options.connection
   let connection: Connection | null = options.connection
   let { position } = options
-  /** What is to be checked before the next write. */
+  /** A check to run before the next write. */
   let check: ((connection: Connection) => Promise<void>) | null = null
-  /** Over which connection Redis has last confirmed that this node owns the data, and how long ago that call began. */
+  /** The connection on which Redis last confirmed that this node owns the data, and the time since that call began. */
   let owned: { readonly over: Connection; readonly agoMs: () => number } | null = null
 
   const write = async (next: QueuedWrite): Promise<void> => {
@@ -80,7 +80,7 @@ export function redisWriter(options: WriterOptions) {
     const startedMs = performance.now()
     await persist(async (over) => {
       const agoMs = stopwatch()
-      // Sent behind the write, which counts only if Redis then still syncs what it confirms.
+      // The sync check is sent after the write, which counts only if Redis is still configured to sync at that point.
       const [answer] = await Promise.all([over.call(...command), confirmSync(over)])
       if (String(answer) !== 'done') throw lost(place, String(answer))
       owned = { over, agoMs }
@@ -141,7 +141,10 @@ export function redisWriter(options: WriterOptions) {
     throw new Error(`${place} is closed`)
   }
 
-  /** An idle node, too, connects again at once. Until then it does not hold the data, and reads may have to wait. */
+  /**
+   * Reconnects immediately even if the node is idle. While disconnected, the node does not hold the data, and reads may
+   * have to wait.
+   */
   const watch = (watched: Connection): void => {
     void watched.lost.then(() => checkBetween(async () => undefined))
   }
@@ -163,10 +166,10 @@ export function redisWriter(options: WriterOptions) {
     /** See `OpenStorage.isHeld`. Over a new connection, only the next write shows whether another process has taken over. */
     isHeld: (): boolean =>
       owned !== null && owned.over === connection && owned.over.isOpen && owned.agoMs() < HELD_MS_MAX,
-    /** Drops what is to be dropped, if Redis answers. Nothing is written afterwards. */
+    /** Performs any pending drops if Redis responds. Nothing is written afterwards. */
     close: async (): Promise<void> => {
       const last = queue.end()
-      // Otherwise the next start drops it.
+      // If this fails, the next start drops the records.
       if (last !== null && !isEmpty(last)) await connection?.call(...commandOf(last)).catch(() => undefined)
       connection?.close()
     },

@@ -20,7 +20,7 @@ import type { LmdbStoreOptions } from '../lmdb/store.ts'
 
 export const NODE = '0123456789abcdef'
 export const CONFIG: Config = { cluster: 'c0ffee', version: 1, members: [{ id: NODE, address: '127.0.0.1:50051' }] }
-/** For `Entries`: the store has never had anything special. */
+/** For `Entries`: the store has never used an optional feature. */
 export const NOTHING_USED = { expires: false, isSecured: false, isTracked: false, hasModules: false }
 export const LATER: Config = { ...CONFIG, version: 2 }
 
@@ -125,7 +125,10 @@ const KINDS: readonly Kind[] = [
   ],
 ]
 
-/** The short form omits these. The other kinds still cover both backends, a reopening from the log and one from a checkpoint. */
+/**
+ * Short test runs omit these. The other kinds still cover both backends, and reopening from both the log and a
+ * checkpoint.
+ */
 const LONG_ONLY = ['memory, read again from its log', 'lmdb']
 
 let kinds = KINDS.filter(([name]) => !(IS_SHORT && LONG_ONLY.includes(name)))
@@ -147,7 +150,7 @@ export interface Subject {
   reopen(): Promise<void>
 }
 
-/** While `load` loads files with tests of stores, they describe stores of this kind alone. */
+/** Makes the store tests that `load` imports run against this kind of store only. */
 export async function withKind(kind: Kind, load: () => Promise<void>): Promise<void> {
   const usual = kinds
   kinds = [kind]

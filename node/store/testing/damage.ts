@@ -3,8 +3,8 @@ import { open } from 'lmdb'
 const BINARY = { encoding: 'binary', keyEncoding: 'binary', overlappingSync: false } as const
 
 /**
- * Changes the entry of a key in the data file of a closed store: replaces its row by bytes that are no row, or removes
- * it. The store must not have ended in an orderly way.
+ * Damages a key's entry in the data file of a closed store, by replacing its row with garbage or removing it. The store
+ * must not have been shut down cleanly.
  */
 export async function damageEntry(directory: string, key: string, how: 'garble' | 'remove'): Promise<void> {
   const root = open<Uint8Array, Uint8Array>({ path: directory, noSubdir: false, maxDbs: 10, ...BINARY })

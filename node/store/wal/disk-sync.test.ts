@@ -3,7 +3,7 @@ import { DiskSync } from './disk-sync.ts'
 
 const FILE = { descriptor: 7, second: 8 }
 
-/** A disk that responds when the test says so, and how often the process has waited for it, or a thread. */
+/** A disk that responds on the test's command, and counts blocking and threaded syncs. */
 function disk() {
   const pending: ((error: Error | null) => void)[] = []
   const system = {
@@ -16,7 +16,7 @@ function disk() {
 
 type Disk = ReturnType<typeof disk>
 
-/** What has happened to a sync. */
+/** Runs a sync and returns the list that records its outcome. */
 function run(sync: DiskSync, isAwaited = false): string[] {
   const events: string[] = []
   const failed = (thrown: unknown): void => void events.push(String(thrown))
@@ -24,7 +24,7 @@ function run(sync: DiskSync, isAwaited = false): string[] {
   return events
 }
 
-/** Every sync takes longer than no time. */
+/** With a threshold of 0 ms, every sync counts as slow. */
 function onSlowDisk({ system, counts }: Disk): DiskSync {
   const sync = new DiskSync(0, system)
   for (let n = 0; n < 8; n++) expect(run(sync)).toEqual(['done'])

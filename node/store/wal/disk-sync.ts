@@ -4,21 +4,21 @@ import { later } from '../../../proto/util/timers.ts'
 
 /** A sync that takes longer than this is slow, in ms. */
 export const SLOW_SYNC_MS = 2
-/** So many slow ones in a row mean that the disk is slow. */
+/** Number of consecutive slow syncs after which the disk counts as slow. */
 const SLOW_IN_A_ROW = 8
-/** After so many syncs, a slow disk is measured again, unless a thread was fast before. */
+/** A slow disk is measured again after this many syncs, or earlier if a threaded sync was fast. */
 const UNMEASURED = 100
 /**
- * How long the process goes on while a thread syncs, in ms. Then it waits for the disk and does nothing else. So the records that wait
- * cannot fill the memory, and the other nodes notice soon if the disk hangs.
+ * How long the process keeps running while a thread syncs, in ms. After that it blocks on the disk, so that queued
+ * records cannot exhaust memory and other nodes soon notice a hung disk.
  */
 const PATIENCE_MS = 100
-/** For so many syncs after that, the process waits each time: the threads may be busy with other work, such as lookups of names. */
+/** Number of blocking syncs after such a timeout. The threads may be busy with other work, such as name lookups. */
 const AWAITED = 1_000
 
 /**
- * A file that is open twice. The system reports an error of the disk once to each descriptor, so each of two syncs that run at the same
- * time learns of it.
+ * A file with two open descriptors. The operating system reports a disk error once per descriptor, so two concurrent
+ * syncs both see it.
  */
 export interface SyncedFile {
   readonly descriptor: number
@@ -32,13 +32,13 @@ const SYSTEM = {
 }
 
 /**
- * Syncs one file after the other. If the disk is fast, the process waits for it, because a thread switch would take as long as the
- * sync. While a slow disk works, the process does other things.
+ * Syncs files one at a time. On a fast disk the sync blocks, because a thread switch would take as long as the sync
+ * itself. On a slow disk it runs in a thread while the process does other work.
  */
 export class DiskSync {
   readonly #slowMs: number
   readonly #system: typeof SYSTEM
-  /** Negative: the process waits at least for so many syncs more. */
+  /** If negative, its magnitude is the minimum number of blocking syncs that remain. */
   #slowInARow = 0
   #unmeasured = 0
   #inThreads: Promise<void> = Promise.resolve()
@@ -48,7 +48,7 @@ export class DiskSync {
     this.#system = system
   }
 
-  /** Whether the disk is slow, so that threads sync. */
+  /** Whether the disk is slow, in which case syncs run in threads. */
   get isSlow(): boolean {
     return this.#unmeasured > 0
   }
@@ -58,7 +58,7 @@ export class DiskSync {
     return this.#inThreads
   }
 
-  /** Calls `done` or `failed`, perhaps before this call returns. `isAwaited`: the process does nothing else until then. */
+  /** Calls `done` or `failed`, possibly synchronously. `isAwaited` forces a blocking sync. */
   run(file: SyncedFile, isAwaited: boolean, done: () => void, failed: (thrown: unknown) => void): void {
     if (this.#unmeasured > 0 && !isAwaited) {
       this.#unmeasured -= 1

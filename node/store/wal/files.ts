@@ -67,7 +67,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
   /** The segment that is being written to. */
   #file: ({ readonly segment: number } & SyncedFile) | null = null
   #creating: Promise<void> = Promise.resolve()
-  /** The segments that were read, created and not removed: a start needs all of them. */
+  /** The segments that were read or created and have not been removed. A restart needs all of them. */
   readonly #needed = new Set<number>()
   /** Whether the files are closed or have failed. Nothing is written after that. */
   #isOver = false
@@ -154,7 +154,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
     return name.startsWith(SPARE) || (this.#file !== null && (numberOf(name) ?? 0) > this.#file.segment)
   }
 
-  /** Writes nothing more from now on, and calls no `done`. */
+  /** Stops all writing. No `done` callback is called afterwards. */
   async close(): Promise<void> {
     this.#isOver = true
     await this.#creating

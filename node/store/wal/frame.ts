@@ -27,7 +27,7 @@ import { asBuffer } from '../../codec/records.ts'
 /** The format number of segments, frames and the records in them. */
 export const LOG_FORMAT = 1
 
-/** Size of the head. It has a page of its own, so that writing frames does not touch it. */
+/** Size of the head. It has a dedicated page, so that writing frames does not touch it. */
 export const HEAD_BYTES = 4096
 
 /** Length of a store's id. */
@@ -37,7 +37,7 @@ export interface SegmentHead {
   readonly format: number
   readonly storeId: Uint8Array
   readonly segment: number
-  /** Size of the segment when it was created. A smaller file is cut off. */
+  /** Size of the segment when it was created. A smaller file has been truncated. */
   readonly bytes: number
 }
 
@@ -93,7 +93,7 @@ export function frameSize(recordsBytes: number): number {
   return Math.ceil((FRAME_BYTES + recordsBytes) / ALIGNMENT) * ALIGNMENT
 }
 
-/** Encodes and decodes the frames of one segment of one store. Frames of others fail its checksum. */
+/** Encodes and decodes the frames of one segment of one store. Frames from elsewhere fail the checksum. */
 export class Framing {
   readonly #salt: number
 
@@ -139,7 +139,7 @@ export class Framing {
     return { frame: { sequence: sequenceAt(bytes), records }, end: at + frameSize(length) }
   }
 
-  /** Whether a valid frame with a sequence number above `sequence` lies at or behind this position of the segment. */
+  /** Whether the segment has a valid frame with a sequence number above `sequence` at or after this position. */
   hasLater(segment: Uint8Array, at: number, sequence: number): boolean {
     const bytes = asBuffer(segment)
     // Each start searches the unused rest of a segment, up to 16 MiB. `indexOf` is native code and fast enough for

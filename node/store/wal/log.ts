@@ -4,13 +4,13 @@
  */
 export interface WriteAheadLog {
   /**
-   * Adds a record. Calls `durable`, never before this call returns, when this record and all earlier ones are on the
-   * disk. Records that wait at the same time become durable together. Call the callbacks in the order of their records.
+   * Appends a record. Calls `durable` asynchronously once this record and all earlier ones are on disk. Records that
+   * are queued together become durable together. Callbacks must be called in record order.
    */
   append(record: Uint8Array, durable: () => void): void
-  /** Calls `run` when no record is waiting, perhaps before this call returns. `position` is then behind all records. */
+  /** Calls `run`, possibly synchronously, when no record is waiting. `position` is then after the last record. */
   whenQuiet(run: () => void): void
-  /** The position behind the last durable record. */
+  /** The position after the last durable record. */
   readonly position: LogPosition
   /** Total bytes of all records appended so far, including those read when the log was opened. */
   readonly bytes: number
@@ -19,8 +19,8 @@ export interface WriteAheadLog {
 }
 
 /**
- * A position between two frames of a log. The tables keep it for the next start. Only the log gives its numbers a meaning,
- * and may leave `segment` and `offset` constant.
+ * A position between two frames of a log. The tables store it for the next start. Only the log interprets its fields,
+ * and it may leave `segment` and `offset` constant.
  */
 export interface LogPosition {
   readonly segment: number
@@ -33,7 +33,7 @@ export interface LogPosition {
 export interface LogPlace {
   /** Whether there are any records, of any store. */
   hasRecords(): boolean
-  /** Reads what lies behind `from`. Throws a StoreError `corrupt`, here or during the reading. */
+  /** Reads the records after `from`. Throws a StoreError `corrupt`, either here or during iteration. */
   read(storeId: Uint8Array, from: LogPosition): LogReading
   /** Replaces everything by an empty log, and passes that log to `done` when it is durable. */
   begin(storeId: Uint8Array, done: (log: WriteAheadLog) => void): void
@@ -41,11 +41,11 @@ export interface LogPlace {
 
 /** A log that is being read while its store is opened. */
 export interface LogReading {
-  /** The records in order. Read them once and completely. */
+  /** The records in order. Iterate exactly once, to the end. */
   records(): Iterable<Uint8Array>
   /**
-   * Call it after the last record: `done` receives the log, which continues there, when everything that was read is
-   * certainly on the disk.
+   * Call after reading the last record. Once everything that was read is known to be on disk, `done` receives the log,
+   * positioned after that record.
    */
   resume(done: (log: WriteAheadLog) => void): void
 }

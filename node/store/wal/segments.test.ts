@@ -12,7 +12,7 @@ import { type SegmentFiles, type SegmentLogOptions, SegmentLogPlace } from './se
 const STORE = new Uint8Array(16).fill(7)
 const START: LogPosition = { segment: 1, offset: HEAD_BYTES, sequence: 0 }
 const ROOM = HEAD_BYTES + 300
-/** The offsets that are damaged: all of them, except that the short form samples the unused middle of the head's page. */
+/** The offsets to damage: all of them, except that short test runs only sample the unused middle of the head's page. */
 const OFFSETS = Array.from({ length: ROOM }, (_, at) => at).filter(
   (at) => at < 100 || at >= HEAD_BYTES - 10 || at % rounds(1, 64) === 0,
 )

@@ -15,15 +15,15 @@ import type { LogPlace, LogPosition, LogReading, WriteAheadLog } from './log.ts'
 
 /** The files of a log, by segment number. */
 export interface SegmentFiles {
-  /** What error messages call the files. */
+  /** The name for these files in error messages. */
   readonly place: string
   /** Numbers of the existing segments, ascending. */
   list(): readonly number[]
   read(segment: number): Uint8Array
   /**
-   * Writes into a segment, and calls `done` when the bytes are durable, perhaps before this call returns. Only one
-   * write may be in progress. After a crash, each 512-byte sector of the write may or may not be there; everything else
-   * is unchanged. `isAwaited`: the process should do nothing else until then, if that is possible.
+   * Writes into a segment and calls `done`, possibly synchronously, when the bytes are durable. Only one write may be
+   * in progress. After a crash, each 512-byte sector of the write may or may not be there; everything else is
+   * unchanged. `isAwaited` requests a blocking write, if possible.
    */
   write(segment: number, offset: number, bytes: Uint8Array, done: () => void, isAwaited?: boolean): void
   /**
@@ -48,7 +48,7 @@ export const SEGMENT_LOG_DEFAULTS: SegmentLogOptions = { segmentBytes: 16 * 2 **
 /** Calls `run` in a later turn of the event loop, after this turn has sent its messages. */
 export type Soon = (run: () => void) => void
 
-/** What the log of one store works with. */
+/** The dependencies of one store's log. */
 interface Means {
   readonly files: SegmentFiles
   readonly storeId: Uint8Array
@@ -83,8 +83,8 @@ export class SegmentLogPlace implements LogPlace {
   }
 
   /**
-   * As `begin`, for tables that refer to this position. Other segments are removed last, so that there is always one: a start
-   * without tables then refuses the place, and does not take it for a new one.
+   * Like `begin`, for tables that refer to this position. Other segments are removed last, so that at least one always
+   * exists. A start that finds no tables then rejects the storage instead of treating it as new.
    */
   beginAt(storeId: Uint8Array, position: LogPosition, done: (log: WriteAheadLog) => void): void {
     const { segment } = position
@@ -112,7 +112,7 @@ function removeBefore(files: SegmentFiles, first: number): void {
 export class SegmentReading implements LogReading {
   /** Whether a crash cut the last write short. That write was never reported as durable. */
   isTorn = false
-  /** Whether segments from before the place where the reading begins still exist. */
+  /** Whether any segments still exist before the position where reading begins. */
   readonly hasRemains: boolean
   readonly #means: Means
   readonly #segments: readonly number[]
@@ -224,7 +224,7 @@ function openLog(means: Means, position: LogPosition, bytes: number, last: numbe
   let framing = new Framing(storeId, position.segment)
   const waiting: Waiting[] = []
   const quiet: (() => void)[] = []
-  /** `isCreating`: the segment behind the last one. */
+  /** `isCreating`: whether the segment after the last one is being created. */
   let [isWriting, isFlushDue, isCreating] = [false, false, false]
 
   const flushSoon = (): void => {
@@ -271,7 +271,7 @@ function openLog(means: Means, position: LogPosition, bytes: number, last: numbe
       position = { segment, offset: offset + encoded.length, sequence: frame.sequence }
       done()
     }
-    // Records that arrive during the write would delay `quiet` again and again.
+    // Block if `quiet` has waiters, because records that arrive during the write would keep delaying them.
     files.write(segment, offset, encoded, written, quiet.length > 0)
   }
 
