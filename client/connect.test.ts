@@ -92,7 +92,7 @@ describe('a connection that closes', () => {
     const closing = db.close({ timeoutMs: 10_000 })
     expect(await failure(db.get('k'))).toMatchObject({ code: 'closed', outcome: 'none' })
     met[0]?.reply(committed({}, wireOf({ $case: 'int', value: 0n })))
-    // It takes a second request, which is no new call.
+    // The call needs a second request, which does not count as a new call.
     await vi.waitUntil(() => met.length === 2, WAIT)
     met[1]?.reply(committed({}))
     expect(await call).toBe(1)

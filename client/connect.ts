@@ -26,13 +26,13 @@ export interface ConnectOptions extends AccessOptions, NoteWarningsOption {
   readonly timeoutMs?: number | undefined
   /** When it fires, `connect` fails with `cancelled`. */
   readonly signal?: AbortSignal | undefined
-  /** Called when a server is found or lost, from the first attempt to connect on. */
+  /** Called when a server is found or lost, starting with the first connection attempt. */
   readonly onServer?: (event: ServerEvent) => void
 }
 
 /**
- * Connects to a cluster. Takes the addresses of servers, or an object with more options. Without `servers`, it takes them
- * from the environment as the `client` command does, and so the certificates and the token. Resolves when a server has
+ * Connects to a cluster. Takes server addresses, or an object with more options. Without `servers`, the addresses,
+ * certificates and token are read from the environment, as with the `client` command. Resolves when a server has
  * responded. An open connection keeps the process alive: call `close`, or declare the database with `await using`.
  *
  * Throws `DecreeError`: `unreachable` at the deadline, with the servers that were tried and their errors;
@@ -50,7 +50,7 @@ export async function connect(...args: readonly Given<ConnectOptions>[]): Promis
   return new Database(session, undefined, options)
 }
 
-/** Connects with the token that `source` returns, and again with each later one. */
+/** Connects with the token that `source` returns, and reconnects whenever the token changes. */
 async function connectRenewably(options: ConnectOptions, source: TokenSource): Promise<RenewableSession> {
   checkWaiting(options, WHAT)
   const news = newsFor(options)
@@ -77,8 +77,8 @@ const WHAT = 'what connect is given'
 
 /**
  * Like `connect`, for callers inside this package that need undecoded responses, notes about redirects (`note`) or
- * another transport (`dial`). `willWrite`: opens the session that writes need at once, not at the first write. `news`: is
- * told of servers that are found and lost.
+ * another transport (`dial`). `willWrite` opens the write session immediately instead of at the first write. `news` is
+ * notified when a server is found or lost.
  */
 export async function connectSession(
   options: ConnectOptions | ConnectOptions['servers'],

@@ -70,14 +70,14 @@ export class Database implements AsyncDisposable {
   readonly #untracked = new UntrackedUse()
   readonly #watches: Watches
   readonly #noteWarnings: boolean
-  /** Locks use the store without spans, because they renew themselves long after the call that acquired them. */
+  /** Locks use the store without tracing, because they renew themselves long after the call that acquired them. */
   readonly #store: LockStore = {
     run: (text, parameters, options) => this.#run(text, parameters, { reads: false, noteWarnings: false, ...options }),
     outcome: (requestId, options) => this.#outcome(requestId, options),
     watch: (prefix, options) => this.watch(prefix, options),
   }
 
-  /** Closes what the connection was opened on. */
+  /** Closes the resource that underlies the connection. */
   readonly #afterwards: () => Promise<void>
 
   /** @internal */
@@ -175,8 +175,8 @@ export class Database implements AsyncDisposable {
   /**
    * Sets the value of a key; null deletes the key. Returns the revision of the write. Throws `DecreeError`.
    *
-   * With `ttlMs`, the key is deleted after this time, unless it is put again before; with `owner`, together with that key. A
-   * put without them keeps it for good.
+   * With `ttlMs`, the key is deleted after that time, unless it is put again first. With `owner`, it is deleted
+   * together with the owner key. A put with neither option makes the key permanent.
    */
   put<T>(key: string, value: Storable<T>, options?: PutOptions): Promise<{ readonly revision: bigint }>
   put(key: string, value: Input, options?: PutOptions): Promise<{ readonly revision: bigint }>
@@ -185,8 +185,8 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Deletes a key, and returns whether it existed. A key that does not exist is no error. `existed` is absent if the access
-   * token may write the key, but not read it. Throws `DecreeError`.
+   * Deletes a key, and returns whether it existed. Deleting a missing key is not an error. `existed` is absent if the
+   * access token may write the key but not read it. Throws `DecreeError`.
    */
   delete(key: string, options?: CallOptions): Promise<{ readonly revision: bigint; readonly existed?: boolean }> {
     return this.#call('delete', () => this.#entries.delete(key, options))
@@ -254,16 +254,17 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Follows the changes to all keys that start with `prefix`. The empty prefix selects all keys. The watch begins with this
-   * call, so that no later change is missed.
+   * Watches all keys that start with `prefix`. The empty prefix selects all keys. The watch starts with this call, so
+   * no later change is missed.
    *
-   * Each batch has what one transaction has changed, in the order of revisions. The library reconnects by itself, and waits
-   * while no node responds. After a long interruption, and for a slow reader, several transactions come as one batch, which
-   * is marked `merged` or `reset`. To continue a watch later, also in another process, pass the `revision` of the last batch
-   * as `after`. With `after`, the first batch comes at once, even if nothing has changed.
+   * Each batch contains the changes of one transaction, and batches arrive in revision order. The library reconnects
+   * automatically, and waits while no node responds. After a long interruption, or if the reader is slow, several
+   * transactions arrive as one batch, which is marked `merged` or `reset`. To resume a watch later, even in another
+   * process, pass the `revision` of the last batch as `after`. With `after`, the first batch arrives immediately, even
+   * if nothing has changed.
    *
-   * The watch ends when the iteration does. Each further iteration of the same object begins at the same revision again.
-   * The iteration throws `DecreeError`: `invalid_argument` for an invalid `prefix` or `after`; `cancelled`; `closed`;
+   * The watch stops when the iteration does. Iterating over the same object again restarts from the same revision. The
+   * iteration throws `DecreeError`: `invalid_argument` for an invalid `prefix` or `after`; `cancelled`; `closed`;
    * `version_mismatch` if no server supports watches.
    */
   watch(prefix: string, options?: WatchOptions): AsyncIterable<WatchBatch>
@@ -273,19 +274,20 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Changes the value of a key with a function: reads the value, calls `next` with it, and writes the result if nobody
-   * else has written the key in the meantime. Otherwise it retries after a random backoff. So `next` may be called
-   * several times, but takes effect once. Concurrent changes of one key over the same connection are queued and do not
+   * Updates the value of a key with a function: reads the value, calls `next` with it, and writes the result if the key
+   * has not been written in the meantime. Otherwise it retries after a random backoff. `next` may therefore be called
+   * several times, but takes effect once. Concurrent changes to one key over the same connection are queued and do not
    * conflict with each other.
    *
-   * `next` gets null if the key does not exist, and returns null to delete it. It may be async. A number that replaces
-   * a stored float stays a float, also inside lists and maps. `change` resolves with the value that was written.
+   * `next` receives null if the key does not exist, and returns null to delete it. It may be async. A number that
+   * replaces a stored float stays a float, including inside lists and maps. `change` resolves with the value that was
+   * written.
    *
-   * A key that expires still does so at the same time, unless `ttlMs` sets another one. If it expires before the write,
-   * `next` is called again, with null.
+   * The key keeps its expiry time unless `ttlMs` sets a new one. If the key expires before the write, `next` is called
+   * again with null.
    *
    * An error from `next` is rethrown unchanged, and nothing is written. Otherwise throws `DecreeError`: `timeout` at
-   * the deadline, which covers all attempts together; with `outcome: 'unknown'` if the last write was in flight.
+   * the deadline, which covers all attempts together, with `outcome: 'unknown'` if the last write was in flight.
    */
   change(key: string, next: Change, options?: ChangeOptions): Promise<Value>
   change<T extends Value>(key: string, next: ChangeOf<T>, options?: ChangeOptions): Promise<T | null>
@@ -299,15 +301,15 @@ export class Database implements AsyncDisposable {
   /**
    * Runs `work` as one transaction, for logic that a program cannot express. Returns what `work` returns.
    *
-   * Concurrency control is optimistic. Reads go to the store at once, and one attempt sees a single state of the store.
-   * Writes are buffered. At the end, one program checks that nothing that was read has changed, including absent keys
-   * and scanned ranges, and applies the writes. If something has changed, `work` runs again after a random backoff. So
-   * `work` may be called several times and must have no other side effects.
+   * Concurrency control is optimistic. Reads go to the store immediately, and each attempt sees a single state of the
+   * store. Writes are buffered. At the end, one program checks that nothing that was read has changed, including absent
+   * keys and scanned ranges, and applies the writes. If something has changed, `work` runs again after a random
+   * backoff. `work` may therefore be called several times and must have no other side effects.
    *
    * An error from `work` is rethrown unchanged, and nothing is written. Otherwise throws `DecreeError`: `conflict` if
-   * every attempt until the deadline met a conflicting write; `timeout` at the deadline, with `outcome: 'unknown'` if
-   * the last write was in flight; `limit_exceeded` if one program cannot check and apply that many reads and writes.
-   * The deadline covers all attempts together.
+   * every attempt until the deadline conflicted with another write; `timeout` at the deadline, with `outcome:
+   * 'unknown'` if the last write was in flight; `limit_exceeded` if one program cannot check and apply that many reads
+   * and writes. The deadline covers all attempts together.
    */
   async transact<T>(work: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
     checkWaiting(options, OPTIONS)
@@ -317,17 +319,16 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Writes many entries, such as those of a file or of another database: a list, a Map, a generator or a stream of
-   * `[key, value]`. A null value deletes the key. If a key occurs several times, its last value remains.
+   * Bulk-loads entries, for example from a file or another database. Takes a list, Map, generator or stream of `[key,
+   * value]`. A null value deletes the key. If a key occurs several times, the last value wins.
    *
-   * The entries are written in many transactions, so other callers see some of them earlier than others, and after an
-   * error some are stored. Entries are read only as fast as they are written. `timeoutMs` is the deadline of each
-   * transaction.
+   * The entries are written in many transactions, so other callers can see a partial load, and an error can leave one
+   * behind. Entries are read only as fast as they are written. `timeoutMs` is the deadline of each transaction.
    *
-   * An error of the source, or of a function among the options, is rethrown unchanged. Otherwise throws `DecreeError`:
+   * An error from the source or from a callback in the options is rethrown unchanged. Otherwise throws `DecreeError`:
    * `invalid_key`, `invalid_argument` or `limit_exceeded` for an entry that cannot be stored, unless `onRejected` is
-   * given; `timeout` and other errors of a transaction. Once a transaction was sent, the error has
-   * `outcome: 'unknown'`, and no `requestId`.
+   * given; `timeout` and other transaction errors. Once a transaction has been sent, the error has `outcome: 'unknown'`
+   * and no `requestId`.
    */
   load<T>(entries: LoadEntries<Storable<T>>, options?: LoadOptions): Promise<LoadProgress>
   load(entries: LoadEntries, options?: LoadOptions): Promise<LoadProgress>
@@ -337,22 +338,23 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Returns the entries with a prefix as a collection, whose values a schema of zod, valibot, ArkType or another library
-   * that supports Standard Schema checks and types. Throws `invalid_argument`.
+   * Returns the entries with a prefix as a collection whose values are validated and typed by `schema`. The schema can
+   * come from zod, valibot, ArkType or any other library that supports Standard Schema. Throws `invalid_argument`.
    */
   collection<T>(prefix: string, schema: Schema<T>): Collection<T> {
     return new Collection(this, this.#untracked, prefix, schema)
   }
 
   /**
-   * Waits for a lock, in order of arrival, and renews it until `release`. Use `await using` to release it at the end of a
-   * block.
+   * Waits for a lock, in order of arrival, and renews it until `release`. Use `await using` to release it at the end of
+   * a block.
    *
-   * A lock can be lost, such as by a process that is paused for longer than `ttlMs`. Stop when `Lock.signal` fires, and
-   * protect what you write by `Lock.place` or `Lock.token`.
+   * A lock can be lost, for example if the process is paused for longer than `ttlMs`. Stop when `Lock.signal` fires,
+   * and guard your writes with `Lock.place` or `Lock.token`.
    *
-   * Throws `DecreeError`: `invalid_argument`; `timeout` after `timeoutMs`, which has no default here; `cancelled`; `closed`;
-   * `not_allowed` if the access token does not cover the lock's keys; `version_mismatch` if the servers do not support locks.
+   * Throws `DecreeError`: `invalid_argument`; `timeout` after `timeoutMs`, which has no default here; `cancelled`;
+   * `closed`; `not_allowed` if the access token does not cover the lock's keys; `version_mismatch` if the servers do
+   * not support locks.
    */
   lock(name: string, options?: LockOptions): Promise<Lock> {
     return this.#call('lock', () => lock(this.#store, name, options))
@@ -367,8 +369,8 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Waits until the caller is the leader of an election, in order of arrival. `leader` shows `value` to others. Leadership
-   * is a lock: it ends with `release`, or when it is not renewed. Throws as `lock` does.
+   * Waits until the caller becomes the leader of an election, in order of arrival. Other clients can read `value` with
+   * `leader`. Leadership is a lock, held until it is released or no longer renewed. Throws the same errors as `lock`.
    */
   elect<T>(name: string, value: Storable<T>, options?: LockOptions): Promise<Lock>
   elect(name: string, value: Input, options?: LockOptions): Promise<Lock>
@@ -377,8 +379,8 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Follows the leader of an election: returns the current one first, then each new one. Null: nobody leads. The iteration
-   * throws as `watch` does.
+   * Observes an election: yields the current leader, then each new one, or null when there is no leader. The iteration
+   * throws the same errors as `watch`.
    */
   leader(name: string, options?: LeaderOptions): AsyncIterable<Leader | null>
   leader<T extends Value>(name: string, options?: LeaderOptions): AsyncIterable<Leader<T> | null>
@@ -387,15 +389,15 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Finds out how a call ended that failed with `outcome: 'unknown'`. Pass the `requestId` of its error. If the call
-   * has not been executed yet, it never will be.
+   * Determines the outcome of a call that failed with `outcome: 'unknown'`. Pass the `requestId` from its error. If the
+   * call has not been executed yet, it never will be.
    *
-   * Any connection can ask, also one of another process, as long as the cluster holds the result of the call. While the
+   * This works from any connection, even in another process, as long as the cluster holds the call's result. While the
    * connection that made the call is open, the result is held for up to a minute after the failure. If that connection
-   * has ended, the result is held until its session expires after an hour.
+   * has closed, the result is held until its session expires after an hour.
    *
    * Throws `DecreeError`: `invalid_argument` for an invalid id; `settled` or `session_expired` if the result is no
-   * longer held; `timeout`. Except for `invalid_argument` these errors have `outcome: 'unknown'`.
+   * longer held; `timeout`. Except for `invalid_argument`, these errors have `outcome: 'unknown'`.
    */
   outcome<Returned extends Value = Value, Aborted extends Value = Returned>(
     requestId: string,
@@ -409,8 +411,8 @@ export class Database implements AsyncDisposable {
    * Closes the connection. Pending calls and watches fail with `closed`, and the process can exit. May be called
    * repeatedly.
    *
-   * With `timeoutMs`, it first waits so many milliseconds at most for the calls in progress, and refuses new ones with
-   * `closed`. Each page of a scan is a call.
+   * With `timeoutMs`, it first waits up to that many milliseconds for calls in progress, and rejects new calls with
+   * `closed`. Each page of a scan counts as a call.
    */
   async close(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     checkWaiting(options, OPTIONS)

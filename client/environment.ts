@@ -3,12 +3,12 @@ import type { TlsOptions } from '../proto/transport/tls/credentials.ts'
 import { type AccessOptions, credentialsOf } from './access.ts'
 import { checkObject, invalid } from './arguments.ts'
 
-/** The environment variables that the `client` command reads. `connect` reads those that say how to reach a cluster. */
+/** The environment variables that the `client` command reads. `connect` reads only the connection settings. */
 export const VARIABLES = {
   serverIp: 'DECREE_SERVER_IP',
   timeout: 'DECREE_TIMEOUT',
   history: 'DECREE_HISTORY',
-  // As for servers, so that a node's machine needs them once.
+  // The server uses the same names, so they need to be set only once on a node's machine.
   ca: 'DECREE_TLS_CA',
   cert: 'DECREE_TLS_CERT',
   key: 'DECREE_TLS_KEY',
@@ -42,16 +42,20 @@ export function misspelledVariable(): string | undefined {
   return undefined
 }
 
-/** What may be given without `servers`. Others are refused then, because one of them may be meant to name the servers. */
+/**
+ * The options allowed without `servers`. Any other option is then rejected, because it may be an attempt to specify the
+ * servers.
+ */
 const OTHERS: ReadonlySet<string> = new Set(['timeoutMs', 'signal', 'tls', 'token', 'onServer', 'noteWarnings'])
 
 /** The addresses of servers, or an object with more options. */
 export type Given<T extends { readonly servers: unknown }> = T | T['servers'] | Omit<T, 'servers'>
 
 /**
- * The options with which a function was called that connects to a cluster. Without `servers`, these come from the
- * environment, and so do the certificates and the token, unless they are given. `args`: the function's arguments. An
- * `undefined` among them is a mistake, such as the missing variable of an application, and not the same as none.
+ * Resolves the options from the arguments (`args`) of a function that connects to a cluster. Without `servers`, the
+ * servers come from the environment, as do the certificates and the token unless they are given. An explicit
+ * `undefined` is an error rather than an omitted argument, because it may come from an unset variable in the
+ * application.
  */
 export function withServers<T extends AccessOptions & { readonly servers: string | readonly string[] }>(
   args: readonly Given<T>[],
@@ -70,7 +74,7 @@ export function withServers<T extends AccessOptions & { readonly servers: string
   return { ...(options as object), ...access, servers: serversInEnvironment() } as T
 }
 
-/** What the environment says of the certificates and the token, as far as `given` lacks them. */
+/** Reads the certificates and the token from the environment, unless `given` specifies them. */
 function accessInEnvironment(given: AccessOptions): AccessOptions {
   const [ca, cert, key] = [variable('ca'), variable('cert'), variable('key')]
   const isNamed = given.tls === undefined && (ca ?? cert ?? key) !== undefined
@@ -79,7 +83,7 @@ function accessInEnvironment(given: AccessOptions): AccessOptions {
     ...(isNamed && { tls: { ca, cert, key } as TlsOptions }),
     ...(given.token === undefined && { token: variable('token') }),
   }
-  // Its errors name the variables here, and options later.
+  // Validate here so that errors name the environment variables. Later errors would name the options.
   credentialsOf(access, VARIABLES)
   return access
 }

@@ -67,13 +67,13 @@ export class DecreeError extends Error {
   readonly requestId: string | undefined
   /** With `overloaded`: milliseconds to wait before the next attempt. Undefined if there is no estimate. */
   readonly retryAfterMs: number | undefined
-  /** Of a program that failed: what it probably does not mean. Absent if there is nothing to say. */
+  /** Warnings about likely mistakes in the program that failed. Absent if there are none. */
   declare readonly notes?: readonly Note[]
-  /** With `not_allowed`: prefixes of the keys that the access token may read. Absent if the refusal is not about a key. */
+  /** With `not_allowed`: the key prefixes that the access token may read. Absent if the error is not about a key. */
   declare readonly readable?: readonly string[]
 
   constructor(code: ErrorCode, message: string, details: DecreeErrorDetails = {}) {
-    // Messages name keys and values, which must not control the terminal or the log that shows them.
+    // Messages include keys and values, which must not inject control characters into a terminal or log.
     super(visible(message), details.cause === undefined ? undefined : { cause: details.cause })
     this.code = code
     this.outcome = details.outcome ?? 'none'

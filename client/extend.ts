@@ -2,7 +2,7 @@ import '../proto/transport/load-grpc.ts'
 
 import { lmdbStorage, type Storage } from '../node/store/index.ts'
 
-// What storages and networks of other programs are made with.
+// Building blocks for custom storage and network implementations.
 export { createMemoryNetwork, type Link, type Network, type NetworkEvents, type Traffic } from '../node/peer/index.ts'
 export {
   type Backend,
@@ -27,7 +27,7 @@ export {
   type WriteAheadLog,
 } from '../node/store/index.ts'
 
-/** The storage in a directory that nodes use by default. The directory is created if it is missing. */
+/** Creates the directory-based storage that nodes use by default. The directory is created if it is missing. */
 export function directoryStorage(directory: string): Storage {
   return lmdbStorage(directory)
 }

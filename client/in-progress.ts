@@ -6,7 +6,7 @@ import { TIMER_MS_MAX, within } from './session/deadline.ts'
 export class InProgress {
   #count = 0
   #isEnding = false
-  /** Called when no call is in progress any more. */
+  /** Called when the last call in progress finishes. */
   readonly #idle: (() => void)[] = []
 
   /** Makes a call. If it fails, the error's stack trace includes the caller. */
@@ -23,7 +23,7 @@ export class InProgress {
     }
   }
 
-  /** Refuses further calls, and waits for those in progress, but not longer than `timeoutMs`. */
+  /** Rejects new calls, and waits up to `timeoutMs` for those in progress. */
   async end(timeoutMs: number): Promise<void> {
     this.#isEnding = true
     if (this.#count === 0) return

@@ -14,7 +14,7 @@ const number = fc.oneof(
   fc.double({ min: -100, max: 100, noNaN: true }),
   fc.double({ min: -(2 ** 62), max: 2 ** 62, noNaN: true }),
 )
-/** Strings with all that has a meaning in a key, and some that look like what a number becomes. */
+/** Strings with every character that is special in a key, and strings that look like encoded numbers. */
 const text = fc.oneof(
   fc.string({ unit: 'binary', maxLength: 8 }),
   fc.string({ unit: fc.constantFrom('/', '%', '2', 'F', '0', '-', ':', '\0', 'a'), maxLength: 6 }),
@@ -22,7 +22,7 @@ const text = fc.oneof(
 )
 const parts = fc.array(fc.oneof(text, number), { minLength: 1, maxLength: 2 }).filter((list) => list.join('') !== '')
 
-/** As a key returns them: an int that is safe is a number, and any other a bigint. */
+/** A part as it is parsed back from a key: safe ints become numbers, and other ints become bigints. */
 const returned = (part: KeyPart) => {
   if (typeof part === 'string' || !Number.isInteger(Number(part))) return part
   return Number.isSafeInteger(Number(part)) ? Number(part) + 0 : BigInt(part)

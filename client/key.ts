@@ -24,8 +24,8 @@ export function key(...parts: readonly KeyPart[]): string {
 }
 
 /**
- * The prefix of all keys that begin with these parts and have more: `keyPrefix('order', 'ann')` is `order/ann/`, which is
- * not the beginning of the keys of `anna`. Throws as `key` does.
+ * Returns the prefix of all keys that extend these parts: `keyPrefix('order', 'ann')` is `order/ann/`, which does not
+ * match the keys for `anna`. Throws the same errors as `key`.
  */
 export function keyPrefix(...parts: readonly KeyPart[]): string {
   return parts.length === 0 ? '' : key(...parts, '')

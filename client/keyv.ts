@@ -20,18 +20,21 @@ export interface KeyvItem {
   readonly ttl?: number | undefined
 }
 
-/** What the adapter needs of a database. */
+/** The database methods that the adapter uses. */
 type Store = Pick<Database, 'run' | 'getMany' | 'scan'>
 
-/** How many entries one transaction touches at most, so that it does not delay others. */
+/** The maximum number of entries per transaction, to avoid delaying other transactions. */
 const PART = 500
 
 const RUN_OPTIONS = { reads: false, noteWarnings: false }
 
 const SET = 'for key, item in $items { put key item[0] ttl item[1]; }'
-/** `$items` adds three levels of nesting, which the deepest values cannot afford. `inParts` then ends up with this program. */
+/**
+ * `$items` adds three nesting levels, which is too many for the deepest values. `inParts` then falls back to this
+ * program.
+ */
 const SET_ONE = 'put $key $value ttl $ttl;'
-/** A key whose time has passed exists until the cluster deletes it, but Keyv's `get` no longer returns it. */
+/** An expired key exists until the cluster deletes it, but Keyv's `get` no longer returns it. */
 const HAS = 'return exists $key && (expires $key == null || expires $key >= now());'
 const DELETE = `
   found = [];
@@ -100,7 +103,8 @@ export class KeyvDecree {
       const stored = this.#stored(key)
       // An entry with a negative ttl has expired already.
       if (ttl !== undefined && ttl < 0) return [stored, [null, null]] as const
-      // The store rejects a longer time. Keyv still hides the entry when it expires, because the value contains that time.
+      // The store rejects a longer TTL. Keyv still hides the entry when it expires, because the value contains the
+      // expiry time.
       const ttlMs = ttl && ttl <= TTL_MS_MAX ? Math.ceil(ttl) : null
       return [stored, [HASHED.test(stored) ? [JSON.stringify(key), value] : value, ttlMs]] as const
     })
@@ -129,7 +133,7 @@ export class KeyvDecree {
     return this.#isKeyv6 ? existed : existed.includes(true)
   }
 
-  /** Deletes all entries of the namespace, or of all if there is none. */
+  /** Deletes all entries in the namespace, or in all namespaces if none is set. */
   async clear(): Promise<void> {
     const start = this.#start
     for (let limit = PART, deleted = limit; deleted === limit; ) {
@@ -156,7 +160,7 @@ export class KeyvDecree {
     return inParts(keys.map(this.#stored), deletePart)
   }
 
-  /** All keys of the namespace begin with this. No namespace is the beginning of another one. */
+  /** The key prefix of the namespace. The prefixes of different namespaces never overlap. */
   get #start(): string {
     return this.#prefix + (this.namespace === undefined ? '' : `${encodeURIComponent(this.namespace)}/`)
   }
@@ -178,7 +182,7 @@ function isTooMuch(error: unknown): boolean {
   return error instanceof DecreeError && error.code === 'limit_exceeded'
 }
 
-/** Calls `act` with parts of the list, which are halved while they exceed a limit of transactions. */
+/** Calls `act` on batches of the list, halving any batch that exceeds a transaction limit. */
 async function inParts<T, R>(list: readonly T[], act: (part: T[]) => Promise<R[]>, size: number = PART): Promise<R[]> {
   const results: R[] = []
   for (let from = 0; from < list.length; from += size) {

@@ -19,7 +19,10 @@ export const LIMITS = {
   inFlightBytesMax: 16 * MiB,
   /** Default timeout of a call. */
   timeoutMs: 5_000,
-  /** While there are calls, a changing access token is asked for at this interval, so that it is replaced before it ends. */
+  /**
+   * While there are calls, a renewable access token is refreshed at this interval, so that it is replaced before it
+   * expires.
+   */
   tokenMs: 10_000,
   /** Interval of the reports to the leader about the client's distance from each node. See `Nearness`. */
   nearnessMs: 3_000,
@@ -35,10 +38,11 @@ export const LIMITS = {
   reconnectFirstMs: 100,
   reconnectLastMs: 500,
   /**
-   * A server is silent if its response takes this much longer than its fastest recent one. Then another is asked too.
+   * A server counts as silent if a response takes this much longer than its fastest recent one. The client then also
+   * tries another server.
    */
   silenceMs: 100,
-  /** A server that has sent anything within this time is not silent: the work takes long. */
+  /** A server that has sent anything within this time counts as busy rather than silent. */
   heardMs: 100,
   /**
    * For requests above this size, which may take long to transfer, `takingInMs` is added to `silenceMs` and `heardMs`.
@@ -48,7 +52,9 @@ export const LIMITS = {
   takingInMs: 600,
   /** The slowest upload that is expected: 1 Mbit/s. */
   slowBytesPerMs: 125,
-  /** After this time a call asks another server even if its own keeps sending: that one may be cut off. */
+  /**
+   * After this time, a call tries another server even if the current one keeps sending, because it may be partitioned.
+   */
   patienceMs: 2_000,
   /** Behind a proxy, a stream with pending requests is probed after this time without data from the node. */
   proxyProbeMs: 1_000,
@@ -56,17 +62,21 @@ export const LIMITS = {
   proxySilentMs: 3_000,
   /** After a proxy has responded with status 429, no stream is opened through it for this time. */
   proxyRateLimitMs: 500,
-  /** Interval at which other servers are asked for the leader while one is silent. One call asks for all. */
+  /**
+   * How often other servers are asked for the leader while one is silent. A single call probes on behalf of all calls.
+   */
   probeMs: 20,
-  /** A server from which nothing has ever come after this time cannot be reached, although others can. */
+  /** A server that has still sent nothing after this time counts as unreachable, even though other servers respond. */
   reachMs: 500,
-  /** For how long a server is asked to forward requests to a leader that cannot be reached. Then the leader is tried again. */
+  /**
+   * How long requests to an unreachable leader are forwarded through another server before the leader is tried again.
+   */
   passOnMs: 30_000,
   /** Interval of attempts to return to the first server of the list, if it forwards requests and another is in use. */
   homeMs: 1_000,
   /**
-   * How long a client without calls waits before it opens a stream in place of the last one that has ended. It needs one to
-   * learn of new members.
+   * How long an idle client waits to open a new stream after its last one closes. It needs a stream to learn of new
+   * members.
    */
   reopenMs: 500,
   /** Interval of the checks for deadlines and silent servers, while a call is late. */
@@ -74,7 +84,10 @@ export const LIMITS = {
   /** The first backoff before a call is sent again. It doubles up to `retryLastMs` and is randomized. */
   retryFirstMs: 10,
   retryLastMs: 100,
-  /** Maximum backoff while the leader is unknown. Then only one call is sent, to find the leader for all. */
+  /**
+   * Maximum backoff while the leader is unknown. During that time, a single call searches for the leader on behalf of
+   * all calls.
+   */
   searchLastMs: 20,
   /**
    * A call that has had no effect so far is not sent again with less than this time left: its outcome would only become
@@ -82,7 +95,8 @@ export const LIMITS = {
    */
   lastSendMs: 50,
   /**
-   * A server whose stream broke within this time is not asked, even if others, who may not know yet, say that it leads.
+   * A server whose stream broke within this time is skipped, even if other servers, which may be out of date, name it
+   * as leader.
    */
   brokenMs: 200,
   /**
@@ -100,7 +114,7 @@ export const LIMITS = {
   changeWaitMs: 10,
   /** `change` ends a batch of callers at a value larger than this. */
   changeBytesShared: 16 * KiB,
-  /** How long other transactions wait for an attempt after a conflict at the same key. */
+  /** How long other transactions wait for a retry after a conflict on the same key. */
   turnMsMax: 100,
   /**
    * Maximum backoff after a conflict. The first is at most two response times; the bound doubles with each conflict.
@@ -112,9 +126,9 @@ export const LIMITS = {
   pageBytes: 1 * MiB,
   /** Maximum number of keys of a `getMany`. The cost limit of programs allows a few more. */
   keysMax: 3_000,
-  /** `load` writes so many entries in one transaction. More would delay other callers. */
+  /** Maximum number of entries per `load` transaction. More would delay other callers. */
   loadEntriesMax: 500,
-  /** `load` ends a transaction at this size of its entries. */
+  /** `load` starts a new transaction when the entries reach this size. */
   loadBytes: 256 * KiB,
   /** The number of transactions that `load` has in progress. They keep the cluster busy, and need little memory. */
   loadsInFlightMax: 8,
@@ -125,16 +139,16 @@ export const LIMITS = {
   /** The buffered batches are merged if there are this many or the buffer is full, and the oldest has waited `watchLagMs`. */
   watchBatchesMax: 1_000,
   watchLagMs: 200,
-  /** A server of watches that has sent nothing for this time is replaced by another one. It sends something every second. */
+  /** Watches switch to another server after this much silence. A healthy server sends something every second. */
   watchSilentMs: 3_000,
-  /** Interval of the checks for that. */
+  /** How often `watchSilentMs` is checked. */
   watchLookMs: 250,
   /**
-   * So many bytes between two checks are a part of a large response. Fewer may be responses to pings, which a node sends
-   * even if it has lost the other nodes.
+   * This many bytes between two checks indicate that a large response is arriving. Fewer may be ping responses, which a
+   * node sends even if it has lost contact with the other nodes.
    */
   watchPartBytes: 4 * KiB,
-  /** Maximum backoff between two servers that do not serve watches. The first one is `retryFirstMs`. */
+  /** Maximum backoff between attempts to find a server that serves watches. The initial backoff is `retryFirstMs`. */
   watchRetryLastMs: 1_000,
   /** Maximum number of different notes that a process emits as warnings. It remembers each one, so as not to repeat it. */
   noteWarningsMax: 100,
@@ -154,5 +168,5 @@ export const CHANNEL_OPTIONS = {
   'grpc.max_reconnect_backoff_ms': LIMITS.reconnectLastMs,
 } as const
 
-/** For a channel with a connection of its own: a shared connection may still be in its backoff. */
+/** Options for a channel with a dedicated connection. A shared connection may still be backing off. */
 export const OWN_CONNECTION_OPTIONS = { ...CHANNEL_OPTIONS, 'grpc.use_local_subchannel_pool': 1 } as const

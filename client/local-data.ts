@@ -8,8 +8,8 @@ import { startAlone } from './in-process/local-cluster.ts'
 export type LocalData = Awaited<ReturnType<typeof openLocalData>>
 
 /**
- * Opens the data in a directory of `openLocal`, for backups. No other process can use it meanwhile. The directory is
- * created if it is missing. Throws a DecreeError if it is in use or holds something else.
+ * Opens an `openLocal` directory for backups. No other process can use it while it is open. The directory is created if
+ * it is missing. Throws a DecreeError if it is in use or contains other data.
  */
 export async function openLocalData(directory: string) {
   const cluster = await startAlone(directory).catch((error: DecreeError) => {
@@ -22,7 +22,7 @@ export async function openLocalData(directory: string) {
     async *backup(): AsyncGenerator<BackupPiece> {
       for await (const piece of node()?.backup() ?? []) yield BackupPiece.decode(piece)
     },
-    /** Returns how many entries are restored. Throws a DecreeError if that is refused. */
+    /** Returns the number of restored entries. Throws a DecreeError if the restore is rejected. */
     async restore(request: RestoreRequest): Promise<number> {
       const answer = await node()?.restore(request)
       if (answer?.why === '') return answer.restored

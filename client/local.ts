@@ -18,13 +18,13 @@ export { type Cluster, ClusterNode } from './in-process/cluster.ts'
 /** Options of `startCluster`. */
 export interface ClusterOptions {
   /**
-   * Number of nodes of a new cluster, 1 to 9. Default 3. The cluster works while a majority of the nodes run and reach
-   * each other. If the data is that of a cluster whose members were changed, its present members are started.
+   * Number of nodes in a new cluster, 1 to 9. Default 3. The cluster works while a majority of the nodes are running
+   * and can reach each other. For an existing cluster whose membership has changed, the current members are started.
    */
   readonly nodes?: number
   /**
-   * Directory for the data; each node uses a subdirectory of its own. Missing directories are created. Default: in
-   * memory. Data in memory survives stops and crashes of nodes, but not the end of the cluster.
+   * Directory for the data, with one subdirectory per node. Missing directories are created. Default: in memory.
+   * In-memory data survives node stops and crashes, but is lost when the cluster closes.
    */
   readonly directory?: string
   /** Instead of `directory`: the storage of the node at an address, such as `node-1:50051`. Called once for each node. */
@@ -45,7 +45,7 @@ export interface ClusterOptions {
 export interface LocalOptions extends Pick<ClusterOptions, 'history' | 'log' | 'timeoutMs'>, NoteWarningsOption {
   /** Directory for the data; created if missing. Only one process at a time can open it. Default: in memory. */
   readonly directory?: string
-  /** Keeps the data instead of a directory. */
+  /** A custom storage to use instead of a directory. */
   readonly storage?: Storage
 }
 
@@ -83,7 +83,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   const used = directory === undefined ? initial : addressesIn(directory)
   const isStored = directory !== undefined || storage !== undefined
   const addresses = isStored ? ((await storedMembers(used, placeOf, storage !== undefined)) ?? initial) : initial
-  // The directories of removed nodes are among the `used` ones. Their storages are only found by their addresses.
+  // `used` covers the directories of removed nodes. Custom storages can only be probed by address.
   const isUsed = async (address: string) =>
     storage !== undefined && (await storedMembers([address], placeOf, false)) !== null
   const { network = createMemoryNetwork(), history = false } = options

@@ -14,11 +14,11 @@ export interface Schema<T = unknown> {
     readonly validate: (value: unknown) => Validated<T> | Promise<Validated<T>>
   }
   /**
-   * Turns a value of the application into the one that is stored, which `validate` turns back. Schemas of zod and ArkType
-   * have this method. Without it, a value is stored as `validate` returns it, and validating it again must not change it.
+   * Converts an application value to its stored form, the inverse of `validate`. Schemas from zod and ArkType have this
+   * method. Without it, a value is stored as `validate` returns it, and validating it again must not change it.
    */
   encode?(value: never): unknown
-  /** Like `encode`, and preferred. */
+  /** Like `encode`, but takes precedence. */
   encodeAsync?(value: never): Promise<unknown>
 }
 
@@ -41,7 +41,7 @@ export async function encodeBy<T>(schema: Schema<T>, key: string, value: T): Pro
   }
 }
 
-/** With ArkType, this is a schema again, and reading it throws if the type has no inverse or no codecs are loaded. */
+/** ArkType's encoder is itself a schema. Accessing it throws if the type has no inverse or no codecs are loaded. */
 function encoderOf(schema: Schema): Schema['encode'] {
   try {
     return schema.encodeAsync ?? schema.encode

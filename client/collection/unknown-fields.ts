@@ -1,8 +1,9 @@
 import { encodeValue, type Input, isPlain, type Value } from '../value.ts'
 
 /**
- * Returns `next` with the fields of `stored` that a schema does not know. `known` is what the schema makes of `stored`, so
- * the unknown fields are those that `known` lacks. A field that only `next` lacks was removed on purpose.
+ * Returns `next` plus the fields of `stored` that the schema does not define. `known` is `stored` after passing through
+ * the schema, so the unknown fields are those missing from `known`. A field missing only from `next` was removed on
+ * purpose.
  */
 export function withUnknownFields(stored: Value | undefined, known: Input | undefined, next: Input): Input {
   if (Array.isArray(stored) && Array.isArray(known) && Array.isArray(next)) return mergeLists(stored, known, next)
@@ -38,7 +39,7 @@ function mergeLists(stored: readonly Value[], known: readonly Input[], next: rea
   })
 }
 
-/** Equal for values that are stored alike. */
+/** Two values have the same fingerprint if their stored encodings are equal. */
 function fingerprint(value: Input): string {
   return Buffer.from(encodeValue(value, '$value')).toString('latin1')
 }

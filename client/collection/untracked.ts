@@ -1,11 +1,11 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 
 /**
- * Warns once if a function of `transact` uses a collection of the database, whose calls are not part of the transaction. An
+ * Warns once if a `transact` callback uses a database-level collection, whose calls are not part of the transaction. An
  * error would break applications that do so on purpose.
  *
- * An enabled `AsyncLocalStorage` slows down every promise of the process before Node.js 24. It is therefore only enabled
- * while such a function runs, and only for a connection that has collections.
+ * Before Node.js 24, an enabled `AsyncLocalStorage` slows down every promise in the process. It is therefore only
+ * enabled while such a callback runs, and only for a connection that has collections.
  */
 export class UntrackedUse {
   readonly #context = new AsyncLocalStorage<{ isRunning: boolean }>()
@@ -17,12 +17,12 @@ export class UntrackedUse {
     if (this.#state === 'no collections') this.#state = 'watching'
   }
 
-  /** Runs the function of a transaction. */
+  /** Runs a transaction callback. */
   run<T>(work: () => T | Promise<T>): T | Promise<T> {
     return this.#state === 'watching' ? this.#runWatched(work) : work()
   }
 
-  /** Call this at each use of a collection of the database. */
+  /** Call this whenever a database-level collection is used. */
   check(prefix: string): void {
     if (this.#state !== 'watching' || !this.#context.getStore()?.isRunning) return
     this.#state = 'warned'

@@ -9,7 +9,7 @@ import { ClusterState, OutageMessage } from './cluster/state.tsx'
 import { returnTo, route, urlOf } from './route.ts'
 import { late } from './ui/late.tsx'
 
-/** `name`: in URLs. */
+/** `name` identifies the page in URLs. */
 const PAGES = [
   { name: 'cluster', title: 'Cluster', Page: late(async () => (await import('./cluster/page.tsx')).ClusterPage) },
   { name: 'data', title: 'Data', Page: late(async () => (await import('./keys/page.tsx')).DataPage) },
@@ -18,14 +18,14 @@ const PAGES = [
   { name: 'admin', title: 'Admin', Page: late(async () => (await import('./admin/page.tsx')).AdminPage) },
 ] as const
 
-/** The whole page: the bar with the navigation, and one of the pages. */
+/** The root component: the navigation bar and the current page. */
 function Console() {
   const { name, title, Page } = PAGES.find((page) => page.name === route.value.page) ?? PAGES[0]
   const main = useRef<HTMLElement>(null)
   const shown = useRef<string>(name)
   useEffect(() => {
     document.title = `${title} – Decree`
-    // Screen readers and the keyboard go on where the new page begins.
+    // Move focus to the start of the new page, for screen reader and keyboard users.
     if (shown.current !== name) main.current?.focus({ preventScroll: true })
     shown.current = name
   }, [name, title])

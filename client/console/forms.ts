@@ -1,21 +1,24 @@
 import { signal } from '@preact/signals'
 import { type Action, useAction } from './ui/action.ts'
 
-// What is entered in a form outlives the form, which a click elsewhere or the browser's back button removes from the page. Only
-// memory holds it, because it can be secret, so the browser asks before the page is closed.
+// Form input survives when a click elsewhere or the back button removes the form from the page. The input may be
+// secret, so it is kept only in memory, and the browser asks for confirmation before closing the page.
 
 interface Kept<Fields> {
-  /** What the fields had before the user changed them. */
+  /** The field values before the user's edits. */
   readonly initial: Fields
   readonly fields: Fields
 }
 
-/** The forms with something that would be missed, by name. */
+/** The forms with unsaved changes, by name. */
 const kept = signal<ReadonlyMap<string, Kept<object>>>(new Map())
 
 askBeforeClosing(() => kept.value.size > 0)
 
-/** The browser asks the user before it closes or reloads the page for as long as `isNeeded` holds. Returns what ends this. */
+/**
+ * Makes the browser ask for confirmation before closing or reloading the page while `isNeeded` returns true. Returns a
+ * function that removes the listener.
+ */
 export function askBeforeClosing(isNeeded: () => boolean): () => void {
   const ask = (event: BeforeUnloadEvent) => {
     if (isNeeded()) event.preventDefault()
@@ -24,17 +27,17 @@ export function askBeforeClosing(isNeeded: () => boolean): () => void {
   return () => removeEventListener('beforeunload', ask)
 }
 
-/** A form, with what happens when it is submitted. */
+/** A form's fields and submission state. */
 export interface Form<Fields> extends Action {
   readonly fields: Fields
   readonly change: (changed: Partial<Fields>) => void
-  /** Whether the fields have something that would be missed. */
+  /** Whether the form has unsaved changes. */
   readonly hasWork: boolean
-  /** Forgets the fields, which are saved or not wanted. */
+  /** Clears the input once it has been saved or discarded. */
   readonly end: () => void
 }
 
-/** The fields of a form: as the user has left them, or else `initial`. */
+/** Returns a form with the user's unsaved input, or with `initial` if there is none. */
 export function useForm<Fields extends object>(name: string, initial: Fields): Form<Fields> {
   const now = () => (kept.value.get(name) ?? { initial, fields: initial }) as Kept<Fields>
   const end = () => {
@@ -56,12 +59,12 @@ export function useForm<Fields extends object>(name: string, initial: Fields): F
   }
 }
 
-/** What a form began with; undefined: nothing would be missed. */
+/** Returns a form's initial values, or undefined if it has no unsaved changes. */
 export function beginningOf<Fields extends object>(name: string): Fields | undefined {
   return kept.value.get(name)?.initial as Fields | undefined
 }
 
-/** The names of the forms with something that would be missed. */
+/** The names of the forms with unsaved changes. */
 export function formsWithWork(): readonly string[] {
   return [...kept.value.keys()]
 }

@@ -1,8 +1,8 @@
 import { signal } from '@preact/signals'
 
-/** Where the user is: `#/data/user/?key=user%2Fzed` is the page `data`, the path `user/`, and the query. */
+/** The current route. `#/data/user/?key=user%2Fzed` consists of the page `data`, the path `user/`, and a query. */
 export const route = signal(routeIn(location.hash))
-/** The URL at which the user has left each page. */
+/** The last visited URL of each page. */
 const left = new Map([[route.value.page, location.hash]])
 
 addEventListener('hashchange', () => arrive(location.hash))
@@ -19,7 +19,7 @@ export function urlOf(page: string, path = '', query: Readonly<Record<string, st
   return `#/${page}/${place}${search === '' ? '' : `?${search}`}`
 }
 
-/** Goes to a URL. `isStep`: the browser's back button returns to the present one. */
+/** Navigates to a URL. With `isStep`, the browser's back button returns to the current URL. */
 export function go(url: string, isStep = true): void {
   if (isStep) location.hash = url
   else {
@@ -28,7 +28,7 @@ export function go(url: string, isStep = true): void {
   }
 }
 
-/** Where a link to another page leads: to what the user has seen there last. */
+/** Returns the link target for a page: the URL that the user last visited there. */
 export function returnTo(page: string): string {
   return left.get(page) ?? urlOf(page)
 }
@@ -39,7 +39,7 @@ function routeIn(hash: string) {
   return { page, path: path.map(decoded).join('/'), query: new URLSearchParams(search) }
 }
 
-/** Users type URLs, too. */
+/** Tolerates malformed escapes, because URLs may be typed by hand. */
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text)

@@ -5,20 +5,20 @@ import { expect, test } from 'vitest'
 const HERE = import.meta.dirname
 const PAGES = ['admin', 'cluster', 'keys', 'programs', 'watch']
 
-/** The texts of the files of a page with this ending. */
+/** The contents of a page's files with the given extension. */
 function textsOf(page: string, ending: string): readonly string[] {
   const files = readdirSync(join(HERE, page), { recursive: true, encoding: 'utf8' })
   return files.filter((file) => file.endsWith(ending)).map((file) => readFileSync(join(HERE, page, file), 'utf8'))
 }
 
-/** The classes for which a page has styles wherever they are. */
+/** The classes that a page styles globally. */
 function styledBy(page: string): readonly string[] {
   return textsOf(page, '.css').flatMap((css) =>
     Array.from(css.matchAll(/^ *\.([\w-]+)\S*(?: \{|,)$/gm), ([, name = '']) => name),
   )
 }
 
-/** The classes of the elements of a page, as far as they stand in its text. */
+/** The classes that appear literally in a page's `class` attributes. */
 function usedBy(page: string): ReadonlySet<string> {
   const attributes = textsOf(page, '.tsx').flatMap((code) => code.match(/\bclass=("[^"]*"|\{[^}]*\})/g) ?? [])
   return new Set(attributes.flatMap((attribute) => attribute.match(/[\w-]+/g) ?? []))

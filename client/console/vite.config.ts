@@ -4,23 +4,27 @@ import { languageForBrowsers } from './language/plugin.ts'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
 
-/** The web console: one page that needs nothing but the node which serves it. `DECREE_HTTP` names a node for `vite` itself. */
+/**
+ * Builds the web console, a single page that depends only on the node that serves it. `DECREE_HTTP` selects the node
+ * for the `vite` development server.
+ */
 export default defineConfig({
   root: here,
-  // The page may be reached below a path of a proxy.
+  // A proxy may serve the page under a path prefix.
   base: './',
   // Replaced in each response, see client/frontends/http/console.ts.
   html: { cspNonce: 'NONCE-OF-THE-RESPONSE' },
   plugins: [languageForBrowsers()],
   worker: { format: 'es', plugins: () => [languageForBrowsers()] },
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
-  // Writes `light-dark()` as canvas drawings and older browsers understand it.
+  // Compiles `light-dark()` to a form that works in canvas drawings and older browsers.
   css: { transformer: 'lightningcss' },
   build: {
     target: 'es2022',
     emptyOutDir: true,
     chunkSizeWarningLimit: 1_000,
-    // What several pages use is one file, except for the editors. Otherwise a page would load a dozen small ones.
+    // Bundle the code shared between pages into one file, except for the editors. Otherwise a page would load a dozen
+    // small files.
     rolldownOptions: {
       output: {
         codeSplitting: { groups: [{ name: 'common', minShareCount: 2, test: /^(?!.*(codemirror|lezer|editor))/ }] },

@@ -78,7 +78,8 @@ async function readAt(
 ): Promise<RowsPage> {
   const revision = parseAt(options.at)
   if (revision !== 0) return readRows(session, { ...query, revision: revision ?? 0 }, waitingOf(options))
-  // The store was empty at revision 0, but a query takes 0 for the current revision. The node still checks the access token.
+  // The store was empty at revision 0, but in a query 0 means the current revision. The node still checks the access
+  // token.
   const page = await readRows(session, { ranges: query.ranges }, waitingOf(options))
   return { ...page, revision, more: false }
 }

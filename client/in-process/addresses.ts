@@ -3,7 +3,7 @@ import { type DataPlace, membersIn } from '../../node/runtime/local.ts'
 import { hostOf } from '../../proto/transport/address.ts'
 import { startError } from './start-error.ts'
 
-/** The nodes' host names begin with this, and end with a number. */
+/** A node's host name is this prefix followed by a number. */
 const HOST = 'node-'
 /** Part of the nodes' addresses only: nothing listens on this port. The nodes differ by host name. */
 const PORT = 50_051
@@ -26,7 +26,7 @@ export function addressesIn(directory: string): readonly string[] {
     const hosts = readdirSync(directory).filter((name) => /^node-[1-9]\d{0,8}$/.test(name))
     return hosts.map((host) => `${host}:${PORT}`)
   } catch {
-    // It does not exist yet, or the first node to use it reports what is wrong.
+    // Either the directory does not exist yet, or the first node to use it will report the error.
     return []
   }
 }
@@ -34,9 +34,9 @@ export function addressesIn(directory: string): readonly string[] {
 type Members = NonNullable<Awaited<ReturnType<typeof membersIn>>>
 
 /**
- * The addresses of the members according to the latest data of the nodes at `addresses`; null if there is no cluster yet.
- * `placeOf` returns the place of a node's data. `follows`: whether the members that are found are also asked, because
- * `addresses` may lack some that have data.
+ * Returns the member addresses according to the newest data of the nodes at `addresses`, or null if there is no cluster
+ * yet. `placeOf` locates a node's data. With `follows`, the data of discovered members is read too, because `addresses`
+ * may be incomplete.
  */
 export async function storedMembers(
   addresses: readonly string[],

@@ -7,8 +7,8 @@ import type { Channel, Dial, Line, LineEvents } from '../session/channel.ts'
 import { explain, greetingOf } from '../session/grpc.ts'
 
 /**
- * Connects a client to a node of this process, or to an engine on PostgreSQL. `find` returns a text if nothing serves clients at
- * present: the reason.
+ * Connects a client to an in-process node, or to an engine on PostgreSQL. If no server is currently available, `find`
+ * returns the reason as a string.
  */
 export function localChannel(address: string, find: () => InProcessServer | string): Channel {
   const connect = <Frame>(
@@ -50,7 +50,7 @@ export interface EmbeddedDatabase extends Database {
   readonly modules: AdminModules
 }
 
-/** Opens a store that belongs to the database: it is closed with it, and if there is no connection to it. */
+/** Opens a database that owns its store. The store is closed with the database, or if connecting fails. */
 export async function openOwned(options: ConnectOptions, dial: Dial, close: () => Promise<void>): Promise<Database> {
   try {
     return new Database(await connectSession(options, undefined, dial), close, options)

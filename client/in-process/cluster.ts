@@ -3,24 +3,24 @@ import type { AdminModules } from '../admin/modules/modules.ts'
 import type { ConnectOptions } from '../connect.ts'
 import type { Database } from '../database.ts'
 
-/** One node of a cluster inside this process. Its methods may be called at any time and run one after the other. */
+/** A node of an in-process cluster. Its methods may be called at any time, and run sequentially. */
 export interface ClusterNode {
   /** `host:port`. It identifies the node only; nothing listens there. */
   readonly address: string
   readonly isRunning: boolean
   /** Whether `isolate` has cut the node off from the others. */
   readonly isIsolated: boolean
-  /** The node's status, or null if the node does not run. `hash: true` adds a hash of its whole state. */
+  /** The node's status, or null if the node is not running. `hash: true` adds a hash of its whole state. */
   status(options?: { readonly hash?: boolean }): Promise<NodeStatus | null>
   /**
-   * Stops the node cleanly: it hands over leadership if it leads, and responds to pending requests where it can. Does
-   * nothing if the node does not run.
+   * Stops the node cleanly: it hands off leadership if it is the leader, and responds to pending requests where it can.
+   * Does nothing if the node is not running.
    */
   stop(): Promise<void>
   /**
-   * Ends the node as a crash would: its connections break at once. Data in memory is cut back to what was synced; data
-   * in a directory or a storage keeps every completed write, because the operating system goes on running. Does nothing if
-   * the node does not run. Resolves when the node's timers have ended, within about a second.
+   * Simulates a crash: the node's connections break immediately. In-memory data is truncated to what was synced. A
+   * directory or custom storage keeps every completed write, because the operating system keeps running. Does nothing
+   * if the node is not running. Resolves when the node's timers have finished, within about a second.
    */
   kill(): Promise<void>
   /**
@@ -31,7 +31,7 @@ export interface ClusterNode {
    * removed.
    */
   restart(): Promise<void>
-  /** Cuts the node off from all other nodes until `heal`, also across restarts. Clients still reach it. */
+  /** Partitions the node from all other nodes until `heal`, even across restarts. Clients can still reach it. */
   isolate(): void
   /** Reconnects the node with every node that is not isolated. */
   heal(): void
@@ -56,26 +56,27 @@ export interface Cluster extends AsyncDisposable {
    */
   leader(options?: { readonly timeoutMs?: number }): Promise<ClusterNode>
   /**
-   * Sets the time of the cluster forward, so that a test need not wait for an expiry. Resolves when the keys that have
-   * expired are deleted. Timeouts of calls, elections and the clock of the process go on as before.
+   * Advances the cluster's clock, so that a test need not wait for keys to expire. Resolves when the expired keys have
+   * been deleted. Call timeouts, elections and the process's clock are unaffected.
    *
    * Throws `DecreeError`: `invalid_argument`; `timeout` if no node can delete keys within ten seconds; `closed`.
    */
   advance(ms: number): Promise<void>
   /**
-   * Starts a new node and makes it a member. Resolves when the change is complete. Changes run one after the other.
+   * Starts a new node and makes it a member. Resolves when the change is complete. Membership changes run one at a
+   * time.
    *
-   * Throws `DecreeError`: `invalid_argument` if the cluster has 9 nodes already or no majority that runs; `timeout` if the
-   * change is not complete after `timeoutMs` (default 10,000), and the new node is then stopped; `closed`.
+   * Throws `DecreeError`: `invalid_argument` if the cluster already has 9 nodes or no majority is running; `timeout` if
+   * the change is not complete after `timeoutMs` (default 10,000), in which case the new node is stopped; `closed`.
    */
   add(options?: { readonly timeoutMs?: number }): Promise<ClusterNode>
   /**
-   * Removes a member, running or not, and stops it. Resolves when the change is complete. The node cannot be started
-   * again. Its directory, if it has one, stays and is not used any more.
+   * Removes a member, running or not, and stops it. Resolves when the change is complete. The node cannot be restarted.
+   * Its directory, if any, is kept but no longer used.
    *
-   * Throws `DecreeError`: `invalid_argument` for the last node, for a node that is not in this cluster, and if the other
-   * nodes would have no majority that runs; `timeout` if the change is not complete after `timeoutMs` (default 10,000);
-   * `closed`.
+   * Throws `DecreeError`: `invalid_argument` for the last node, for a node that is not in this cluster, or if no
+   * majority of the remaining nodes is running; `timeout` if the change is not complete after `timeoutMs` (default
+   * 10,000); `closed`.
    */
   remove(node: ClusterNode, options?: { readonly timeoutMs?: number }): Promise<void>
   /**

@@ -14,7 +14,7 @@ test('a store works while a test fakes the timers of its process', async () => {
 
 test('a cluster does, too, and elects another leader when one fails', async () => {
   const cluster = await startCluster({ rotateMs: 0 })
-  // The pauses before the library's own retries are faked, as with `connect`, so the test lets time pass.
+  // As with `connect`, the library's retry delays use the fake timers, so the test must advance them.
   const passing = letTimePass()
   await (await cluster.connect()).put('k', 1)
   const first = await cluster.leader()

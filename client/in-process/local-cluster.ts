@@ -25,27 +25,27 @@ export const NODES_MAX = 9
 /** How often `leader` checks for a leader. */
 const POLL_MS = 5
 
-/** Default time for the election of the first leader. */
+/** The default timeout for electing the first leader. */
 export const START_MS = 10_000
 export const SILENT: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
-/** Default time for a change of the members. */
+/** The default timeout for a membership change. */
 const CHANGE_MS = 10_000
 /** Ten years, as for the expiry of keys. */
 const ADVANCE_MS_MAX = 315_360_000_000
 
 interface LocalClusterOptions {
-  /** Of the nodes that exist already, or found the cluster. */
+  /** The addresses of the existing nodes, or of a new cluster's initial members. */
   readonly addresses: readonly string[]
   readonly network: Network
-  /** Returns the place of a node's data. */
+  /** Returns the location of a node's data. */
   readonly placeOf: (address: string) => DataPlace
   /** As in `LocalNodeOptions`. */
   readonly rotateMs: number
   readonly history: boolean
   readonly log: Log
-  /** Addresses of earlier nodes, which new ones must not get, because their data may still exist. */
+  /** The addresses of former nodes. They must not be reused, because their data may still exist. */
   readonly used?: readonly string[]
-  /** Whether there is data of an earlier node at an address that is not among these. */
+  /** Whether a former node left data at an address that is not in `used`. */
   readonly isUsed?: (address: string) => Promise<boolean>
 }
 
@@ -56,10 +56,10 @@ export class LocalCluster implements Cluster {
   readonly #databases = new Set<Database>()
   /** The highest number that is part of a node's name. */
   #last: number
-  /** Serializes changes of the members. */
+  /** Serializes membership changes. */
   #turn: Promise<unknown> = Promise.resolve()
   #closing: Promise<void> | null = null
-  /** How far the clocks of the nodes are ahead of that of the machine. */
+  /** How far the nodes' clocks are ahead of the system clock. */
   #aheadMs = 0
 
   /** Starts the nodes, and waits until one leads. Throws a DecreeError. */
@@ -122,7 +122,7 @@ export class LocalCluster implements Cluster {
     }
   }
 
-  /** Asks the leader until `isDone` holds. Throws `timeout`, which tells the `state`, when the time is over. */
+  /** Polls the leader until `isDone` returns true. At the deadline, throws `timeout` with `state` in the message. */
   async #until(end: End, state: string, isDone: (leader: LocalNode) => boolean | Promise<boolean>): Promise<void> {
     while (!(await isDone(await this.#leaderBy(end)))) {
       if (performance.now() > end.endMs) throw new DecreeError('timeout', `${state} after ${end.timeoutMs} ms`)
@@ -191,7 +191,7 @@ export class LocalCluster implements Cluster {
     })
   }
 
-  /** Waits until the node at `address` is a member, or is none, and the present members have decided a slot. */
+  /** Waits until the membership of `address` matches `isMember`, and the current members have decided a slot. */
   #changed(end: End, address: string, isMember: boolean): Promise<void> {
     return this.#until(end, 'the change of the members is not complete', async (leader) => {
       const status = await leader.status()
@@ -246,7 +246,7 @@ export class LocalCluster implements Cluster {
     node.heal()
   }
 
-  /** What the nodes take for the time, ms since 1970. */
+  /** The nodes' clock, in ms since 1970. */
   readonly #timeMs = (): number => Date.now() + this.#aheadMs
 
   close(): Promise<void> {
@@ -259,7 +259,7 @@ export class LocalCluster implements Cluster {
   }
 
   async #close(): Promise<void> {
-    // A change of the members ends as soon as it notices that the cluster is closing.
+    // A membership change stops as soon as it notices that the cluster is closing.
     await this.#turn
     // Callers may delete directories afterwards, so this waits for all nodes and connections, even if one fails.
     const databases = await Promise.allSettled([...this.#databases].map((database) => database.close()))
@@ -297,7 +297,9 @@ export function startAlone(
   return LocalCluster.start(options, timeoutMs)
 }
 
-/** Throws if no majority of these nodes works. A leader itself notices only after a moment that a node is down. */
+/**
+ * Throws unless a majority of these nodes is available. The leader itself takes a moment to detect that a node is down.
+ */
 function checkMajority(nodes: readonly ClusterNode[], trouble: string): void {
   const down = nodes.filter((node) => !node.isRunning || node.isIsolated)
   if (down.length * 2 < nodes.length) return
@@ -309,7 +311,7 @@ function closedError(): DecreeError {
   return new DecreeError('closed', 'the cluster is closed')
 }
 
-/** When an operation must be complete, and how long it may take. */
+/** An operation's deadline and timeout. */
 type End = ReturnType<typeof endOf>
 
 function endOf({ timeoutMs }: { readonly timeoutMs?: number }, defaultMs: number) {

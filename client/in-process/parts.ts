@@ -1,18 +1,18 @@
 import { checkObject, invalid } from '../arguments.ts'
 
-/** What a program can implement for a node, with the methods that the node calls first. */
+/** The node components that an application can implement, with the methods that the node calls first. */
 const METHODS = { storage: ['open'], network: ['connect'], log: ['debug', 'info', 'warn', 'error'] } as const
 
 type Part = keyof typeof METHODS
 
-/** Checks the parts among the options. Throws `invalid_argument`. */
+/** Validates the custom components in the options. Throws `invalid_argument`. */
 export function checkParts(options: { readonly [P in Part]?: unknown }): void {
   for (const part of ['storage', 'network', 'log'] as const) {
     if (options[part] !== undefined) checkPart(part, options[part], part)
   }
 }
 
-/** Checks one part, which messages call `what`. Throws `invalid_argument`. */
+/** Validates one component. `what` names it in error messages. Throws `invalid_argument`. */
 export function checkPart(part: Part, value: unknown, what: string): void {
   const given = checkObject(value, what)
   const missing = METHODS[part].filter((method) => typeof given[method] !== 'function')

@@ -11,8 +11,8 @@ const CODES: Readonly<Record<StoreError['code'], ErrorCode>> = {
 /** Translates the error of a node that could not be started. */
 export function startError(error: unknown): DecreeError {
   if (!(error instanceof Error)) return DecreeError.from(error)
-  // A node refuses an unusable directory with a plain `Error`. System errors, failed writes and bugs have a code or a
-  // class of their own, and are not the caller's fault.
+  // A node rejects an unusable directory with a plain `Error`. System errors, failed writes and bugs have a code or a
+  // specific class, and are not the caller's fault.
   const isRefusal = error.constructor === Error && !('code' in error)
   const code = error instanceof StoreError ? CODES[error.code] : isRefusal ? 'invalid_argument' : 'internal'
   return new DecreeError(code, error.message, { cause: error })

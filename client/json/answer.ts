@@ -6,7 +6,7 @@ import type { ProgramResult } from '../session/call.ts'
 import type { WholeBatch } from '../watch/parts.ts'
 import { formatEntries, formatValue } from './value.ts'
 
-/** Formats a batch as one line of JSON without its end, in parts, because it can be large. */
+/** Formats a batch as one line of JSON, without the newline. Yields it in parts, because it can be large. */
 export function* batchJson({ revision, changes, merged, reset }: WholeBatch): Generator<string> {
   yield `{"revision":${revision},"changes":[`
   for (const [index, change] of changes.entries()) yield `${index === 0 ? '' : ','}${changeJson(change)}`
@@ -41,10 +41,10 @@ export function errorJson({ code, message, outcome, notes, readable }: DecreeErr
   return JSON.stringify({ status: 'error', code, message, outcome, notes, readable })
 }
 
-/** What is printed at once of a large text, in characters. */
+/** The chunk size for large output, in characters. */
 const PIECE_LENGTH = 64 * 1024
 
-/** Joins short parts of a text to pieces. */
+/** Joins short strings into chunks. */
 export function* inPieces(parts: Iterable<string>): Generator<string> {
   let piece = ''
   for (const part of parts) {

@@ -27,16 +27,16 @@ export function formatEntries(entries: readonly Entry[], setting: Setting): stri
   return formatValue(mapValue(entries), setting)
 }
 
-/** Gives the value of a number as it is written in JSON. `field` is the name of the closest field around it. */
+/** Converts a JSON number literal to a value. `field` is the name of the nearest enclosing field. */
 export type ReadNumber = (digits: string, field: string) => Input
 
 /**
- * Parses JSON text as `formatValue` writes it, see `readJson`. Throws `SyntaxError` for invalid JSON, and `invalid_argument`
- * for a number beyond the range of floats, a duplicate key, and base64 that `formatValue` would not write. `readNumber` may
- * read numbers otherwise.
+ * Parses JSON text as `formatValue` writes it; see `readJson`. Throws `SyntaxError` for invalid JSON, and
+ * `invalid_argument` for a number beyond the range of floats, a duplicate key, or base64 that `formatValue` would not
+ * write. `readNumber` overrides how numbers are parsed.
  */
 export function parseValue(text: string, readNumber: ReadNumber = exactNumber): Input {
-  // Its errors are known to users, and it is fast.
+  // Check the syntax with `JSON.parse`, which is fast and has familiar error messages.
   JSON.parse(text)
   return readJson(text, readingOf(readNumber))
 }
@@ -45,9 +45,9 @@ export function parseValue(text: string, readNumber: ReadNumber = exactNumber): 
 export type Parsed = Input | EncodedValue
 
 /**
- * Like `parseValue`, for a text whose values are only passed on to `encodeValue`. Lists and objects that have `valueDepth`
- * others around them are encoded directly. For example, 0 stands for the whole text, and 1 for the members of an object.
- * Also throws `invalid_argument` if more than `nestingMax` of the other lists and objects are nested.
+ * Like `parseValue`, for text whose values are only passed to `encodeValue`. Lists and objects at nesting depth
+ * `valueDepth` are encoded directly. For example, depth 0 is the whole text, and depth 1 is the members of an object.
+ * Also throws `invalid_argument` if the remaining lists and objects are nested deeper than `nestingMax`.
  */
 export function parseEncoding(text: string, valueDepth: number, nestingMax = Number.POSITIVE_INFINITY): Parsed {
   const reading: Reading<Parsed> = readingOf(exactNumber)
@@ -59,7 +59,7 @@ export function parseEncoding(text: string, valueDepth: number, nestingMax = Num
   try {
     return readJson(text, reading) as Parsed
   } catch (error) {
-    // A syntax error takes precedence, with the message that users know.
+    // A syntax error takes precedence, with the familiar message from `JSON.parse`.
     JSON.parse(text)
     throw error
   }
@@ -70,7 +70,7 @@ function readingOf(readNumber: ReadNumber): Reading<Input> {
     number: (digits, _isFloat, _at, field) => readNumber(digits, field),
     map: (entries) => Object.fromEntries(entries),
     fault: invalid,
-    // The error for these tells which value has them.
+    // Lone surrogates are rejected later, by an error that names the value.
     allowsHalfPairs: true,
   }
 }

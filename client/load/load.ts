@@ -13,7 +13,7 @@ import type { Item } from './part.ts'
 import { openProgress } from './progress-entry.ts'
 import { openWriter } from './writer.ts'
 
-/** Writes many entries: some hundreds in each transaction, and a few transactions at a time. See `Database.load`. */
+/** Bulk-loads entries, with a few hundred per transaction and a few transactions in flight. See `Database.load`. */
 export async function load(
   ask: Ask,
   entries: LoadEntries,
@@ -78,7 +78,7 @@ export async function load(
     await progress?.close()
     return writer.progress
   } catch (error) {
-    // Not awaited, because a generator that waits for something would delay the error. Its own errors come too late.
+    // Not awaited, because a blocked generator would delay the error. Errors from closing it arrive too late to report.
     source.close().catch(() => undefined)
     await writer.settle()
     throw error
@@ -92,9 +92,9 @@ function cancelled(signal: AbortSignal): DecreeError {
 }
 
 /**
- * Opens a source of entries. `next` returns a promise only if the source is asynchronous: for a list, waiting would take longer than
- * all else. Waiting for an entry ends with the reason of `stop` when that fires. `close` tells a generator that no more entries are
- * needed.
+ * Opens a source of entries. `next` returns a promise only if the source is asynchronous, because awaiting would
+ * dominate the cost for a list. When `stop` fires, a pending `next` rejects with its reason. `close` notifies a
+ * generator that no more entries are needed.
  */
 function sourceOf(entries: LoadEntries, stop: AbortSignal) {
   const source = Object(entries) as Partial<AsyncIterable<LoadEntry> & Iterable<LoadEntry>>
@@ -103,7 +103,7 @@ function sourceOf(entries: LoadEntries, stop: AbortSignal) {
   const close = async () => void (await iterator.return?.())
   if (source[Symbol.asyncIterator] === undefined) return { next: () => iterator.next(), close }
   let endWaiting = (_reason: unknown) => {}
-  // One listener for all entries: adding one for each takes longer than reading most of them.
+  // Use a single listener, because adding one per entry usually costs more than reading the entry.
   onAbort(stop, () => endWaiting(stop.reason))
   const next = () =>
     new Promise<IteratorResult<LoadEntry, unknown>>((resolve, reject) => {

@@ -8,11 +8,11 @@ export type LoadEntry<T = Input> = readonly [key: string, value: T, ...rest: unk
 /** What `Database.load` reads: a list, a Map, a generator or a stream of entries. */
 export type LoadEntries<T = Input> = Iterable<LoadEntry<T>> | AsyncIterable<LoadEntry<T>>
 
-/** How far a load is. */
+/** The progress of a load. */
 export interface LoadProgress {
-  /** The number of entries that are stored, by this call and by the interrupted one that it continues. */
+  /** The number of entries stored, including those from the interrupted load that this call resumes. */
   readonly stored: number
-  /** How many of them the interrupted call had stored. */
+  /** The number of entries that the interrupted load had already stored. */
   readonly resumed: number
   /** The number of entries that cannot be stored. */
   readonly rejected: number
@@ -28,8 +28,8 @@ export interface LoadOptions extends CallOptions {
    */
   readonly onRejected?: ((error: DecreeError, entry: LoadEntry) => void) | undefined
   /**
-   * A key under which the database keeps the progress until the load is complete. If the load is interrupted, another
-   * one with the same key and the same entries in the same order continues it, and writes no entry a second time.
+   * A key under which the database records progress until the load completes. To resume an interrupted load, repeat it
+   * with the same key and the same entries in the same order. No entry is written twice.
    */
   readonly progressKey?: string | undefined
   /** Milliseconds until each entry expires, counted from the transaction that writes it. Default: it does not expire. */
@@ -38,7 +38,7 @@ export interface LoadOptions extends CallOptions {
 
 /** Options for entries that expire, which `client import` needs. */
 export interface ExpiryOptions {
-  /** When an entry expires, in ms since 1970; null: never. Default: none does. */
+  /** Returns when an entry expires, in ms since 1970, or null for never. By default, entries do not expire. */
   readonly expiresMs?: (entry: LoadEntry) => number | null
   /** Called with the number of entries that had expired and were left out. */
   readonly onExpired?: (count: number) => void

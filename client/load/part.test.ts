@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { encodeValue } from '../value.ts'
 import { halves, type Part, without } from './part.ts'
 
-/** Entries at these places, in the given range. */
+/** A part with the given range and entries at these indexes. */
 function part(from: number, to: number, ...places: readonly number[]): Part {
   const pair = [encodeValue('k', ''), encodeValue(1, '')] as const
   return {

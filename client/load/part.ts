@@ -5,21 +5,21 @@ import type { LoadEntry } from './options.ts'
 
 /** An entry that is ready to be sent. */
 export interface Item {
-  /** The place of the entry in the source, from 0. */
+  /** The entry's zero-based index in the source. */
   readonly index: number
   readonly entry: LoadEntry
   /** The encoded key and value. */
   readonly pair: Row
-  /** Estimated size of the value, rather too high than too low. */
+  /** The estimated size of the value, erring on the high side. */
   readonly bytes: number
   /** In ms since 1970; null: never. */
   readonly expiresMs: number | null
 }
 
-/** Places in the source: from `from` up to before `to`. */
+/** A range of source indexes, from `from` (inclusive) to `to` (exclusive). */
 export type Range = readonly [from: number, to: number]
 
-/** Consecutive entries that are written by one transaction. Entries that cannot be stored are in the range only. */
+/** Consecutive entries written by one transaction. Rejected entries are covered by `range` but missing from `items`. */
 export interface Part {
   readonly range: Range
   readonly items: readonly Item[]
@@ -35,7 +35,7 @@ export function halves({ range: [from, to], items }: Part): readonly Part[] {
   ]
 }
 
-/** What is left of a part without these ranges, in order. */
+/** Removes the ranges from a part, and returns the remaining parts in order. */
 export function without({ range: [from, to], items }: Part, ranges: readonly Range[]): readonly Part[] {
   const rest: Part[] = []
   let start = from
@@ -54,7 +54,7 @@ export function without({ range: [from, to], items }: Part, ranges: readonly Ran
 
 /** The statements that write the entries of a part, and their parameters. */
 export interface Puts extends Statements {
-  /** Whether there is a `ttl`, which older servers do not know. */
+  /** Whether the statements use `ttl`, which older servers do not support. */
   readonly usesTtl: boolean
 }
 
@@ -75,10 +75,10 @@ for key, value in $entries {
 }
 `
 
-/** What `EXPIRING_PUTS` has counted: the return value of a program that has them. */
+/** The statement that returns the number of entries skipped by `EXPIRING_PUTS`. */
 export const RETURN_EXPIRED = 'return expired;'
 
-/** `ttlMs`: that of all entries. */
+/** `ttlMs` applies to all entries. */
 export function putsOf(items: readonly Item[], ttlMs?: number): Puts {
   const rows = items.map(({ pair }) => pair)
   const puts = (statements: string, more: Puts['parameters']): Puts => {

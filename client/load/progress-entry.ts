@@ -8,9 +8,9 @@ import { type Puts, type Range, RETURN_EXPIRED } from './part.ts'
 const OPEN = 'if !exists $at { put $at []; } return get $at;'
 
 /**
- * Writes a part and adds its range to the progress. Aborts with the progress if it has any of the part already: a
- * transaction of the interrupted load may have been executed after this load has read the progress. Ranges below
- * `$below` are merged.
+ * Writes a part and records its range in the progress entry. If the part overlaps a recorded range, aborts with the
+ * progress. This happens when a transaction of the interrupted load executes after this load has read the progress.
+ * Ranges below `$below` are merged.
  */
 const write = ({ text, usesTtl }: Puts) => `
 done = get $at;
@@ -24,7 +24,7 @@ ${usesTtl ? RETURN_EXPIRED : ''}
 `
 
 /**
- * Opens the entry in which the database keeps the progress of a load: the ranges of the source that are stored. It may be that of
+ * Opens a load's progress entry, which lists the source ranges that have been stored. The entry may already exist from
  * an interrupted load.
  */
 export async function openProgress(request: Request, key: string) {
@@ -39,8 +39,8 @@ export async function openProgress(request: Request, key: string) {
       return stored
     },
     /**
-     * Writes a part in one transaction with the progress. All entries before `below` are stored or rejected. Returns
-     * null if some of the part had been stored already; then nothing is written, and `stored` has these ranges.
+     * Writes a part and updates the progress in one transaction. All entries before `below` have been stored or
+     * rejected. If some of the part was already stored, writes nothing, updates `stored` and returns null.
      */
     async write([from, to]: Range, puts: Puts, below: number): Promise<ProgramResult | null> {
       const numbers = { from: encodeValue(from, 'from'), to: encodeValue(to, 'to'), below: encodeValue(below, 'below') }

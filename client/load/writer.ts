@@ -30,7 +30,7 @@ export function openWriter(
     return new DecreeError(code, message, { outcome: hasSent ? 'unknown' : outcome, ...details })
   }
 
-  /** Reports an entry that cannot be stored. Throws if nobody wants to know of such entries. */
+  /** Reports an entry that cannot be stored. Throws if there is no `onRejected` callback. */
   const reject = (error: DecreeError, entry: LoadEntry, index: number): void => {
     if (options.onRejected === undefined) throw failure(named(error, entry, index))
     progress.rejected += 1
@@ -75,13 +75,13 @@ export function openWriter(
     count(part.items.length - expired, 0)
   }
 
-  /** Writes a part in smaller ones after it has exceeded a limit, such as that of the cost of a transaction. */
+  /** Splits and retries a part that exceeded a limit, such as the transaction cost limit. */
   const writeLess = async (part: Part, error: DecreeError): Promise<void> => {
     const [item] = part.items
     if (error.code !== 'limit_exceeded' || item === undefined) throw failure(error)
     if (part.items.length > 1) for (const half of halves(part)) await write(half)
     else if (item.bytes > limits.valueBytesMax) reject(error, item.entry, item.index)
-    // The entry itself is small enough, so the limit is that of the data in the cluster.
+    // The entry itself is small enough, so the cluster's data limit must have been reached.
     else throw failure(named(error, item.entry, item.index))
   }
 
@@ -93,7 +93,7 @@ export function openWriter(
       return { ...progress }
     },
 
-    /** Waits until there is room for the part, and begins to write it. Rejects if the load was stopped. */
+    /** Waits until the part can be sent, and starts writing it. Rejects if the load was stopped. */
     async begin(part: Part): Promise<void> {
       const keys = part.items.map(({ entry: [key] }) => key)
       while (inFlight.size >= LIMITS.loadsInFlightMax || keys.some((key) => busyKeys.has(key))) {
@@ -121,7 +121,7 @@ export function openWriter(
   }
 }
 
-/** Adds the place of the entry in the source, from 1, and its key. */
+/** Adds the entry's one-based position and its key to an error. */
 function named({ code, message }: DecreeError, [key]: LoadEntry, index: number): DecreeError {
   const name = typeof key === 'string' ? `, ${JSON.stringify(shown(key))}` : ''
   return new DecreeError(code, `entry ${index + 1}${name}: ${message}`)

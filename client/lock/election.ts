@@ -15,12 +15,12 @@ export interface Leader<T = Value> {
   readonly token: bigint
 }
 
-/** Options of `Database.leader`. `prefix` must be that of the candidates. */
+/** Options of `Database.leader`. `prefix` must match the one that the candidates use. */
 export type LeaderOptions = Pick<WatchOptions, 'signal'> & Pick<LockOptions, 'prefix'>
 
 /**
- * Waits until the caller leads, in order of arrival. An election is the lock of the name `leader/NAME`, whose holder
- * publishes its value under the key `leader/NAME`, after the prefix.
+ * Waits until the caller becomes the leader, in order of arrival. An election is a lock named `leader/NAME`, whose
+ * holder publishes its value under the key `leader/NAME`, relative to the prefix.
  */
 export async function elect(store: LockStore, name: string, value: Input, options?: LockOptions): Promise<Lock> {
   const terms = termsOf(name, options)
@@ -29,7 +29,7 @@ export async function elect(store: LockStore, name: string, value: Input, option
   return hold(`the election ${JSON.stringify(name)}`, terms.ttlMs, place)
 }
 
-/** Iterates over the leaders: the current one at first, then each new one. Null: nobody leads. */
+/** Yields the current leader, then each new one, or null when there is no leader. */
 export async function* leaders(
   store: LockStore,
   name: string,

@@ -34,13 +34,13 @@ afterAll(async () => {
   vi.useRealTimers()
 })
 
-/** The places in the queue of the lock. */
+/** The keys in the lock's queue. */
 async function places(): Promise<readonly string[]> {
   const { value } = await passing(db.run('return scan ("lock/" + text($name) + "/");', { name }))
   return (value as [string, string][]).map(([key]) => key)
 }
 
-/** Takes a place that nobody renews, as a process does that dies. */
+/** Joins the queue and never renews, like a process that crashes. */
 async function takeAndDie(ms = ttlMs): Promise<string> {
   const { value } = await passing(db.run(LOCK, { name, owner: 'dead', ms }))
   return (value as { place: string }).place

@@ -7,7 +7,10 @@ import { type LockPlace, type LockStore, takeTurn } from './place.ts'
 
 /** A lock that this process holds, or an election that it has won. */
 export interface Lock extends AsyncDisposable {
-  /** Higher than that of every earlier holder. Send it along with writes to other systems, which refuse lower ones. */
+  /**
+   * A fencing token, higher than that of every earlier holder. Send it with writes to other systems, so that they can
+   * reject lower tokens.
+   */
   readonly token: bigint
   /**
    * A key that exists as long as the lock is held. A program that writes to the store is safe if it begins with
@@ -20,8 +23,8 @@ export interface Lock extends AsyncDisposable {
    */
   readonly signal: AbortSignal
   /**
-   * Releases the lock, so that the next caller gets it at once. If the cluster cannot be reached, the lock expires. May be
-   * called repeatedly.
+   * Releases the lock, so that the next caller acquires it immediately. If the cluster is unreachable, the lock expires
+   * instead. May be called repeatedly.
    */
   release(): Promise<void>
 }
@@ -39,7 +42,7 @@ export async function tryLock(store: LockStore, name: string, options?: LockOpti
   return place && hold(`the lock ${JSON.stringify(name)}`, terms.ttlMs, place)
 }
 
-/** Keeps the first place of a queue. `what` names the lock in errors. */
+/** Holds a lock by renewing its place at the head of the queue. `what` names the lock in errors. */
 export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
   const end = new AbortController()
   let leaving: Promise<void> | undefined
@@ -68,7 +71,7 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
       if (!(await place.renew())) lose('was lost: it was not renewed in time')
     } catch (thrown) {
       const error = DecreeError.from(thrown)
-      // Otherwise the next renewal may succeed while there is time.
+      // After a retryable error, the next renewal may still succeed in time.
       if (!error.retryable) lose(`cannot be renewed: ${error.message}`, error)
     }
     if (leaving === undefined) renewLater()
@@ -88,7 +91,7 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     token: place.token,
     place: place.key,
     get signal() {
-      // After a pause of the process, the caller may run before the timer.
+      // If the process was paused, the caller may run before the timer fires.
       checkClock()
       return end.signal
     },

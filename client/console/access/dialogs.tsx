@@ -44,19 +44,22 @@ function TokenForm() {
 }
 
 interface Secret {
-  /** Of the access token. */
+  /** The name of the access token. */
   readonly name: string
   readonly secret: string
 }
 
-/** What the user has to copy now, because the cluster cannot show it again. It outlives the page on which it was made. */
+/**
+ * The secret that the user must copy now, because the cluster cannot show it again. It survives navigation to another
+ * page.
+ */
 const shown = signal<Secret | null>(null)
 
 export function showSecret(secret: Secret): void {
   shown.value = secret
 }
 
-/** Shows a secret until the user says that it is copied. */
+/** Shows a secret until the user confirms having copied it. */
 export function SecretDialog() {
   return shown.value === null ? null : <CopyDialog {...shown.value} />
 }

@@ -12,14 +12,14 @@ import { Table } from '../ui/table.tsx'
 /** A member to be removed, if the user confirms it. */
 interface Removal {
   readonly address: string
-  /** Why the cluster wants to know whether the user is sure; null: it was not asked yet. */
+  /** The cluster's reason for requiring confirmation, or null before the first request. */
   readonly warning: string | null
 }
 
 const REMOVAL =
   'The node ends, and its data is of no use any more. To bring it back, delete its data directory and add it as a new node.'
 
-/** Adds, replaces and removes members, and hands the leadership over. */
+/** Adds, replaces and removes members, and transfers leadership. */
 export function Members() {
   const [isAdding, setAdding] = useState(false)
   const [removal, setRemoval] = useState<Removal | null>(null)
@@ -38,7 +38,7 @@ export function Members() {
         setNews(end)
       }
     })
-  /** Asks for a change of the members until it is complete, which may take minutes. */
+  /** Repeats a membership change request until the change completes, which may take minutes. */
   const change = async (path: string, request: AskOptions): Promise<string> => {
     setAdding(false)
     setRemoval(null)
@@ -126,12 +126,12 @@ export function Members() {
 }
 
 interface MemberDialogProps {
-  /** Gets the body of the request, and what to do when the node is a member. */
+  /** Receives the request body and a callback to run once the node is a member. */
   readonly onAdd: (body: string, onDone: () => void) => void
   readonly onClose: () => void
 }
 
-/** Asks which node is to become a member, and whether another one leaves for it. */
+/** Asks which node to add, and whether it replaces an existing member. */
 function MemberDialog({ onAdd, onClose }: MemberDialogProps) {
   const form = useForm('new member', { address: '', replaces: '' })
   const { change } = form

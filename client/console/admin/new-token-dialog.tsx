@@ -14,12 +14,12 @@ interface NewTokenDialogProps {
 const DAY_MS = 24 * 60 * 60_000
 const VALIDITIES_DAYS = [1, 30, 90, 365]
 
-/** What a field for prefixes is. */
+/** Props shared by the prefix fields. */
 const PREFIXES = { as: 'textarea', isCode: true, rows: 2, hint: 'One prefix a line; * stands for all keys.' } as const
 
 /** Adds a token, and shows its secret once. */
 export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
-  // `read` and `write`: prefixes, one a line. `days`: how long it is valid; empty: for ever.
+  // `read` and `write` hold one prefix per line. `days` is the token's lifetime, or empty if it never expires.
   const form = useForm('new token', { name: '', isAdmin: isFirst, read: '', write: '', call: '', days: '' })
   const { change } = form
   const { name, isAdmin, read, write, call, days } = form.fields
@@ -33,7 +33,7 @@ export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
     const response = await ask('v1/tokens', { method: 'POST', body })
     const { secret } = (await response.json()) as { readonly secret: string }
     showSecret({ name, secret })
-    // From now on, this page needs one, too.
+    // From now on, the console itself needs a token.
     if (token.value === '') useToken(secret)
     form.end()
     onClose()

@@ -9,7 +9,7 @@ import { Modules } from './modules.tsx'
 import { Tokens } from './tokens.tsx'
 import './page.css'
 
-/** The work of operators: members, stored programs, access tokens and backups. */
+/** The administration page: members, stored programs, access tokens and backups. */
 export function AdminPage() {
   return (
     <div class="stack admin">

@@ -9,7 +9,7 @@ import { ProblemMessage } from '../ui/message.tsx'
 import { Table } from '../ui/table.tsx'
 import { NewTokenDialog } from './new-token-dialog.tsx'
 
-/** As JSON, where times are those of ISO 8601. */
+/** The JSON form of a token, with ISO 8601 timestamps. */
 interface AccessToken extends Omit<Token, 'expires' | 'created'> {
   readonly expires: string | null
   readonly created: string
@@ -35,7 +35,7 @@ export function Tokens() {
     setTokens(tokens)
   }
   const load = () => act(read)
-  // Another token may see the list.
+  // Reload when the token changes, because the new token may be allowed to read the list.
   useEffect(() => void load(), [ownToken.value])
   const close = () => {
     setDialog(null)

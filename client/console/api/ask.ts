@@ -3,7 +3,7 @@ import { anotherToken, token } from './token.ts'
 
 export interface AskOptions {
   readonly method?: 'GET' | 'PUT' | 'POST' | 'DELETE'
-  /** JSON text, which may have ints that JavaScript cannot hold. */
+  /** JSON text, which may contain ints that a JavaScript number cannot represent. */
   readonly body?: string
   readonly headers?: Readonly<Record<string, string>>
   readonly signal?: AbortSignal
@@ -42,16 +42,16 @@ async function send(
   }
 }
 
-/** An error that the node describes, or that has kept the request from reaching it. */
+/** An error returned by the node, or a failure to reach the node. */
 export class Problem extends Error {
   /** 0: no response. */
   readonly status: number
   /** See docs/reference/errors.md; `unreachable` without a response. */
   readonly code: string
   readonly position: Described['position'] | undefined
-  /** Of a failed precondition: the key's revision; 0 if it does not exist. */
+  /** For a failed precondition, the key's revision, or 0 if the key does not exist. */
   readonly revision: Described['revision'] | undefined
-  /** Of a program that the access token does not allow: the prefixes of the keys that it may read. */
+  /** For a program that was denied access, the key prefixes that the access token may read. */
   readonly readable: Described['readable'] | undefined
 
   constructor(described: Partial<Described>) {
@@ -68,14 +68,14 @@ export function isProblem(error: unknown, code: string): boolean {
   return error instanceof Problem && error.code === code
 }
 
-/** Reads the problem that a response describes. */
+/** Parses an error response. */
 async function problemIn(response: Response): Promise<Problem> {
   const isDescribed = response.headers.get('content-type')?.startsWith('application/problem+json') === true
   const described: Partial<Described> = { ...(isDescribed && (await response.json())), status: response.status }
   const { code, outcome } = described
   const isWithoutAnswer = code === 'timeout' || code === 'unreachable'
   if (!isWithoutAnswer || !/\/v1\/(kv|run)\b/.test(response.url)) return new Problem(described)
-  // The node's own text is about servers and headers.
+  // Replace the node's message, which refers to servers and headers.
   const effect =
     outcome === 'none' ? 'Nothing was changed.' : 'The change may still take effect. You can safely try again.'
   return new Problem({ ...described, detail: `The cluster did not answer in time. ${effect}` })

@@ -1,29 +1,29 @@
 import { ask, Problem } from './ask.ts'
 
 /**
- * A stream is made anew after this time, in ms. All windows of a browser together make six connections to a host, so with more streams
- * than that, the others and all requests would wait for ever.
+ * A stream is reopened after this many ms. A browser allows six connections per host across all its windows, so
+ * permanent streams could block further streams and all requests forever.
  */
 const TURN_MS = 4_000
-/** Pause before the second attempt to connect, in ms. It doubles with each one up to `PAUSE_MS_MAX`. */
+/** The delay before the first reconnection attempt, in ms. It doubles with each attempt, up to `PAUSE_MS_MAX`. */
 const PAUSE_MS = 500
 const PAUSE_MS_MAX = 5_000
 
 export interface Following {
-  /** Makes the path for the next stream, which begins where the last one has ended. */
+  /** Returns the path for the next stream, which resumes where the previous one stopped. */
   readonly next: () => Promise<string>
   /** Must not throw. */
   readonly hear: (event: ServerEvent) => void
-  /** Called at each connection, also if nothing was interrupted. */
+  /** Called on every connection, even if there was no interruption. */
   readonly onOpen?: () => void
-  /** The connection is lost, and there will be another one. */
+  /** Called when the connection is lost, before reconnecting. */
   readonly onLost: (why: string) => void
   readonly signal: AbortSignal
 }
 
 /**
- * Receives server-sent events until `signal` fires, and none while the page is hidden. Throws a `Problem` that another attempt would
- * not remove.
+ * Receives server-sent events until `signal` fires, pausing while the page is hidden. Throws a `Problem` if retrying
+ * would not help.
  */
 export async function follow({ next, hear, onOpen, onLost, signal }: Following): Promise<void> {
   let pauseMs = PAUSE_MS
@@ -37,7 +37,7 @@ export async function follow({ next, hear, onOpen, onLost, signal }: Following):
     try {
       const either = AbortSignal.any([signal, hidden])
       const thisTurnMs = turnMs
-      // If nothing comes, it takes longer than a turn, and must come to its end, too.
+      // The first event may take longer than a turn to arrive, so lengthen the turns until it does.
       turnMs *= 2
       const onEvent = (event: ServerEvent) => {
         if (event.type === 'problem') throw new Problem(JSON.parse(event.data))
@@ -53,7 +53,7 @@ export async function follow({ next, hear, onOpen, onLost, signal }: Following):
       if (signal.aborted) return
       if (hidden.aborted) continue
       if (error instanceof Problem) {
-        // The next request asks for a token if the present one is not valid any more.
+        // The next request prompts for a token if the current one is no longer valid.
         const isOutdated = isOpen && error.status === 401
         if (error.status >= 400 && error.status < 500 && !isOutdated) throw error
         why = error.message
@@ -78,7 +78,7 @@ async function untilShown(): Promise<void> {
   }
 }
 
-/** A server-sent event. Texts that were not sent are empty. Nodes send the data on one line. */
+/** A server-sent event. Missing fields are empty strings. Nodes send the data on one line. */
 export interface ServerEvent {
   readonly type: string
   readonly data: string
@@ -86,8 +86,9 @@ export interface ServerEvent {
 }
 
 /**
- * Receives server-sent events until the stream ends, or `turnMs` have passed; then the last event is received to its end.
- * `EventSource` cannot send the access token. Resolves with whether the turn is over. Throws if the connection breaks.
+ * Receives server-sent events until the stream closes or `turnMs` elapses. A partially received event is read in full
+ * first. Resolves with whether the time ran out, and throws if the connection breaks. `EventSource` is not used because
+ * it cannot send the access token.
  */
 async function receive(
   body: ReadableStream<BufferSource>,
@@ -121,7 +122,7 @@ async function receive(
 }
 
 function eventIn(text: string): ServerEvent {
-  // Each line is split into its name, its value and an empty rest.
+  // Each line splits into a name, a value and an empty remainder.
   const fields = new Map(text.split('\n').map((line) => line.split(/: ?(.*)/s) as [string, string]))
   return { type: fields.get('event') ?? '', data: fields.get('data') ?? '', id: fields.get('id') ?? '' }
 }

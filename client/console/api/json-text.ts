@@ -2,13 +2,13 @@ import { partsOf, splitMember } from '../../../lang/json/pieces.ts'
 import { readJson } from '../../../lang/json/read.ts'
 import { closing, group, indent, type Layout, line, set, softline } from '../../../lang/tools/layout.ts'
 
-// Reads JSON text without making JavaScript values of it, which would round long ints, take 1.0 for 1, and lose keys such as
-// `__proto__`. All functions expect valid JSON, as nodes send it.
+// Reads JSON text without converting it to JavaScript values, which would round large ints, turn 1.0 into 1, and lose
+// keys such as `__proto__`. All functions expect valid JSON, as nodes send it.
 
 /** The type of a value, as the language names it. */
 export type ValueType = 'null' | 'bool' | 'int' | 'float' | 'string' | 'bytes' | 'list' | 'map'
 
-/** Bytes, as nodes write them. A map with such a key has an escape in it. */
+/** Matches bytes as nodes encode them. In a real map, a `$bytes` key is escaped. */
 const BYTES = /^\{\s*"\$bytes"\s*:\s*"([A-Za-z0-9+/=]*)"\s*\}$/
 
 export function typeOf(json: string): ValueType {
@@ -29,7 +29,7 @@ export function typeOf(json: string): ValueType {
   }
 }
 
-/** The bytes of a value of this type. */
+/** Decodes a value of type `bytes`. */
 export function bytesIn(json: string): Uint8Array<ArrayBuffer> {
   return Uint8Array.from(atob(BYTES.exec(json)?.[1] ?? ''), (character) => character.charCodeAt(0))
 }
@@ -47,10 +47,13 @@ export function membersOf(json: string): ReadonlyMap<string, string> {
 /** The JSON text of each item of a list. */
 export const itemsOf: (json: string) => readonly string[] = partsOf
 
-/** A string, a sign, or what is between them: a number or a constant. */
+/** Matches a string, a punctuation character, a number or a constant. */
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]|[^\s"[\]{},:]+/g
 
-/** Formats a JSON text for people, in lines of at most `columnsMax` characters where strings allow it. Changes no digit. */
+/**
+ * Pretty-prints JSON text in lines of at most `columnsMax` characters where strings allow it. Numbers are preserved
+ * exactly.
+ */
 export function pretty(json: string, columnsMax = 80): string {
   const open: Layout[][] = [[]]
   for (const [token] of json.matchAll(TOKEN)) {
@@ -67,12 +70,12 @@ export function pretty(json: string, columnsMax = 80): string {
   return set(open.flat(), 0, columnsMax)
 }
 
-/** Puts each item and member on a line of its own. */
+/** Puts each item and member on a separate line. */
 export function indented(json: string): string {
   return pretty(json, 0)
 }
 
-/** Whether two texts have the same value. Nodes sort the keys of maps, and write numbers and strings in one way only. */
+/** Whether two JSON texts represent the same value. Nodes sort map keys and normalize numbers and strings. */
 export function isSameValue(one: string, other: string): boolean {
   return canonical(one) === canonical(other)
 }

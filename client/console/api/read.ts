@@ -2,15 +2,17 @@ import { outage } from '../cluster/feed.ts'
 import { ask } from './ask.ts'
 import { membersOf } from './json-text.ts'
 
-/** How long a busy cluster may take to answer, in ms. A late answer is worth more than an early error to somebody who waits. */
+/**
+ * How long a busy cluster may take to respond, in ms. An interactive user prefers a late response to an early error.
+ */
 export const TIMEOUT_MS = 20_000
 
-/** Stands where something is to be read during an outage. */
+/** The placeholder for data that cannot be read during an outage. */
 export const LATER = 'This comes when there is a majority again.'
 
 /**
- * Runs a program that changes nothing. Returns the members of the response as JSON texts. During an outage, it waits for the end, and
- * so does what was on its way when the outage began.
+ * Runs a read-only program and returns the members of the response as JSON text. During an outage, reads wait for the
+ * cluster to recover, including those that were in flight when the outage began.
  */
 export async function read(
   program: string,

@@ -2,7 +2,7 @@ import { signal } from '@preact/signals'
 
 const PLACE = 'decree-token'
 
-/** The access token, which the browser keeps until its window is closed; empty: none. */
+/** The access token, or empty if there is none. The browser keeps it until the window is closed. */
 export const token = signal(sessionStorage.getItem(PLACE) ?? '')
 
 export function useToken(secret: string): void {
@@ -10,12 +10,12 @@ export function useToken(secret: string): void {
   token.value = secret
 }
 
-/** Whether the user is asked for an access token at the moment. */
+/** Whether the user is being prompted for an access token. */
 export const isTokenWanted = signal(false)
 
-/** Those that wait for the answer. */
+/** Callbacks waiting for the user's answer. */
 let waiting: ((isNew: boolean) => void)[] = []
-/** The user has declined to enter a token, and is not asked again before asking for it. */
+/** The user declined to enter a token, so the dialog no longer opens automatically. */
 let isDeclined = false
 
 /** Opens the dialog. */
@@ -24,7 +24,7 @@ export function askForToken(): void {
 }
 
 /**
- * Resolves with whether there is another token than `refused`, which the node has not accepted. Asks the user for one if
+ * Resolves with whether a token is available other than `refused`, which the node rejected. Prompts the user if
  * necessary.
  */
 export function anotherToken(refused: string): Promise<boolean> {
@@ -34,7 +34,7 @@ export function anotherToken(refused: string): Promise<boolean> {
   return new Promise((resolve) => waiting.push(resolve))
 }
 
-/** The user's answer; null: none. */
+/** Submits the token that the user entered, or null if the user declined. */
 export function answerToken(secret: string | null): void {
   isTokenWanted.value = false
   isDeclined = secret === null

@@ -7,20 +7,20 @@ import { moments, shownTime } from './feed.ts'
 
 interface ChartProps {
   readonly title: string
-  /** What the lines show, by their names. */
+  /** The metric that each line shows, keyed by label. */
   readonly lines: Readonly<Record<string, 'committed' | 'aborted' | 'p50Ms' | 'p99Ms' | 'usedBytes'>>
   readonly format: (value: number | null) => string
   /** The ratio between the units of `format`. Default 1,000. */
   readonly base?: number
 }
 
-/** Of the lines, see ui/theme.css. */
+/** Line colours, defined in ui/theme.css. */
 const COLOURS = ['--series-1', '--series-2']
 const HEIGHT = 150
-/** The width of the numbers at the left, which is the same for all charts, so that their times are aligned. */
+/** The width of the y-axis labels. It is the same for all charts, so that their time axes line up. */
 const NUMBERS_WIDTH = 68
 
-/** Lines over the time that `shownTime` says, with the present values above them. Charts share the position of the pointer. */
+/** A line chart covering `shownTime`, with the current values above it. All charts share the cursor position. */
 export function Chart({ title, lines, format, base = 1_000 }: ChartProps) {
   const names = Object.keys(lines)
   const values = Object.values(lines).map((name) => moments.value.map((moment) => moment[name]))
@@ -30,7 +30,7 @@ export function Chart({ title, lines, format, base = 1_000 }: ChartProps) {
   const latest = useRef(data)
   latest.current = data
 
-  // Names and format of a chart stay as they are.
+  // A chart's names and format never change.
   useEffect(() => {
     const element = place.current
     if (element === null) return
@@ -41,7 +41,7 @@ export function Chart({ title, lines, format, base = 1_000 }: ChartProps) {
     draw()
     const resized = new ResizeObserver(() => chart.current?.setSize({ width: element.clientWidth, height: HEIGHT }))
     resized.observe(element)
-    // The drawing does not follow the colours of the theme by itself.
+    // The chart must be redrawn to pick up a theme change.
     const scheme = matchMedia('(prefers-color-scheme: dark)')
     scheme.addEventListener('change', draw)
     return () => {

@@ -5,31 +5,34 @@ import { token } from '../api/token.ts'
 import { type Moment, momentOf } from './history.ts'
 import { outageIn, type Top } from './top.ts'
 
-/** How far the charts go back, in ms, at most. */
+/** The maximum time span of the charts, in ms. */
 const HISTORY_MS = 5 * 60_000
-/** Charts have this width from the start, in ms. */
+/** The initial time span of the charts, in ms. */
 const SHOWN_MS_MIN = 60_000
-/** A new stream begins with the last news once more, and what comes within this time, in ms, takes the place of the last. */
+/**
+ * A new stream starts by repeating the latest sample, so a sample that arrives within this many ms replaces the
+ * previous one.
+ */
 const SAME_MS_MAX = 300
 
-/** The latest news; null: none yet. */
+/** The latest sample, or null before the first one. */
 export const top = signal<Top | null>(null)
-/** Why nothing can be read or written at the moment; null: it can, as far as is known. */
+/** Why the cluster cannot serve reads or writes, or null if there is no known outage. */
 export const outage = computed(() => (top.value === null ? null : outageIn(top.value)))
-/** One for each second of the last minutes, in order. */
+/** One sample per second for the last few minutes, in order. */
 export const moments = signal<readonly Moment[]>([])
-/** The time that the charts show, in ms since 1970. It grows until it has its full length. */
+/** The time range of the charts, in ms since 1970. It grows until it reaches the maximum span. */
 export const shownTime = computed(() => {
   const [first, last] = [moments.value.at(0)?.timeMs ?? 0, moments.value.at(-1)?.timeMs ?? 0]
   return { fromMs: Math.min(first, last - SHOWN_MS_MIN), toMs: last }
 })
-/** Why there is no news at the moment. */
+/** The error that is currently interrupting the feed. */
 export const feedProblem = signal<Problem | null>(null)
 
-/** Follows what the cluster does for as long as the page is open. */
+/** Subscribes to cluster activity for as long as the page is open. */
 export function followCluster(): void {
   effect(() => {
-    // Another token may see more.
+    // Reconnect when the token changes, because the new token may have more permissions.
     token.value
     const stop = new AbortController()
     const onLost = (detail: string) => {

@@ -1,18 +1,21 @@
 import type { Rates, Top, TopNode } from './top.ts'
 
-/** `lost`: it does not respond. */
+/** A `lost` node does not respond. */
 export type NodeState = 'leader' | 'follower' | 'lagging' | 'lost'
 
-/** What a second was like. */
+/** A one-second sample. */
 export interface Moment extends Rates {
   readonly timeMs: number
-  /** The data of the node that has most; null if it is unknown. */
+  /** The largest data size of any node, or null if unknown. */
   readonly usedBytes: number | null
   /** By address. */
   readonly states: ReadonlyMap<string, NodeState>
 }
 
-/** Below this number of slots, a node is not called lagging. With many writes, each look finds it a few slots behind. */
+/**
+ * The minimum lag, in slots, for a node to count as lagging. Under heavy writes, every sample finds it a few slots
+ * behind.
+ */
 const LAG_SLOTS_MIN = 100
 
 export function stateOf(node: TopNode): NodeState {
@@ -33,10 +36,10 @@ export function leaderOf({ states }: Moment): string | null {
   return [...states].find(([, state]) => state === 'leader')?.[0] ?? null
 }
 
-/** Two moments that are further apart than this, in ms, have a time between them of which nothing is known. */
+/** Samples more than this many ms apart are treated as having a gap between them. */
 const GAP_MS_MIN = 3_500
 
-/** Returns the times during which a node was in one state. */
+/** Splits a node's history into intervals of constant state. */
 export function runsOf(address: string, moments: readonly Moment[]) {
   const runs: { state: NodeState; fromMs: number; toMs: number }[] = []
   for (const [index, { timeMs, states }] of moments.entries()) {

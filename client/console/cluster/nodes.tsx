@@ -16,7 +16,7 @@ const LANES = (
 )
 const NUMBERS = ['Lag', 'Disk sync', 'Data', 'Memory', 'Clients'].map((name) => [name, 'number'] as const)
 
-/** The nodes, what they do, and how they were during the last minutes. */
+/** A table of the nodes, with their current activity and recent states. */
 export function Nodes() {
   const nodes = top.value?.nodes ?? []
   return (
@@ -54,10 +54,10 @@ function stateText(node: TopNode): string {
   return state === 'follower' && node.reached ? node.role : state
 }
 
-/** Heights tell the states apart without colours. */
+/** Heights distinguish the states without relying on colour. */
 const HEIGHTS: Readonly<Record<NodeState, number>> = { leader: 16, follower: 2, lagging: 8, lost: 16 }
 
-/** How a node was during the time of the charts, as a strip: when it led, lagged or was lost. */
+/** A strip that shows when a node was leading, lagging or lost during the charts' time range. */
 function Lane({ address }: { readonly address: string }) {
   const { fromMs: startMs, toMs: endMs } = shownTime.value
   return (

@@ -8,7 +8,7 @@ import { Nodes } from './nodes.tsx'
 import { Remarks } from './remarks.tsx'
 import './page.css'
 
-/** The cluster as it is now, and during the last minutes. */
+/** Shows the cluster's current state and the last few minutes of history. */
 export function ClusterPage() {
   const now = top.value
   const problem = feedProblem.value
@@ -46,9 +46,9 @@ function sentence(text: string): string {
 
 const PROGRAMS_MAX = 8
 
-/** The programs that cost the nodes most. */
+/** Lists the most expensive programs. */
 function CostlyPrograms() {
-  // An empty program costs nothing. This page runs it to learn the present revision.
+  // Hide the empty program, which costs nothing. The console runs it to get the current revision.
   const programs = (top.value?.programs ?? []).filter(({ cost }) => cost > 0)
   return (
     <section class="panel">

@@ -2,10 +2,12 @@ import type { ClusterStatus } from '../../admin/status.ts'
 import { usePolled } from '../api/poll.ts'
 import { durationText } from '../ui/format.ts'
 
-/** Pause between two looks, in ms. */
+/** The polling interval, in ms. */
 const PAUSE_MS = 5_000
 
-/** What an operator should know beyond the figures: a change of the members, a wrong clock, a full node, damaged data. */
+/**
+ * Warns of conditions that the metrics do not show: a membership change, a wrong clock, a full node or corrupt data.
+ */
 export function Remarks() {
   const status = usePolled<ClusterStatus>('v1/status', PAUSE_MS)
   if (status === null) return null
@@ -16,7 +18,7 @@ export function Remarks() {
   ))
 }
 
-/** One sentence for each thing that the operator may have to do something about. */
+/** Returns one sentence for each condition that may need the operator's attention. */
 function remarksOn({ change, nodes }: ClusterStatus): readonly string[] {
   const reached = nodes.flatMap((node) => (node.reached ? [node] : []))
   return [

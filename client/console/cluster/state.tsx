@@ -2,7 +2,7 @@ import { urlOf } from '../route.ts'
 import { feedProblem, moments, outage, top } from './feed.ts'
 import { leaderOf } from './history.ts'
 
-/** The state of the cluster in a few words, which every page shows. Screen readers hear when it changes. */
+/** A short summary of the cluster's state, shown on every page. Screen readers announce changes. */
 export function ClusterState() {
   return (
     <div class="state" role="status">
@@ -18,7 +18,7 @@ function State() {
   if (feedProblem.value !== null || top.value === null) return <span class="muted">state unknown</span>
   if (outage.value !== null) return <span class="bad">no majority</span>
   const { up, members, healthy, leader } = top.value
-  // Between two leaders there can be a moment without one.
+  // The cluster can be briefly leaderless during a leader change.
   const [before, now] = moments.value.slice(-2)
   const isLeaderless = leader === null && now !== undefined && before !== undefined && leaderOf(before) === null
   if (isLeaderless) return <span class="bad">no node leads</span>
@@ -26,7 +26,7 @@ function State() {
   return <span class={up === members ? 'good' : 'warn'}>{`${up} of ${members} nodes up`}</span>
 }
 
-/** Stands above every page while the cluster can run nothing. */
+/** A banner shown on every page while the cluster cannot run programs. */
 export function OutageMessage() {
   if (outage.value === null) return null
   const { what, remedy } = outage.value

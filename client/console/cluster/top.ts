@@ -2,7 +2,7 @@ import type { AbsentNode } from '../../admin/ask.ts'
 import type { ClusterStatus, NodeStatus } from '../../admin/status.ts'
 import type { ProgramRate } from '../../admin/top/interval.ts'
 
-/** What `GET /v1/top` tells each second. A value is null if it is unknown. */
+/** The sample that `GET /v1/top` sends each second. Unknown values are null. */
 export interface Top extends Rates, Pick<ClusterStatus, 'healthy' | 'summary' | 'leader' | 'up' | 'members'> {
   readonly nodes: readonly TopNode[]
   readonly programs: readonly ProgramRate[] | null
@@ -25,7 +25,7 @@ interface ReachedNode extends Pick<NodeStatus, 'address' | 'reached' | 'role' | 
   readonly clients: number | null
 }
 
-/** Why the cluster cannot run programs, if too few of its nodes are up for that, and what to do. */
+/** Describes the outage and its remedy if too few nodes are up to run programs. */
 export function outageIn({ up, members, nodes }: Pick<Top, 'up' | 'members' | 'nodes'>) {
   if (members === 0 || 2 * up > members) return null
   const down = members - up

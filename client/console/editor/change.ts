@@ -1,4 +1,4 @@
-/** The smallest piece that changes one text into another, so that the cursor stays where it is as far as possible. */
+/** Returns the smallest edit that turns one text into another, which preserves the cursor position where possible. */
 export function changeBetween(before: string, after: string) {
   const shorter = Math.min(before.length, after.length)
   let same = 0

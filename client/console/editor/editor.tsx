@@ -8,28 +8,28 @@ import { useLayoutEffect, useRef } from 'preact/hooks'
 import { changeBetween } from './change.ts'
 import { theme } from './theme.ts'
 
-/** What editors for programs and JSON have. */
+/** Extensions shared by the program and JSON editors. */
 export const code: Extension = [lineNumbers(), bracketMatching(), closeBrackets()]
 
-/** Holds what an editor has and others do not, which can change. */
+/** Holds the editor-specific extensions, which can be reconfigured. */
 const own = new Compartment()
 
 interface EditorProps {
-  /** Of the element around it. */
+  /** The CSS class of the wrapper element. */
   readonly class?: string
   readonly text: string
   readonly onChange: (text: string) => void
-  /** What this editor has beyond others: the same object until that changes. */
+  /** Editor-specific extensions. Compared by identity. */
   readonly features: Extension
-  /** What is wrong with the text: the same object until that changes. Undefined: the marks move with the text. */
+  /** Diagnostics for the text. Compared by identity. If undefined, the existing marks move with the text. */
   readonly marks: readonly Diagnostic[] | undefined
 }
 
-/** Where a text is edited. Only the visible part of it is drawn. */
+/** A text editor that renders only the visible part of the text. */
 export function Editor({ class: look, text, onChange, features, marks }: EditorProps) {
   const place = useRef<HTMLDivElement>(null)
   const editor = useRef<EditorView | null>(null)
-  /** The text that both the editor and the page have. */
+  /** The text last synchronized between the editor and the page. */
   const known = useRef(text)
   const latest = useRef(onChange)
   latest.current = onChange
@@ -48,7 +48,7 @@ export function Editor({ class: look, text, onChange, features, marks }: EditorP
     editor.current = view
     return () => view.destroy()
   }, [])
-  // Before the next key is pressed: an older text would undo it.
+  // This must run before the next keystroke, which stale text would undo.
   useLayoutEffect(() => {
     const view = editor.current
     if (view === null || text === known.current) return

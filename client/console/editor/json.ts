@@ -11,7 +11,7 @@ const matcher = new MatchDecorator({
     Decoration.mark({ class: `look-${name ? 'function' : string ? 'string' : number ? 'number' : 'constant'}` }),
 })
 
-/** Colours what is visible, which takes the same time for values of any size. */
+/** Highlights only the visible text, so the cost is independent of the value's size. */
 const colours = ViewPlugin.define(
   (view) => ({
     decorations: matcher.createDeco(view),
@@ -22,7 +22,7 @@ const colours = ViewPlugin.define(
   { decorations: ({ decorations }) => decorations },
 )
 
-/** What belongs to a line that ends with an opening bracket is indented further than the line. */
+/** If a line ends with an opening bracket, its fold covers the following lines that are indented further. */
 function foldOf(state: EditorState, from: number, to: number): { readonly from: number; readonly to: number } | null {
   const opening = state.doc.lineAt(from)
   if (!/[[{]\s*$/.test(opening.text)) return null
@@ -38,7 +38,7 @@ function indentOf({ text }: Line): number {
   return text.length - text.trimStart().length
 }
 
-/** Colours and folds JSON. */
+/** Highlights and folds JSON. */
 export const json: Extension = [
   colours,
   foldService.of(foldOf),

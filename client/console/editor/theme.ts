@@ -3,7 +3,7 @@ import { EditorView } from '@codemirror/view'
 
 const selection = { background: 'var(--marked)' }
 
-/** The look of all editors, with the colours of the page. */
+/** The theme for all editors, based on the page's colours. */
 export const theme: Extension = [
   // Permits the styles that editors add to the page.
   EditorView.cspNonce.of(document.querySelector<HTMLElement>('[nonce]')?.nonce ?? ''),

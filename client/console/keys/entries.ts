@@ -3,32 +3,35 @@ import { ask, Problem } from '../api/ask.ts'
 import { isSameValue, membersOf } from '../api/json-text.ts'
 import { read, TIMEOUT_MS } from '../api/read.ts'
 
-/** A key with its value and all that is known of it. */
+/** A key with its value and metadata. */
 export interface WholeEntry {
   readonly key: string
   /** The value as JSON text, with exact numbers. */
   readonly json: string
-  /** How often the key was written since it exists. */
+  /** The number of writes since the key was created. */
   readonly version: string
-  /** The transaction that wrote it, which tells whether it has changed. */
+  /** The transaction that last wrote the key. Used to detect changes. */
   readonly revision: string
   /** In ms since 1970; null: never. */
   readonly expiresMs: number | null
-  /** The key together with which this one ends; null: there is none; `HIDDEN_OWNER`: the access token may not read it. */
+  /**
+   * The key whose deletion also deletes this one. Null if there is none, or `HIDDEN_OWNER` if the access token may not
+   * read it.
+   */
   readonly owner: string | null
 }
 
 /** How long a key lives. */
 type End = Pick<WholeEntry, 'expiresMs' | 'owner'>
 
-/** The value is returned in `reads`, because the deepest values do not fit into a map. */
+/** The value is returned in `reads`, because wrapping it in a map could exceed the nesting limit. */
 const READ = `
 if !exists $key { return null; }
 get $key;
 found = entry($key);
 return {version: found.version, revision: found.revision, expires: found.expires, owner: found.owner};
 `
-/** The same on servers that have no function `entry`. */
+/** The fallback for servers without the `entry` function. */
 const READ_BEFORE = `
 if !exists $key { return null; }
 get $key;
@@ -61,12 +64,12 @@ async function readBy(program: string, key: string, signal?: AbortSignal): Promi
   }
 }
 
-/** The outcome of a write: the revision of the key, or what somebody else has made of it; null: it does not exist. */
+/** The outcome of a write: the key's new revision or, on a conflict, its current entry (null if it does not exist). */
 export type Outcome = { readonly revision: string } | { readonly theirs: WholeEntry | null }
 
 /**
- * Writes a value, given as JSON text, if the key still has the given revision; null: if it does not exist. Otherwise writes nothing.
- * `current` is the entry with that revision.
+ * Writes a value, given as JSON text, only if the key is still at `revision`. A null revision requires that the key
+ * does not exist. `current` is the entry at that revision.
  */
 export async function writeEntry(
   key: string,
@@ -101,7 +104,7 @@ export async function writeEntry(
 
 async function outcomeOfConflict(key: string, json: string): Promise<Outcome> {
   const now = await readEntry(key)
-  // An earlier attempt had its effect, although no response came.
+  // An equal value means that an earlier attempt succeeded but its response was lost.
   return now !== null && isSameValue(now.json, json) ? now : { theirs: now }
 }
 
@@ -150,7 +153,7 @@ export async function deleteEntry(key: string, revision: string): Promise<boolea
   }
 }
 
-/** Deletes the key if it still has the given revision. Returns whether it does not exist any more. */
+/** Deletes the key if it is still at the given revision. Returns true if the key no longer exists. */
 export async function deleteWithOwnedKeys(key: string, revision: string): Promise<boolean> {
   try {
     await ask(pathOf(key), { method: 'DELETE', headers: { 'if-match': `"${revision}"` } })
@@ -165,7 +168,10 @@ function isConflict(error: unknown): error is Problem {
   return error instanceof Problem && error.code === 'precondition_failed'
 }
 
-/** Proxies may decode and shorten a path, and the request would reach another key. They leave the query as it is. */
+/**
+ * The key goes in the query string, which proxies leave unchanged. They may decode and normalize a path, which would
+ * address a different key.
+ */
 function pathOf(key: string): string {
   return `v1/kv?${new URLSearchParams({ key, timeoutMs: String(TIMEOUT_MS) })}`
 }

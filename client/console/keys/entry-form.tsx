@@ -14,19 +14,19 @@ import { Conversions, FormatChoice, ValueInput } from './value-input.tsx'
 import { type Format, faultIn, toEdit, toJson, viewsOf, type Written } from './value-text.ts'
 
 interface EntryFields extends Written {
-  /** What the key was when editing began. */
+  /** The entry as it was when editing began. */
   readonly entry: WholeEntry
   readonly expiry: string
 }
 
 const PREFIX = 'value of '
 
-/** The keys with values that are edited and not saved. */
+/** The keys with unsaved edits. */
 export function keysWithWork(): readonly string[] {
   return formsWithWork().flatMap((name) => (name.startsWith(PREFIX) ? [name.slice(PREFIX.length)] : []))
 }
 
-/** How a key was when the user began to edit it; undefined: nothing would be missed. */
+/** Returns the entry as it was when editing began, or undefined if the key has no unsaved edits. */
 export function editedOf(key: string): WholeEntry | undefined {
   return beginningOf<EntryFields>(PREFIX + key)?.entry
 }
@@ -39,7 +39,7 @@ interface EntryFormProps {
 
 /** Shows and edits a value. Warns as soon as another client changes the key. */
 export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) {
-  // The same object for as long as the entry is the same, because changes are recognized by it.
+  // Memoized because changes are detected by object identity.
   const initial = useMemo(() => fieldsOf(latest), [latest])
   const { fields, change, hasWork, isBusy, problem, act, end } = useForm(PREFIX + latest.key, initial)
   const { entry, expiry } = fields

@@ -17,7 +17,7 @@ import { loadEditor } from './value-input.tsx'
 
 interface EntryPanelProps {
   readonly name: string
-  /** Counts the changes to the key. After each, it is read again. */
+  /** Counts the changes to the key. Each increment triggers a reload. */
   readonly changes: number
 }
 
@@ -41,7 +41,7 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
     }
   }
   useEffect(() => {
-    // If this fails, the editor says why.
+    // The editor reports load failures itself.
     loadEditor().catch(() => undefined)
   }, [])
   useEffect(() => {
@@ -66,7 +66,7 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
     setOwner(null)
     await report(await deleteWithOwnedKeys(name, revision), 'Deleted, with the keys that it owned', undefined)
   }
-  // What is being edited stays when somebody else deletes the key.
+  // Keep unsaved edits when another client deletes the key.
   const edited = entry === null ? editedOf(name) : entry
   const change = changes.value.get(name)
   const isLast = change !== undefined && entry !== undefined && change.revision === (entry?.revision ?? null)

@@ -4,12 +4,12 @@ const UNITS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_
 const PERIOD = /^(\d{1,9})\s*([smhd])$/
 const TIME = /^\d{4}-\d\d-\d\d( \d\d:\d\d(:\d\d)?)?$/
 
-/** How an expiry is entered; empty: never. */
+/** Formats an expiry for the input field. Empty means that the key never expires. */
 export function expiryText(expiresMs: number | null): string {
   return expiresMs === null ? '' : timeText(expiresMs)
 }
 
-/** Reads `30m`, `2027-06-30 12:00`, or nothing. Undefined: it is none of these, or over. */
+/** Parses `30m`, `2027-06-30 12:00` or empty text. Returns undefined if the text is invalid or the time has passed. */
 export function expiryIn(text: string, nowMs: number): number | null | undefined {
   const entered = text.trim()
   if (entered === '') return null
@@ -33,6 +33,6 @@ export function expiryToSave(
 }
 
 function timeIn(text: string): number {
-  // Without a time of day, browsers take a date for one of UTC.
+  // Browsers parse a date without a time of day as UTC.
   return TIME.test(text) ? Date.parse(text.includes(' ') ? text.replace(' ', 'T') : `${text}T00:00`) : Number.NaN
 }

@@ -7,23 +7,23 @@ import { token } from '../api/token.ts'
 const READS_MAX = 1_000
 const ITEMS_MAX = 200
 
-/** What the keys below it have in common, up to a separator; or one key. */
+/** A single key, or a folder: a common key prefix that ends with a separator. */
 export interface Item {
   readonly type: 'folder' | 'key'
   readonly name: string
 }
 
-/** Where to look for what. */
+/** The parameters of a key search. */
 export interface Search {
   readonly prefix: string
-  /** What the keys contain, in any case; empty: all keys with the prefix. */
+  /** A case-insensitive substring of the keys. Empty matches all keys with the prefix. */
   readonly text: string
-  /** The character at which folders end; empty: there are none. */
+  /** The character that terminates a folder name. Empty disables folders. */
   readonly separator: string
   readonly foldersOnly?: boolean
 }
 
-/** Where a search goes on: behind a key, or from a text that follows the prefix. */
+/** Where a search resumes: after a key, or from a string relative to the prefix. */
 export interface Place {
   readonly after: string | null
   readonly from: string | null
@@ -33,15 +33,16 @@ export const START: Place = { after: null, from: null }
 
 export interface Found {
   readonly items: readonly Item[]
-  /** The number of keys that were read for them. */
+  /** The number of keys read to find the items. */
   readonly reads: number
-  /** Null: everything was searched. */
+  /** Null if the search is complete. */
   readonly next: Place | null
 }
 
 /**
- * Reads a few keys at a time. When these end inside of a folder, it goes on behind the folder. Positions in the key in lower case are
- * used for the key itself: the few characters for which they differ make folders that end further down.
+ * Reads keys in small batches. If a batch ends inside a folder, the scan skips the rest of that folder. Offsets in the
+ * lowercased key are applied to the original key. For the few characters where the offsets differ, the folder ends at a
+ * deeper level.
  */
 const FIND = `
 last = $after; start = $from; items = []; reads = 0; size = min(10, $reads); next = null;
@@ -78,7 +79,7 @@ export async function find(
   place: Place,
   signal: AbortSignal,
 ): Promise<Found> {
-  // Keys have no U+0000, so no key is divided by it.
+  // Keys cannot contain U+0000, so this separator never splits a key.
   const end = separator === '' ? '\0' : separator
   const behind = String.fromCharCode(end.charCodeAt(0) + 1)
   const parameters = { prefix, text: text.toLowerCase(), separator: end, behind, foldersOnly, ...place }
@@ -96,10 +97,13 @@ const ALL: readonly string[] = ['']
 
 const learned = signal<{ readonly token: string; readonly prefixes: readonly string[] } | null>(null)
 
-/** Prefixes of the keys that the present access token may read. An empty one stands for all keys, until a request is refused. */
+/**
+ * The key prefixes that the current access token may read. This is the empty prefix (all keys) until a request is
+ * denied.
+ */
 export const readable = computed(() => (learned.value?.token === token.value ? learned.value.prefixes : ALL))
 
-/** Returns whether the error has told what the token may read. */
+/** Updates `readable` from an access error. Returns whether it was updated. */
 export function learnFrom(error: unknown): boolean {
   if (readable.value !== ALL || !(error instanceof Problem) || !error.readable?.length) return false
   const all = error.readable

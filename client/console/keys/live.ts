@@ -19,7 +19,7 @@ export function useChangeListener(listener: Listener): void {
   }, [])
 }
 
-/** Each prefix takes one of the few connections that a browser makes. */
+/** Each watched prefix uses one of the few connections that a browser allows. */
 const PREFIXES_MAX = 2
 
 /** Chooses which readable prefixes to watch. One of them contains the open key or folder. */
@@ -43,7 +43,7 @@ export function useWatch(prefixes: readonly string[], onGap: () => void): void {
         for (const listener of listeners) listener.current(changes)
       })
       followKeys({ prefix, hear: (data) => received.add(data), onGap, signal }).catch(() => {
-        // Without the right to watch, the tree shows what it has loaded.
+        // Without permission to watch, the tree keeps showing what it has loaded.
       })
     }
     return () => stop.abort()

@@ -9,12 +9,12 @@ import { conversionsOf, converted, faultIn, guessed, toJson, type Written } from
 
 interface NewKeyFields extends Written {
   readonly key: string
-  /** The user has chosen the format. Until then, it follows the text. */
+  /** Whether the user has chosen the format. Until then, it is guessed from the text. */
   readonly isChosen: boolean
 }
 
 interface NewKeyDialogProps {
-  /** What the key probably begins with. */
+  /** The suggested prefix for the key. */
   readonly prefix: string
   readonly onDone: (key: string) => void
   readonly onClose: () => void

@@ -32,7 +32,7 @@ export function DataPage() {
     () => new Tree(text, separator, readable.value, last.current),
     [text, separator, readable.value, gaps],
   )
-  /** The last one stays until the next one has something to show. */
+  /** The previous tree stays visible until the next one has loaded. */
   const [tree, setTree] = useState(next)
   useEffect(() => {
     next.load().then(() => setTree(next))
@@ -42,7 +42,7 @@ export function DataPage() {
   useEffect(() => {
     if (selected !== null && folder === null) tree.reveal(selected)
   }, [tree, selected])
-  /** How often the selected key was changed. */
+  /** Counts the changes to the selected key. */
   const [changes, countChange] = useReducer((count: number) => count + 1, 0)
   const watched = useWatchedPrefixes(readable.value, selected ?? folder)
   const counts = useMemo(() => new Counts(), [gaps, token.value, watched])

@@ -6,9 +6,9 @@ import { type Counts, KeyCount } from './counts.tsx'
 import type { Item } from './find.ts'
 import { MARKED_MS, type Row, type Tree } from './tree.ts'
 
-/** The heights in page.css. Fingers need more room than a pointer. */
+/** Must match page.css. Touch screens need taller rows. */
 const ROW_HEIGHT = matchMedia('(pointer: coarse)').matches ? 40 : 28
-/** The number of rows beyond the visible ones that are drawn, too, so that scrolling shows no gaps. */
+/** The number of extra rows rendered outside the viewport, so that scrolling shows no gaps. */
 const MORE = 10
 
 interface TreeViewProps {
@@ -30,7 +30,7 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
   }
   useLayoutEffect(() => {
     if (scroller.current === null) return
-    // It tells the first size, too.
+    // The observer also reports the initial size.
     const resized = new ResizeObserver(look)
     resized.observe(scroller.current)
     return () => resized.disconnect()
@@ -97,7 +97,7 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
           return (
             // biome-ignore lint/a11y/useKeyWithClickEvents: the tree has the focus and hears the keys
             <div
-              // Another change marks the row anew.
+              // The key includes the time, so that each change restarts the highlight.
               key={
                 row.type === 'item' ? `${row.item.type} ${name} ${isMarked ? row.changedMs : ''}` : `more ${row.parent}`
               }
@@ -110,7 +110,7 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
               class={`line code${index === current ? ' active' : ''}${isMarked ? ' changed' : ''}`}
               style={{ transform: `translateY(${index * ROW_HEIGHT}px)`, '--depth': row.depth }}
               onClick={({ target, detail: clicks }) => {
-                // Rows come and go with scrolling, and would take the focus with them.
+                // Focus the container, because a row would lose the focus when scrolling unmounts it.
                 scroller.current?.focus({ preventScroll: true })
                 setActive(index)
                 use(row, clicks > 1 || (target instanceof Element && target.matches('.expander')))
@@ -131,7 +131,7 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
 
 interface LineProps {
   readonly row: Extract<Row, { readonly type: 'item' }>
-  /** What was searched for. */
+  /** The search text. */
   readonly text: string
   readonly counts: Counts
 }
@@ -160,7 +160,7 @@ function Line({ row: { item, parent }, text, counts }: LineProps) {
   )
 }
 
-/** Loads the next keys as soon as it comes into sight. */
+/** A row that loads the next keys when it scrolls into view. */
 function More({ row, tree }: { readonly row: Extract<Row, { readonly type: 'more' }>; readonly tree: Tree }) {
   useEffect(() => {
     tree.load(row.parent)
@@ -174,7 +174,7 @@ function More({ row, tree }: { readonly row: Extract<Row, { readonly type: 'more
   return <span class="bad">{`${why} Press here to try again.`}</span>
 }
 
-/** The row of the folder that a row lies in. */
+/** Returns the index of a row's parent folder. */
 function parentOf(rows: readonly Row[], index: number): number {
   const depth = rows[index]?.depth ?? 0
   for (let at = index - 1; at >= 0; at--) if ((rows[at]?.depth ?? 0) < depth) return at

@@ -4,16 +4,16 @@ import { paced } from '../api/pace.ts'
 import type { KeyChange } from '../watch/batch.ts'
 import { type Found, find, type Item, learnFrom, type Place, type Search, START } from './find.ts'
 
-/** The first look at a large folder finds its subfolders among this number of keys. */
+/** The maximum number of keys read to find subfolders when a large folder is first loaded. */
 const FOLDER_READS_MAX = 50_000
-/** How long a search goes on before it shows what it has found so far, in ms. */
+/** How long a search runs before showing partial results, in ms. */
 const QUIET_MS = 300
 const FOUND_MAX = 1_000
 
-/** The keys and folders directly below a folder, or what a search has found, as far as they are loaded. */
+/** The loaded part of a folder's direct children, or of a search's results. */
 interface Level {
   readonly items: Map<string, Item>
-  /** What is still to be searched, the present one first. */
+  /** The remaining searches, starting with the current one. */
   searches: readonly Search[]
   place: Place
   /** The number of keys that were read. */
@@ -22,25 +22,25 @@ interface Level {
   problem: unknown
 }
 
-/** A row of the tree as it is shown. `parent` is the folder that the row lies in, and `depth` is 0 at the top. */
+/** A displayed row of the tree. `parent` is the containing folder, and `depth` is 0 at the top level. */
 export type Row = { readonly parent: string; readonly depth: number } & (
   | {
       readonly type: 'item'
       readonly item: Item
       readonly isOpen: boolean
-      /** When somebody has changed it, if it is still to be marked; otherwise 0. */
+      /** The time of the last change if the row should still be highlighted, otherwise 0. */
       readonly changedMs: number
     }
   /** Keys that are not loaded yet. */
   | { readonly type: 'more'; readonly reads: number; readonly problem: unknown }
 )
 
-/** How long a changed row is marked, in ms, as in page.css. */
+/** How long a changed row is highlighted, in ms. Must match page.css. */
 export const MARKED_MS = 1_500
-/** The number of folders that are looked at together, because they may have become empty. The others follow. */
+/** The maximum number of possibly empty folders to check at a time. The rest are checked later. */
 const EMPTIED_MAX = 5
 
-/** The name of the level at the top, which no folder has. */
+/** The name of the top level. It cannot collide with a folder name. */
 const TOP = ''
 
 /** All keys, or those that contain a text. Each folder is loaded when it is opened, a page at a time. */
@@ -49,19 +49,19 @@ export class Tree {
   readonly #separator: string
   /** The prefixes that may be read. */
   readonly #roots: readonly string[]
-  /** By folder, as far as they were opened. */
+  /** The levels of the folders opened so far, by folder name. */
   readonly #levels = new Map<string, Level>()
-  /** Counts the changes of the levels, after which there are other rows. */
+  /** Incremented when a level changes, so that the rows are recomputed. */
   readonly #levelChanges = signal(0)
   readonly #open = signal<ReadonlySet<string>>(new Set())
   readonly #stop = new AbortController()
-  /** When a key, or a key in a folder, was last changed by anybody, in ms. */
+  /** When each key, or any key in each folder, last changed, in ms. */
   readonly #changed = new Map<string, number>()
   /** Folders that may have become empty. */
   readonly #emptied = new Set<string>()
   readonly rows: ReadonlySignal<readonly Row[]>
 
-  /** Folders that were open in the last tree are open. */
+  /** Folders that were open in `last` stay open. */
   constructor(text: string, separator: string, roots: readonly string[], last?: Tree) {
     this.text = text
     this.#roots = roots
@@ -73,7 +73,9 @@ export class Tree {
     })
   }
 
-  /** Loads the next page of a folder, unless it is on its way, or has failed and this is not another attempt. */
+  /**
+   * Loads the next page of a folder, unless a load is in progress. A failed load is repeated only if `isRetry` is set.
+   */
   async load(folder: string = TOP, isRetry = false): Promise<void> {
     const level = this.#levels.get(folder) ?? this.#begin(folder)
     if (level.isLoading || level.searches.length === 0 || (level.problem !== null && !isRetry)) return
@@ -96,12 +98,12 @@ export class Tree {
       const [search] = level.searches
       if (readsBefore === 0 && search?.text === '') await this.#findFolders(level, search)
     } catch (problem) {
-      // Then the page makes another tree.
+      // If the readable prefixes have changed, the page creates a new tree.
       if (!this.#stop.signal.aborted && !learnFrom(problem)) this.#change(level, { isLoading: false, problem })
     }
   }
 
-  /** Opens the folders that a key lies in. */
+  /** Opens the folders that contain a key. */
   reveal(key: string): void {
     if (!key.startsWith(this.text)) return
     this.#open.value = new Set([...this.#open.peek(), ...Array.from(this.#placesOf(key), ({ folder }) => folder)])
@@ -113,7 +115,7 @@ export class Tree {
     this.#open.value = open
   }
 
-  /** Shows what has changed in the cluster. */
+  /** Applies changes from the cluster to the tree. */
   async update(changes: readonly KeyChange[]): Promise<void> {
     const nowMs = performance.now()
     let isOther = false
@@ -136,12 +138,12 @@ export class Tree {
     for (const name of emptied) await this.#dropIfEmpty(name)
   }
 
-  /** Ends what is still being loaded. */
+  /** Cancels pending loads. */
   stop(): void {
     this.#stop.abort()
   }
 
-  /** Folders come first, so they are looked for in what is not loaded yet. */
+  /** Searches the keys that are not loaded yet for folders, because folders are listed first. */
   async #findFolders(level: Level, search: Search): Promise<void> {
     let place: Place | null = level.place
     for (let reads = 0; place !== null && reads < FOLDER_READS_MAX; ) {
@@ -153,7 +155,7 @@ export class Tree {
     }
   }
 
-  /** Behind the text that was searched for; null: the key does not have it. */
+  /** Returns the offset just after the search text in the key, or null if the key does not contain it. */
   #endOfText(key: string): number | null {
     if (key.startsWith(this.text)) return this.text.length
     const at = key.toLowerCase().indexOf(this.text.toLowerCase())
@@ -173,7 +175,7 @@ export class Tree {
     }
   }
 
-  /** The level of a folder of which nothing is loaded yet. */
+  /** Creates the empty level for a folder that is not loaded yet. */
   #begin(folder: string): Level {
     const roots = folder === TOP && this.#startsAtRoots ? this.#roots : []
     const items = new Map(roots.map((name): [string, Item] => [name, { type: 'folder', name }]))
@@ -184,12 +186,12 @@ export class Tree {
     return level
   }
 
-  /** Without the right to read all keys, the tree begins with the prefixes that may be read. */
+  /** Without permission to read all keys, the top level lists the readable prefixes. */
   get #startsAtRoots(): boolean {
     return this.text === '' && !this.#roots.includes('')
   }
 
-  /** Keys that start with the text come first, because they are found at once among any number of keys. */
+  /** Prefix matches come first, because they are fast to find regardless of the number of keys. */
   #searchesOf(folder: string): readonly Search[] {
     const { text } = this
     const separator = this.#separator
@@ -210,7 +212,9 @@ export class Tree {
     this.#levelChanges.value += 1
   }
 
-  /** The folders that a key lies in, from the top to the bottom, each with what it shows: the next folder, or the key. */
+  /**
+   * Yields a key's ancestor folders from the top down, each with its child on the path: the next folder, or the key.
+   */
   *#placesOf(key: string): Generator<{ readonly folder: string; readonly name: string; readonly isKey: boolean }> {
     let folder = this.#startsAtRoots ? (this.#roots.find((root) => key.startsWith(root)) ?? TOP) : TOP
     let at = folder === TOP ? this.#endOfText(key) : folder.length
@@ -237,7 +241,7 @@ export class Tree {
     return rows
   }
 
-  /** Folders come first, and what has the text as a whole part of its name. */
+  /** Sorts folders, and names that contain the search text as a whole segment, before other items. */
   #sorted(items: ReadonlyMap<string, Item>): readonly Item[] {
     const end = this.#separator
     const part = `${end}${this.text}${end}`.toLowerCase()
@@ -250,7 +254,10 @@ export class Tree {
   }
 }
 
-/** Adds or changes an item, unless it is beyond what is loaded: then it comes with its page. Returns whether it did. */
+/**
+ * Adds or updates an item, and returns whether it did. An item beyond the loaded range is skipped, because a later page
+ * includes it.
+ */
 function put({ items, searches, place }: Level, item: Item): boolean {
   const isLoaded = searches.length === 0 || (place.after !== null && item.name <= place.after)
   if (!isLoaded && !items.has(item.name)) return false

@@ -11,11 +11,11 @@ interface Change {
   readonly done: string
   /** Null: the key did not exist. Undefined: the change cannot be undone. */
   readonly before: WholeEntry | null | undefined
-  /** Of the key after the change; null: it does not exist any more. */
+  /** The key's revision after the change, or null if it was deleted. */
   readonly revision: string | null
 }
 
-/** By key, for as long as the page is open. */
+/** The last change to each key, kept for as long as the page is open. */
 export const changes = signal<ReadonlyMap<string, Change>>(new Map())
 
 export function remember(key: string, change: Change): void {
@@ -23,8 +23,8 @@ export function remember(key: string, change: Change): void {
 }
 
 /**
- * Restores value and expiry, which can be undone, too. `now` is the present entry. Returns false if somebody has written the key
- * since, and leaves it as it is.
+ * Restores the value and expiry, which can itself be undone. `now` is the current entry. Returns false without writing
+ * if the key has been modified since.
  */
 async function undo(
   key: string,
@@ -53,12 +53,12 @@ interface UndoMessageProps {
   readonly onDone: () => void
 }
 
-/** Says what the user has just done to a key, and offers to undo it. */
+/** Describes the user's last change to a key, and offers to undo it. */
 export function UndoMessage({ name, change, entry, onDone }: UndoMessageProps) {
   const { problem, act } = useAction()
   const place = useRef<HTMLParagraphElement>(null)
   useEffect(() => {
-    // The button that was pressed is gone. The keyboard goes on here.
+    // The button that was pressed is gone, so move the keyboard focus here.
     if (document.activeElement === document.body) place.current?.querySelector('button')?.focus()
   }, [])
   const { done, before, revision } = change

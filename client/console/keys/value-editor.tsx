@@ -10,9 +10,9 @@ interface ValueEditorProps {
   readonly text: string
   readonly format: Format
   readonly isReadOnly: boolean
-  /** Where the text is wrong; null: nowhere. */
+  /** The error in the text, or null if it is valid. */
   readonly fault: Fault | null
-  /** The id of the element that says what is wrong, or how to write a value. */
+  /** The id of the element that shows the error or the input hint. */
   readonly hintId: string
   readonly onChange: (text: string) => void
 }
@@ -26,7 +26,7 @@ export function ValueEditor({ text, format, isReadOnly, fault, hintId, onChange 
     () => [
       searching,
       format === 'json' ? [code, json] : [],
-      // The lines of a table are not broken.
+      // Do not wrap the lines of a hex dump.
       format === 'bytes' ? [] : EditorView.lineWrapping,
       EditorState.readOnly.of(isReadOnly),
       EditorView.contentAttributes.of({

@@ -5,7 +5,9 @@ import { sizeText } from '../../../proto/util/size.ts'
 import { late } from '../ui/late.tsx'
 import { bytesJson, conversionsOf, converted, type Fault, type Format, viewOf, type Written } from './value-text.ts'
 
-/** Loads what editors need. An editor does so itself, but may be shown only when there is a value. */
+/**
+ * Preloads the editor's code. The editor also loads it on demand, but may not be rendered until the value has arrived.
+ */
 export const loadEditor = async () => (await import('./value-editor.tsx')).ValueEditor
 
 const ValueEditor = late(loadEditor, <div class="panel value-editor" />)
@@ -16,7 +18,7 @@ interface ValueInputProps {
   readonly view?: Format
   /** The controls above the editor. */
   readonly children: ComponentChildren
-  /** Why it cannot be written; null: it can. */
+  /** Why the value cannot be saved, or null if it is valid. */
   readonly fault: Fault | null
   readonly isReadOnly?: boolean
   readonly onChange: (written: Written) => void
@@ -24,7 +26,7 @@ interface ValueInputProps {
 
 const NAMES: Readonly<Record<Format, string>> = { text: 'Text', json: 'JSON', bytes: 'Bytes' }
 
-/** Where a value is edited, as text or as JSON. Bytes are shown, and replaced by a file. */
+/** Edits a value as text or JSON. Bytes can only be viewed, or replaced with the contents of a file. */
 export function ValueInput({
   written,
   view = written.format,
@@ -63,7 +65,7 @@ export function ValueInput({
         )}
       </div>
       <ValueEditor
-        // A new editor has no undo history, which would bring back the text of another view.
+        // Remount the editor to clear its undo history, which could restore the text of another view.
         key={String(isEditable)}
         text={shown}
         format={view}

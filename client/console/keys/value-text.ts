@@ -1,7 +1,10 @@
 import { readJson } from '../../../lang/json/read.ts'
 import { bytesIn, indented, typeOf } from '../api/json-text.ts'
 
-/** How a value is written in an input: a string as it is, or any value as JSON. Bytes have JSON text, too, but are shown as a table. */
+/**
+ * How an input represents a value: a string as plain text, or any value as JSON. Bytes are held as JSON text but shown
+ * as a hex dump.
+ */
 export type Format = (typeof FORMATS)[number]
 
 export const FORMATS = ['text', 'json', 'bytes'] as const
@@ -12,8 +15,8 @@ export interface Written {
 }
 
 /**
- * How to edit a value without changing what is not edited. Inputs of browsers turn a carriage return into a line feed, so a string
- * with one is edited as JSON, where it is written \r.
+ * Chooses an editing format that preserves the unedited parts of a value. Browser inputs turn a carriage return into a
+ * line feed, so a string that contains one is edited as JSON, where it is escaped as \r.
  */
 export function toEdit(json: string): Written {
   if (typeOf(json) === 'bytes') return { format: 'bytes', text: json }
@@ -61,7 +64,7 @@ function bytesOf(written: Written): Uint8Array {
   return typeOf(json) === 'bytes' ? bytesIn(json) : new TextEncoder().encode(textOf(written))
 }
 
-/** The JSON text of bytes. */
+/** Encodes bytes as JSON text. */
 export function bytesJson(bytes: Uint8Array): string {
   const PIECE = 0x8000
   let binary = ''
@@ -69,7 +72,7 @@ export function bytesJson(bytes: Uint8Array): string {
   return `{"$bytes":"${btoa(binary)}"}`
 }
 
-/** Lines of 16 bytes: their position, their digits, and their ASCII characters. */
+/** Formats a hex dump with 16 bytes per line: offset, hex digits and ASCII characters. */
 function hexText(bytes: Uint8Array): string {
   const lines: string[] = []
   for (let at = 0; at < bytes.length; at += 16) {
@@ -81,7 +84,7 @@ function hexText(bytes: Uint8Array): string {
   return lines.join('\n')
 }
 
-/** How a new value is meant whose format nobody has chosen: as JSON if it is valid JSON or begins like it, otherwise as a string. */
+/** Guesses the format of a new value: JSON if the text is valid JSON or starts like JSON, otherwise a string. */
 export function guessed(text: string): Written {
   const isJson = /^\s*([[{"]|null\s*$|$)/.test(text) || faultIn({ format: 'json', text }) === null
   return { format: isJson ? 'json' : 'text', text }
@@ -92,14 +95,14 @@ export function toJson({ format, text }: Written): string {
   return format === 'text' ? JSON.stringify(text) : text
 }
 
-/** Why a text is no value. */
+/** Why a text is not a valid value. */
 export interface Fault {
   readonly message: string
-  /** Where, in UTF-16 units. */
+  /** The offset, in UTF-16 code units. */
   readonly at: number
 }
 
-/** Null: the text is a value. */
+/** Validates the text. Returns null if it is a valid value. */
 export function faultIn({ format, text }: Written): Fault | null {
   if (format !== 'json') return null
   if (text.trim() === '') return { message: 'Enter a value.', at: 0 }
@@ -108,7 +111,7 @@ export function faultIn({ format, text }: Written): Fault | null {
   const fault = (sentence: string, at: number) => {
     const line = text.slice(0, at).split('\n').length
     found = { message: `This is not valid JSON: ${sentence} (line ${line}).`, at }
-    // It only ends the reading.
+    // This error only serves to stop the parser.
     return new Error(sentence)
   }
   try {

@@ -1,17 +1,17 @@
-/** Stands in for Node's `Buffer` and `node:buffer`, with what the language needs to compile programs, not to run them. */
+/** A substitute for Node's `Buffer` and `node:buffer`. It is sufficient to compile programs, but not to run them. */
 export const Buffer = {
   byteLength(text: string): number {
     let bytes = text.length
     for (let at = 0; at < text.length; at++) {
       const unit = text.charCodeAt(at)
       if (unit >= 0x80) bytes += 1
-      // Both halves of a pair count two bytes.
+      // Each half of a surrogate pair counts as two bytes.
       if (unit >= 0x800 && (unit < 0xd800 || unit > 0xdfff)) bytes += 1
     }
     return bytes
   },
 
-  /** For the UTF-16 units of a text, or the bytes in one of Base64. */
+  /** Encodes a string as UTF-16, or decodes Base64. */
   from(text: string, encoding: 'utf16le' | 'base64'): Latin1 {
     if (encoding === 'utf16le') {
       const units = new Uint16Array(text.length)
@@ -21,7 +21,7 @@ export const Buffer = {
     try {
       return Latin1.from(atob(text), (character) => character.charCodeAt(0)) as Latin1
     } catch (error) {
-      // Node skips what is no Base64, and the language then finds fewer bytes than it should.
+      // Node skips invalid Base64 instead of throwing, and the language detects it from the short result.
       if (error instanceof DOMException) return new Latin1(0)
       throw error
     }

@@ -4,8 +4,8 @@ import script from './worker.ts?worker&url'
 let worker: Worker | undefined
 
 /**
- * Explains or formats a program, or says what is wrong with it. A worker does this, which is loaded at the first question,
- * so that the page stays responsive.
+ * Explains or formats a program, or reports its error. This runs in a worker, loaded on first use, so that the page
+ * stays responsive.
  */
 export function askLanguage<Act extends keyof Acts>(act: Act, text: string): Promise<Outcome<ReturnType<Acts[Act]>>> {
   worker ??= new Worker(trusted(script), { type: 'module' })
@@ -24,7 +24,7 @@ interface ScriptPolicies {
   createPolicy(name: string, rules: { createScriptURL(url: string): string }): { createScriptURL(url: string): string }
 }
 
-/** Where the browser checks what becomes a script, the page may start one only from a URL that a policy has approved. */
+/** Browsers that enforce Trusted Types load a script only from a URL that a policy has approved. */
 function trusted(url: string): string {
   const { trustedTypes } = globalThis as { readonly trustedTypes?: ScriptPolicies }
   return trustedTypes?.createPolicy('decree-language', { createScriptURL: (own) => own }).createScriptURL(url) ?? url

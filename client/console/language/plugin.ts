@@ -5,12 +5,12 @@ import { shapeGrammar } from '../../../lang/parse/grammar.ts'
 
 const BUFFER = fileURLToPath(new URL('./buffer.ts', import.meta.url))
 
-/** The parts of Ohm that match texts. The others read grammars, and are a third of it. */
+/** The Ohm modules that match input. The others parse grammars and make up a third of the library. */
 const MATCHING = ['main-kernel.js', 'deferredInit.js'].map((name) =>
   JSON.stringify(fileURLToPath(new URL(`src/${name}`, import.meta.resolve('ohm-js')))),
 )
 
-/** The grammar without its source, which is of use only for errors in the grammar itself. */
+/** The grammar without its source, which is needed only to report errors in the grammar itself. */
 const recipe = JSON.stringify(JSON.parse(shapeGrammar.toRecipe(), withoutSource))
 
 function withoutSource(_name: string, part: { readonly source?: unknown; readonly sourceInterval?: unknown } | null) {
@@ -44,7 +44,7 @@ export function languageForBrowsers(): Plugin {
     resolveId: { filter: { id: /^node:buffer$/ }, handler: () => BUFFER },
     transform: {
       filter: { id: /\/lang\/.*\.ts$/, code: /\bBuffer\b/ },
-      // On the first line, so that errors show the right ones.
+      // Insert the import on the first line, to preserve line numbers in errors.
       handler: (code) => ({ code: `import { Buffer } from ${JSON.stringify(BUFFER)};${code}`, map: null }),
     },
   }

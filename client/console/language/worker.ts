@@ -2,7 +2,7 @@ import { LanguageError } from '../../../lang/errors.ts'
 import { explain } from '../../../lang/tools/explain.ts'
 import { format } from '../../../lang/tools/format.ts'
 
-/** What a program is, or why it is none. */
+/** The result of processing a program, or its error. */
 export type Outcome<T> =
   | { readonly is: 'done'; readonly value: T }
   | { readonly is: 'wrong'; readonly error: WrittenError }
@@ -16,13 +16,13 @@ export interface WrittenError {
 const acts = { explain, format }
 export type Acts = typeof acts
 
-/** What the page asks for. The outcome goes to the port that comes with it. */
+/** A request from the page. The response is posted to the accompanying port. */
 export interface Question {
   readonly act: keyof Acts
   readonly text: string
 }
 
-// Compiling a large program takes a third of a second, in which the page could not respond.
+// Compiling a large program takes a third of a second, which would block the page.
 addEventListener('message', ({ data: { act, text }, ports: [port] }: MessageEvent<Question>) => {
   port?.postMessage(outcomeOf(() => acts[act](text)))
 })
@@ -32,7 +32,7 @@ function outcomeOf<T>(act: () => T): Outcome<T> {
     return { is: 'done', value: act() }
   } catch (error) {
     if (!(error instanceof LanguageError)) throw error
-    // The page marks the place, so it does not need the excerpt below the first line.
+    // The page marks the error's position, so it does not need the excerpt after the first line.
     const [message = ''] = error.message.split('\n')
     return { is: 'wrong', error: { message, position: error.position } }
   }

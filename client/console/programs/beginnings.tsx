@@ -13,7 +13,7 @@ interface BeginningsProps {
   readonly onOpen: (program: string, entered?: Entered) => void
 }
 
-/** Programs to begin with: those that were run in this browser, and the recipes of the documentation. */
+/** Lists starting points: programs previously run in this browser, and the recipes from the documentation. */
 export function Beginnings({ onOpen }: BeginningsProps) {
   return (
     <aside class="stack" aria-label="Programs to begin with">

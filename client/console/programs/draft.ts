@@ -8,7 +8,7 @@ import type { Outcome, WrittenError } from '../language/worker.ts'
 import type { Entered } from './parameters.ts'
 import { past, remember, run, start } from './run.ts'
 
-// What is being written stays when the user goes to another page of the console, and the program also when the page is loaded again.
+// The draft survives navigation within the console. The program text also survives a reload.
 
 const PLACE = 'decree-draft'
 
@@ -16,22 +16,22 @@ const PLACE = 'decree-draft'
 export const program = signal(sessionStorage.getItem(PLACE) ?? '')
 export const entered = signal<Entered>({})
 
-/** What was opened or run last, which can be found again. */
+/** The draft as it was last opened or run. It does not count as unsaved work. */
 let known = { text: '', entered: entered.peek() }
 
-/** Whether the program would be missed. */
+/** Whether the program is unsaved work. */
 function isNew(text: string): boolean {
   return text.trim() !== '' && text !== known.text && !past.value.includes(text)
 }
 
 askBeforeClosing(() => isNew(program.value) || entered.value !== known.entered)
 
-/** What the language says about a text, which may have changed since. */
+/** The latest analysis and the text that it applies to, which may be out of date. */
 const analysis = signal<{ readonly text: string; readonly outcome: Outcome<Explanation> } | undefined>(undefined)
 
 /**
- * The text that was looked at last, which is an earlier one while the user types. `mistake`: it does not compile, or it has
- * failed when it ran. `explanation`: undefined if it does not compile, or is empty.
+ * The most recently analysed text, which lags while the user types. `mistake` is its compile or runtime error.
+ * `explanation` is undefined if the text is empty or does not compile.
  */
 export const examined = computed(() => {
   const { text = '', outcome } = analysis.value ?? {}
@@ -47,13 +47,13 @@ export const examined = computed(() => {
 
 /** Finds out what the program does, or what is wrong with it. */
 export async function analyse(text: string): Promise<void> {
-  // No server takes a longer one, and the browser has little room.
+  // Servers reject longer programs anyway, and browser storage is limited.
   if (text.length <= limits.programBytesMax) sessionStorage.setItem(PLACE, text)
   const outcome = await askLanguage('explain', text)
   if (program.value === text) analysis.value = { text, outcome }
 }
 
-/** Replaces the program, which the history then has, and the given parameters. */
+/** Replaces the program and the given parameters. The previous program is kept in the history. */
 export function open(text: string, given: Entered = {}): void {
   if (isNew(program.value)) remember(program.value)
   program.value = text
@@ -62,7 +62,7 @@ export function open(text: string, given: Entered = {}): void {
   void analyse(text)
 }
 
-/** Runs the program with what was entered. */
+/** Runs the program with the entered parameters. */
 export function runDraft(): void {
   if (program.value.trim() === '') return
   known = { text: program.value, entered: entered.value }

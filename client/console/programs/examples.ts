@@ -1,6 +1,6 @@
 import { type Entered, isJson } from './parameters.ts'
 
-/** A program of the recipes in the documentation. */
+/** A program from the recipes in the documentation. */
 export interface Example {
   /** The heading above it. */
   readonly topic: string
@@ -15,7 +15,7 @@ const PART = /^## (.+)$|^```decree (\S+)\n([\s\S]*?)^```$/gm
 /** The first line of a program, with the values of its parameters. */
 const PARAMETERS = /^\/\/ (\$.+)\n/
 
-/** The programs with a name in the text of docs/recipes.md. */
+/** Extracts the named programs from the text of docs/recipes.md. */
 export function examplesIn(recipes: string): readonly Example[] {
   let topic = ''
   const examples: Example[] = []
@@ -29,7 +29,7 @@ export function examplesIn(recipes: string): readonly Example[] {
   return examples
 }
 
-/** Reads `$key = "visits", $by = 1`. */
+/** Parses `$key = "visits", $by = 1`. */
 function enteredIn(text: string): Entered {
   const pairs = text === '' ? [] : text.split(/, (?=\$\w+ = )/)
   return Object.fromEntries(
@@ -40,7 +40,7 @@ function enteredIn(text: string): Entered {
   )
 }
 
-/** Strings are shown without quotes where they would be taken as strings all the same. */
+/** Omits the quotes around a string if it would still be parsed as a string without them. */
 function plain(json: string): string {
   const value: unknown = JSON.parse(json)
   return typeof value === 'string' && !isJson(value) ? value : json

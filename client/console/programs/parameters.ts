@@ -9,7 +9,7 @@ export function kindOf(entered: string): ValueType {
   return isJson(entered) ? typeOf(entered.trim()) : 'string'
 }
 
-/** The body of a request that runs the program. Numbers are passed on as they were entered, with all their digits. */
+/** Builds the request body that runs the program. Numbers are sent as entered, with no loss of precision. */
 export function runBody(program: string, entered: Entered): string {
   const parameters = parametersIn(program).map((name) => {
     const value = entered[name] ?? ''

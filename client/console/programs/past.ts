@@ -1,9 +1,9 @@
 /** The number of programs that the history keeps. */
 export const PROGRAMS_MAX = 100
-/** Together, in characters. Browsers keep a few million for all of a site. */
+/** The maximum total length, in characters. Browsers store a few million per site. */
 const LENGTH_MAX = 500_000
 
-/** The history after another run. The latest program comes first, and each one is there once. */
+/** Adds a program to the front of the history, removing any duplicate. */
 export function withProgram(programs: readonly string[], program: string): readonly string[] {
   let length = 0
   return [program, ...programs.filter((each) => each !== program)].slice(0, PROGRAMS_MAX).filter((each) => {
@@ -12,7 +12,7 @@ export function withProgram(programs: readonly string[], program: string): reado
   })
 }
 
-/** Those that contain all words of the search, in any case. */
+/** Returns the programs that contain all search words, ignoring case. */
 export function found(programs: readonly string[], search: string): readonly string[] {
   const words = search.toLowerCase().split(/\s+/)
   return programs.filter((program) => words.every((word) => program.toLowerCase().includes(word)))

@@ -29,7 +29,7 @@ export function ResultView() {
   )
 }
 
-/** Names the program of a result if the editor has another one by now. */
+/** Shows the program that produced a result, if the editor's text has changed since. */
 function Source({ text }: { readonly text: string }) {
   return (
     <div class="source">
@@ -44,10 +44,10 @@ function Source({ text }: { readonly text: string }) {
 
 function Failure({ error, repeat }: { readonly error: unknown; readonly repeat: () => void }) {
   if (error instanceof Problem && error.position !== undefined) {
-    // The editor marks the place, so the excerpt below the first line is not needed.
+    // The editor marks the error's position, so the excerpt after the first line is not needed.
     return <ProblemMessage error={error.message.split('\n')[0]} />
   }
-  // What the node has refused, it would refuse again.
+  // Do not offer to retry a rejected request, which the node would reject again.
   const isRefused = error instanceof Problem && error.status >= 400 && error.status < 500
   return <ProblemMessage error={error} {...(!isRefused && { onRetry: repeat })} />
 }
@@ -95,7 +95,7 @@ interface EntriesProps {
   readonly entries: readonly (readonly [string, string])[]
 }
 
-/** Keys, which lead to their present values, and the values that the program has seen. */
+/** Lists the entries that the program saw. Each key links to its current value. */
 function Entries({ caption, entries }: EntriesProps) {
   const [shown, setShown] = useState(ROWS)
   return (
@@ -123,7 +123,7 @@ function Entries({ caption, entries }: EntriesProps) {
   )
 }
 
-/** Formatting takes a second for some millions of characters. */
+/** Formatting a few million characters takes a second. */
 const PRETTY_MAX = 300_000
 
 interface JsonTextProps {
@@ -132,7 +132,7 @@ interface JsonTextProps {
   readonly lengthMax?: number
 }
 
-/** A value as text. Of a large one, the beginning is shown, and the rest on request or in a file. */
+/** Shows a value as text. A large value is truncated, and can be expanded or downloaded. */
 function JsonText({ json, lengthMax = 2_000 }: JsonTextProps) {
   const [shown, setShown] = useState(lengthMax)
   const text = json.length > PRETTY_MAX ? json : pretty(json)

@@ -5,11 +5,11 @@ export interface Result {
   readonly hasCommitted: boolean
   /** Undefined after `abort`. */
   readonly revision: string | undefined
-  /** Of `return` or `abort`. */
+  /** The value passed to `return` or `abort`. */
   readonly value: string
   /** The values before the program ran, by key. */
   readonly reads: ReadonlyMap<string, string>
-  /** False if the value and the reads came too late to be still held. */
+  /** False if the cluster no longer held the value and the reads when it responded. */
   readonly isComplete: boolean
 }
 
@@ -25,7 +25,7 @@ export function resultIn(json: string): Result {
   }
 }
 
-/** The keys and values of a list as `scan` returns it; undefined: it is none, or is empty. */
+/** Parses a list of key-value pairs as `scan` returns it. Returns undefined for an empty list or any other value. */
 export function pairsIn(json: string): readonly (readonly [string, string])[] | undefined {
   if (typeOf(json) !== 'list') return undefined
   const pairs = itemsOf(json).flatMap((item): readonly (readonly [string, string])[] => {

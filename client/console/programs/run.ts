@@ -7,8 +7,8 @@ import { type Result, resultIn } from './result.ts'
 const PLACE = 'decree-programs'
 
 /**
- * The programs that were run in this browser, the latest first. The values of parameters are not among them: they are where
- * secrets belong, and the browser keeps this list until it is cleared.
+ * The programs run in this browser, newest first. Parameter values are not stored, because they may contain secrets and
+ * the browser keeps this list until it is cleared.
  */
 export const past = signal<readonly string[]>(load())
 

@@ -13,10 +13,10 @@ import { ResultView } from './result-view.tsx'
 import { run } from './run.ts'
 import './programs.css'
 
-/** Pause in typing after which the program is examined, in ms. */
+/** The delay between the last keystroke and analysing the program, in ms. */
 const PAUSE_MS = 250
 
-/** The editor, the parameters and the result; beside them, programs to begin with. */
+/** The editor, parameters and result, with a sidebar of programs to start from. */
 export function Workbench() {
   const text = program.value
   useEffect(() => {
@@ -28,7 +28,7 @@ export function Workbench() {
     open(program, given)
     // On small screens, the lists are far below the editor.
     place.current?.focus({ preventScroll: true })
-    // The panel has the height of the new program as soon as that is drawn.
+    // Wait for the new program to render, which determines the panel's height.
     queueMicrotask(() => place.current?.scrollIntoView({ block: 'nearest' }))
   }
   const running = run.value.is === 'running' ? run.value : undefined

@@ -1,9 +1,9 @@
 import { useState } from 'preact/hooks'
 
-/** Something that the user has asked for, which takes a while and can fail. */
+/** An asynchronous user action that can fail. */
 export interface Action {
   readonly isBusy: boolean
-  /** Why it has failed; null: it has not. */
+  /** The error if the action failed, otherwise null. */
   readonly problem: unknown
   readonly act: (work: () => Promise<void>) => Promise<void>
 }
@@ -25,7 +25,7 @@ export function useAction(): Action {
   return { isBusy, problem, act }
 }
 
-/** Handles a submitted form here, where the browser would load another page. */
+/** Returns a submit handler that calls `act` instead of letting the browser load another page. */
 export function onSubmitted(act: () => void): (event: Event) => void {
   return (event) => {
     event.preventDefault()

@@ -1,7 +1,7 @@
 import type { ButtonHTMLAttributes } from 'preact'
 
 interface ButtonProps extends Omit<ButtonHTMLAttributes, 'class'> {
-  /** `main`: what this part of the page is for, at most one; `danger`: destroys something; `quiet`: looks like a link. */
+  /** `main` is a section's single primary action, `danger` is destructive, and `quiet` looks like a link. */
   readonly kind?: 'main' | 'danger' | 'quiet'
 }
 

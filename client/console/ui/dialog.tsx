@@ -7,13 +7,15 @@ import { ProblemMessage } from './message.tsx'
 
 interface DialogProps {
   readonly title: string
-  /** The user has left the dialog without an answer, with Escape for example. Without it, only the dialog's buttons close it. */
+  /**
+   * Called when the user dismisses the dialog, for example with Escape. If omitted, only the dialog's buttons close it.
+   */
   readonly onClose?: () => void
   /** Buttons go into an element with the classes `row actions`, at the end. */
   readonly children: ComponentChildren
 }
 
-/** Is open, and keeps the rest of the page from use, as long as it is rendered. The focus returns to where it was. */
+/** A modal dialog that is open for as long as it is rendered. Closing it restores the previous focus. */
 export function Dialog({ title, onClose, children }: DialogProps) {
   const id = useId()
   const place = useRef<HTMLDialogElement>(null)
@@ -33,7 +35,7 @@ export function Dialog({ title, onClose, children }: DialogProps) {
         event.preventDefault()
         onClose?.()
       }}
-      // Browsers let a second Escape close a dialog that has prevented the first one.
+      // Browsers close the dialog on a second Escape, even if the first one was prevented.
       onClose={() => (onClose === undefined ? place.current?.showModal() : onClose())}
     >
       <div class="stack">
@@ -46,11 +48,11 @@ export function Dialog({ title, onClose, children }: DialogProps) {
 
 interface FormDialogProps extends DialogProps {
   readonly form: Form<object>
-  /** What the main button says. */
+  /** The label of the submit button. */
   readonly submit: string
   readonly disabled?: boolean
   readonly onSubmit: () => Promise<void>
-  /** The user has left the dialog. Only “Cancel” forgets what was entered. */
+  /** Called when the user dismisses the dialog. Only “Cancel” discards the input. */
   readonly onClose: () => void
 }
 

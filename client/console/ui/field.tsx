@@ -7,15 +7,15 @@ interface FieldProps extends Pick<TextAttributes, 'required' | 'readOnly' | 'pla
   readonly label: string
   /** What to enter, if the label does not say it. */
   readonly hint?: ComponentChildren
-  /** Why the present text is wrong; empty: it is not. */
+  /** The validation error, or empty if the text is valid. */
   readonly error?: string
-  /** The element. */
+  /** The element to render. */
   readonly as?: 'input' | 'select' | 'textarea'
   /** The options of a `select`. */
   readonly children?: ComponentChildren
-  /** Whether it takes keys and the like, and no words. */
+  /** Whether the field holds code, such as keys, rather than prose. */
   readonly isCode?: boolean
-  /** Of an `input`. */
+  /** Applies only to an `input`. */
   readonly type?: 'password' | 'search'
   readonly value: string
   readonly onText: (text: string) => void

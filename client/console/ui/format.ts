@@ -27,6 +27,6 @@ export function clockText(timeMs: number): string {
 
 /** A date and time in the zone of the browser, such as `2027-06-30 14:05:09`. */
 export function timeText(timeMs: number): string {
-  // Swedish dates are those of ISO 8601.
+  // The Swedish locale formats dates as ISO 8601.
   return `${new Date(timeMs).toLocaleDateString('sv-SE')} ${clockText(timeMs)}`
 }

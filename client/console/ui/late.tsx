@@ -2,14 +2,14 @@ import type { ComponentChildren, FunctionComponent } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { ProblemMessage } from './message.tsx'
 
-/** A component whose script is loaded when it is shown first. Until then, `waiting` stands there. */
+/** Returns a component whose code is loaded on first render. `waiting` is shown in the meantime. */
 export function late<Props extends object>(
   load: () => Promise<FunctionComponent<Props>>,
   waiting: ComponentChildren = <h1 class="unseen">Loading</h1>,
 ): FunctionComponent<Props> {
   let Loaded: FunctionComponent<Props> | undefined
   return function Late(props) {
-    // Not in an effect, which would wait until the rest of the console is drawn.
+    // Start loading now. An effect would wait until the rest of the console has rendered.
     const [loading] = useState(load)
     const [problem, setProblem] = useState<unknown>(null)
     const [, setReady] = useState(false)

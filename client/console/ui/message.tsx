@@ -9,7 +9,7 @@ interface ProblemMessageProps {
   readonly onRetry?: () => void
 }
 
-/** Says what went wrong, and offers what may help. */
+/** Shows an error, with actions that may resolve it. */
 export function ProblemMessage({ error, onRetry }: ProblemMessageProps) {
   const isAccess = error instanceof Problem && (error.status === 401 || error.status === 403)
   return (
@@ -23,11 +23,11 @@ export function ProblemMessage({ error, onRetry }: ProblemMessageProps) {
 
 interface EmptyProps {
   readonly title: string
-  /** How something comes to be here. */
+  /** Explains how to add content. */
   readonly children?: ComponentChildren
 }
 
-/** Stands where there is nothing to show. */
+/** A placeholder for when there is nothing to show. */
 export function Empty({ title, children }: EmptyProps) {
   return (
     <div class="empty">

@@ -5,6 +5,6 @@ export function saveFile(name: string, content: BlobPart, type: string): void {
   link.href = url
   link.download = name
   link.click()
-  // The browser reads it after the click.
+  // The browser still needs the URL after the click.
   setTimeout(() => URL.revokeObjectURL(url), 60_000)
 }

@@ -4,8 +4,8 @@ interface TableProps {
   /** What the table lists, for screen readers. */
   readonly caption: string
   /**
-   * The heading of each column, and the class of its cells: `number`, `actions`, whose heading only screen readers need, or `rest`
-   * for the one that takes the room which is left.
+   * Each column's heading and cell class: `number`, `actions` (the heading is only for screen readers), or `rest`
+   * (fills the remaining width).
    */
   readonly columns: readonly (readonly [heading: ComponentChildren, look?: string])[]
   /** The rows. */

@@ -1,13 +1,13 @@
 import { itemsOf, membersOf } from '../api/json-text.ts'
 
-/** The changes of a transaction, or of several. */
+/** The changes made by one or more transactions. */
 export interface Batch {
-  /** Up to which the changes go. */
+  /** The last revision that the batch covers. */
   readonly revision: number
   readonly changes: readonly KeyChange[]
-  /** Of several changes to a key, only the last one is there. */
+  /** Whether only the last change to each key is included. */
   readonly isMerged: boolean
-  /** These are all entries, and not what has changed. */
+  /** Whether the batch contains all entries rather than changes. */
   readonly isReset: boolean
 }
 

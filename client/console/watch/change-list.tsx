@@ -4,7 +4,7 @@ import { clockText } from '../ui/format.ts'
 import { Table } from '../ui/table.tsx'
 import type { Line } from './lines.ts'
 
-/** A row shows the beginning of a value. The key leads to the whole one. */
+/** Values are truncated to this length. The key links to the full value. */
 const SHOWN_MAX = 200
 
 const COLUMNS = [

@@ -1,6 +1,6 @@
-/** More events a second than this are many. */
+/** Above this many events per second, the longer pause applies. */
 const MANY = 200
-/** Until events are shown, in ms. Showing many takes a browser longer than receiving them. */
+/** The delay before events are shown, in ms. Rendering many events takes longer than receiving them. */
 const PAUSE_MS = 100
 const PAUSE_MS_WITH_MANY = 1_000
 
@@ -20,7 +20,7 @@ export class Collector<Event> {
     this.#timer ??= setTimeout(() => this.show(), this.#pauseMs)
   }
 
-  /** Shows at once what has arrived. */
+  /** Shows the buffered events immediately. */
   show(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined

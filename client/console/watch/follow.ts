@@ -1,27 +1,31 @@
 import { follow } from '../api/follow.ts'
 import { read } from '../api/read.ts'
 
-/** After a longer silence, such as in a hidden window, a watch could begin with all entries, in ms. */
+/** After this many ms without events, as in a hidden window, resuming a watch could resend all entries. */
 const SILENCE_MS_MAX = 60_000
 
 interface Watch {
   readonly prefix: string
-  /** Begin with the changes after this revision; 0: with all entries; undefined: with what happens from now on. */
+  /**
+   * Start with the changes after this revision. 0 starts with all entries, and undefined starts at the current
+   * revision.
+   */
   readonly after?: number | undefined
   /** Gets the data of each event. Must not throw. */
   readonly hear: (data: string) => void
-  /** Called at each connection, with the revision after which it begins. */
+  /** Called on every connection, with the revision after which the stream starts. */
   readonly onOpen?: (after: number) => void
-  /** The connection is lost, and there will be another one. */
+  /** Called when the connection is lost, before reconnecting. */
   readonly onLost?: (why: string) => void
-  /** If given, the watch goes on with new changes after a long silence, and calls this: there were others that nobody will tell. */
+  /**
+   * If set, the watch skips to the current revision after a long silence, and calls this to report the missed changes.
+   */
   readonly onGap?: () => void
   readonly signal: AbortSignal
 }
 
 /**
- * Follows the changes to the keys with a prefix until `signal` fires. After an interruption it continues where it was. Throws an
- * error that another attempt would not remove.
+ * Watches the keys with a prefix until `signal` fires, resuming after interruptions. Throws if retrying would not help.
  */
 export async function followKeys({ prefix, after, hear, onOpen, onLost, onGap, signal }: Watch): Promise<void> {
   let at = after
@@ -33,13 +37,13 @@ export async function followKeys({ prefix, after, hear, onOpen, onLost, onGap, s
         heardMs = performance.now()
         onGap()
       }
-      // A watch without a revision would miss what happens until the next connection if this one breaks before the first event. An
-      // empty program reads at the present one.
+      // Without a start revision, the watch would miss changes if the connection broke before the first event. An empty
+      // program returns the current revision.
       at ??= Number((await read('', {}, signal)).get('revision'))
       return `v1/watch?${new URLSearchParams({ prefix, after: String(at) })}`
     },
     hear: ({ data, id }) => {
-      // An id without data tells how far the watch is when nothing has changed.
+      // An id without data reports the watch's progress when nothing has changed.
       at = Number(id)
       heardMs = performance.now()
       if (data !== '') hear(data)

@@ -10,7 +10,7 @@ export type Line = { readonly number: number; readonly at: Date } & (
   | ({ readonly is: 'created' | 'changed' | 'deleted' | 'entry'; readonly before: string | undefined } & KeyChange)
 )
 
-/** Adds what was received. The latest batch comes first, below what there is to say about it. The oldest lines are dropped. */
+/** Prepends a batch, preceded by its remark if it has one. The oldest lines are dropped. */
 export function withBatch(lines: readonly Line[], batch: Batch, at: Date): readonly Line[] {
   const known = valuesIn(lines)
   const remark = remarkOn(batch)
@@ -29,7 +29,7 @@ export function withRemark(lines: readonly Line[], text: string, at: Date): read
   return [{ is: 'remark', number: (lines[0]?.number ?? 0) + 1, at, text } as const, ...lines].slice(0, LINES_MAX)
 }
 
-/** The changes with a text in their key or value, in any case. */
+/** Returns the changes whose key or value contains `text`, ignoring case. */
 export function filtered(lines: readonly Line[], text: string): readonly Line[] {
   const wanted = text.toLowerCase()
   if (wanted === '') return lines

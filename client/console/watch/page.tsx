@@ -15,7 +15,7 @@ export function WatchPage() {
   const [prefix, setPrefix] = useState(route.value.path || watched.value)
   const [hasEntries, setHasEntries] = useState(false)
   useEffect(() => {
-    // What happened in the meantime follows, possibly merged.
+    // Resuming delivers the changes made in the meantime, possibly merged.
     const { path } = route.peek()
     if (path !== '' && path !== watched.peek()) begin(path, undefined)
     else if (wasLeft) resume()

@@ -4,12 +4,12 @@ import { Collector } from './collector.ts'
 import { followKeys } from './follow.ts'
 import { LINES_MAX, type Line, withBatch, withRemark } from './lines.ts'
 
-/** What the watch does. */
+/** The state of the watch. */
 export type State =
   | { readonly is: 'idle' }
   | { readonly is: 'connecting' }
   | { readonly is: 'following' }
-  /** The connection is lost, and another one is being made. */
+  /** Reconnecting after a lost connection. */
   | { readonly is: 'waiting'; readonly why: string }
   | { readonly is: 'paused' }
   | { readonly is: 'failed'; readonly error: unknown }
@@ -21,7 +21,7 @@ export const watched = signal('')
 
 const received = new Collector<{ readonly data: string; readonly at: Date }>((events) => {
   let now = lines.value
-  // Older ones would not stay in the list.
+  // Older events would be dropped from the list anyway.
   for (const { data, at } of events.slice(-LINES_MAX)) {
     const batch = batchIn(data)
     revision = batch.revision
@@ -30,10 +30,10 @@ const received = new Collector<{ readonly data: string; readonly at: Date }>((ev
   lines.value = now
 })
 let stopping = new AbortController()
-/** The revision up to which the changes are in the list; undefined: none yet. */
+/** The last revision that the list covers, or undefined if there is none yet. */
 let revision: number | undefined
 
-/** Begins a watch of another prefix. */
+/** Starts watching a new prefix. */
 export function begin(prefix: string, after: number | undefined): void {
   pause()
   watched.value = prefix
@@ -42,7 +42,7 @@ export function begin(prefix: string, after: number | undefined): void {
   resume()
 }
 
-/** Goes on after the last change that was received. */
+/** Resumes after the last change received. */
 export function resume(): void {
   const { signal } = stopping
   let isLost = false
@@ -74,7 +74,7 @@ export function resume(): void {
   })
 }
 
-/** Ends the connection. `resume` continues without a gap. */
+/** Closes the connection. `resume` continues without a gap. */
 export function pause(): void {
   stopping.abort()
   stopping = new AbortController()

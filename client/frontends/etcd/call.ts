@@ -6,7 +6,7 @@ import type { PooledSession, SessionPool } from '../shared/session-pool.ts'
 import { compacted } from './errors.ts'
 import { noteRevision, seenRevision } from './seen-revision.ts'
 
-/** What a call needs apart from its request. */
+/** The context of a call. */
 export interface Call {
   /** The access token; empty: none. */
   readonly token: string
@@ -20,7 +20,7 @@ export interface Call {
   readonly needsExactState?: boolean
 }
 
-/** Messages of one type, in both forms. */
+/** Converts one message type to and from protobuf and JSON. */
 export interface Codec<Message> {
   encode(message: Message): { finish(): Uint8Array }
   decode(bytes: Uint8Array): Message
@@ -32,12 +32,12 @@ export interface Codec<Message> {
 /** Resolves when the client can take more. */
 export type Send<Response> = (response: Response) => Promise<void>
 
-/** What serves the methods of a service of etcd. Those that are missing are refused. */
+/** The handlers for the methods of an etcd service. Calls to methods without a handler are rejected. */
 export type Serving<Service extends { readonly methods: object }> = {
   readonly [Name in keyof Service['methods']]?: Serve<Service['methods'][Name]>
 }
 
-/** One request has one response, unless the method sends several. */
+/** A method's handler. Each request has one response, unless the method streams responses. */
 type Serve<Method> = Method extends {
   readonly requestType: Codec<infer Request>
   readonly responseType: Codec<infer Response>
@@ -82,10 +82,13 @@ export function withSession<T>(
   })
 }
 
-/** It writes nothing, but needs a session. */
+/** A program that writes nothing but requires a session. */
 const NEEDS_SESSION = { text: 'if false { delete "k"; }', parameters: [] }
 
-/** An empty etcd has revision 1, and its clients take 0 for "now". In an empty cluster, opening a session takes that revision. */
+/**
+ * Advances an empty cluster to revision 1 by opening a session. An empty etcd is at revision 1, and its clients
+ * interpret 0 as "now".
+ */
 async function leaveRevisionZero(
   { sessions, timeoutMs, signal }: Omit<Call, 'token'>,
   { session }: PooledSession,
@@ -96,15 +99,15 @@ async function leaveRevisionZero(
   noteRevision(sessions, Number(headerOf(answer).revision))
 }
 
-/** Clients take a zero for a missing value. */
+/** Builds a response header. Clients treat a zero field as missing. */
 export function headerAt(revision: number): ResponseHeader {
   return { clusterId: CLUSTER, memberId: CLUSTER, revision: BigInt(revision), raftTerm: 1n }
 }
 
-/** Of a program's result. One that was aborted has no revision. */
+/** Builds the response header for a program's result. An aborted program has no revision. */
 export function headerOf(answer: ProgramResult): ResponseHeader {
   return headerAt(answer.$case === 'committed' ? answer.value.revision : 0)
 }
 
-/** All nodes answer for the whole cluster, like one member. */
+/** Every node responds on behalf of the whole cluster, as if it were a single member. */
 const CLUSTER = 0x6465637265650001n

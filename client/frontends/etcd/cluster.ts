@@ -11,27 +11,27 @@ import { type Call, headerAt, headerOf, run, type Serving } from './call.ts'
 import { authenticationFailed, EtcdError, unserved } from './errors.ts'
 
 /**
- * The version of etcd whose API this is. Some clients choose their paths by it, and Kubernetes requests the progress of
- * watches only from 3.4.31 on.
+ * The etcd version whose API is implemented. Some clients choose their paths by version, and Kubernetes requests watch
+ * progress only from 3.4.31 onwards.
  */
 export const VERSION = '3.4.31'
 
-/** What this node is to etcd's clients. */
+/** How this node appears to etcd clients. */
 export interface Place {
-  /** Where it serves them. */
+  /** The URL at which the node serves etcd clients. */
   readonly url: string
 }
 
 /**
- * The members, each at the port at which this node serves etcd's clients. They replace the addresses that clients were
- * given, so all nodes must use one port.
+ * Lists every member with this node's etcd port. Clients replace their configured endpoints with this list, so all
+ * nodes must use the same port.
  */
 export const cluster = ({ url }: Place): Serving<typeof ClusterDefinition> => ({
   async memberList(call, { linearizable }) {
-    // A node that is cut off from the majority may know outdated members.
+    // A node that is partitioned from the majority may have a stale member list.
     if (linearizable) await headerNow(call)
     const node = await call.sessions.admission.status(call.token)
-    // A server for PostgreSQL knows no others.
+    // A server backed by PostgreSQL does not know about other servers.
     const members = node.members.length === 0 ? [node] : node.members
     return {
       header: headerAt(0),
@@ -50,7 +50,7 @@ export const maintenance: Serving<typeof MaintenanceDefinition> = {
   async status(call) {
     const { revision, id, held, leader, applied, ballot } = await call.sessions.admission.status(call.token)
     return {
-      // A client recognizes the leader by comparing the two.
+      // Clients identify the leader by comparing `memberId` with `leader`.
       header: { ...headerAt(Math.max(1, revision)), memberId: idOf(id) },
       version: VERSION,
       dbSize: BigInt(held?.fileBytes ?? 0),
@@ -70,12 +70,12 @@ export const maintenance: Serving<typeof MaintenanceDefinition> = {
     }
     return { header: await headerNow(call) }
   },
-  /** There is nothing to do. */
+  /** A no-op. */
   defragment: async (call) => ({ header: await headerNow(call) }),
 }
 
 export const authentication = {
-  /** The password is an access token, and so is what the client sends from then on. */
+  /** The password is an access token. It is returned as the token for the client's later requests. */
   async authenticate(call, { password }) {
     if (await isValid(call, '')) throw new EtcdError(status.FAILED_PRECONDITION, 'authentication is not enabled')
     if (!(await isValid(call, password))) throw authenticationFailed()

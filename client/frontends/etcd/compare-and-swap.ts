@@ -15,8 +15,8 @@ import { keyOf, leaseKey, storedValue } from './keys.ts'
 import { chosen } from './order.ts'
 import { innerHeader } from './txn-responses.ts'
 
-// Nearly all writes of Kubernetes have one form: if a key has a certain mod_revision, put or delete it, and otherwise perhaps
-// read it. A dedicated program does that with a fraction of the parameters and steps of the general one.
+// Nearly all Kubernetes writes have the same form: if a key has a given mod_revision, put or delete it; otherwise,
+// optionally read it. A dedicated program does that with a fraction of the parameters and steps of the general one.
 
 const SWAP = `
 if revision $key != $revision { if $reads { return entry($key) ?? false; } return false; }
@@ -24,7 +24,7 @@ lease = $lease;
 if lease != null && !exists lease { abort null; }
 put $key $value ttl lease;`
 
-/** Runs a valid transaction if it has that form. Otherwise returns undefined, and nothing was written. */
+/** Runs a validated transaction if it is a compare-and-swap. Otherwise returns undefined without writing. */
 export async function compareAndSwap(call: Call, request: TxnRequest): Promise<TxnResponse | undefined> {
   const swap = swapIn(request)
   if (swap === undefined) return undefined

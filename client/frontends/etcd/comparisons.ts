@@ -7,7 +7,7 @@ import {
 import type { Input } from '../../value.ts'
 import { LEASES, leaseKey } from './keys.ts'
 
-// Like etcd, these functions accept a comparison with an unknown sign, which holds, or with an unknown target, which is equal.
+// As in etcd, a comparison with an unknown operator is true, and an unknown target compares as equal.
 
 const SIGNS: { readonly [sign: number]: string } = {
   [Sign.EQUAL]: '=',

@@ -70,7 +70,7 @@ export class GrpcCall {
   readonly headers: Headers
   readonly #shared: Shared
   readonly #stream: Stream
-  /** A request that has not been received yet. The stream is paused meanwhile. */
+  /** A buffered request that `receive` has not returned yet. The stream is paused until then. */
   #request: Buffer | null = null
   /** Why no further request follows. `finished`: the client has sent all of them. */
   #last: 'finished' | EtcdError | null = null

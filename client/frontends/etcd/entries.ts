@@ -4,7 +4,7 @@ import { type Reads, unexpected } from '../../program/requests.ts'
 import { asInt, asPairs, asString, isNull } from '../../wire/parts.ts'
 import { bytesOf, leaseId, valueBytes } from './keys.ts'
 
-/** An entry as `entry(key)` gives it, or as a watch does. */
+/** An entry as returned by `entry(key)` or by a watch. */
 interface Described {
   readonly value: WireValue | undefined
   readonly version: number
@@ -18,7 +18,8 @@ interface Described {
 export function keyValue(key: string, { value, version, revision, created, owner }: Described): KeyValue {
   return {
     key: bytesOf(key),
-    // Older software does not write down when a key was created. It was not now, and must not seem to be absent.
+    // Older versions do not record a key's creation revision. For a key that has been updated, report 1, so that it
+    // looks neither newly created nor absent.
     createRevision: BigInt(created || (version === 0 ? revision : 1)),
     modRevision: BigInt(revision),
     version: BigInt(version + 1),

@@ -2,11 +2,11 @@ import { status } from '@grpc/grpc-js'
 import { DecreeError, type ErrorCode } from '../../errors.ts'
 import { isAboutTheToken } from '../shared/refusal.ts'
 
-/** An error with the code and the text of etcd, which its clients compare. */
+/** An error with etcd's status code and message, which etcd clients match on. */
 export class EtcdError extends Error {
   readonly code: status
 
-  /** `source`: the part of etcd that says it. */
+  /** `source` is the message prefix that names the etcd component. */
   constructor(code: status, message: string, source = 'etcdserver: ') {
     super(source + message)
     this.code = code
@@ -49,12 +49,12 @@ export function isTooLarge(error: unknown): boolean {
   return error instanceof DecreeError && error.code === 'limit_exceeded' && error.outcome === 'none'
 }
 
-/** What Decree does not do in etcd's way. `instead`: a sentence that says how it is done. */
+/** The error for an unsupported etcd feature. `instead` is a sentence that describes Decree's alternative. */
 export function unserved(what: string, instead: string): EtcdError {
   return new EtcdError(status.UNIMPLEMENTED, `Decree serves no ${what}. ${instead}`)
 }
 
-/** What etcd says for errors of the library. */
+/** The etcd status and message for each library error code. */
 const ANSWERS: { readonly [code in ErrorCode]?: readonly [status, string] } = {
   limit_exceeded: [status.INVALID_ARGUMENT, 'request is too large'],
   invalid_key: [status.INVALID_ARGUMENT, 'request is too large'],
@@ -65,7 +65,7 @@ const ANSWERS: { readonly [code in ErrorCode]?: readonly [status, string] } = {
   unreachable: [status.UNAVAILABLE, 'no leader'],
 }
 
-/** What etcd would answer in place of an error of the library. `token`: that of the call; empty: none. */
+/** Converts a library error to its etcd equivalent. `token` is the call's access token, or empty if it has none. */
 export function etcdError(error: unknown, token = ''): EtcdError {
   if (error instanceof EtcdError) return error
   const cause = DecreeError.from(error)

@@ -17,7 +17,7 @@ export async function serveGrpc(grpc: GrpcCall, port: Port, disconnected: AbortS
     if (method === undefined) throw unknownMethod(path)
     if (needsLeader) leadership.check()
     const isLong = method.answer === undefined || method.waits
-    // A signal for each short call would take a noticeable part of its time.
+    // Creating a signal for every short call would add noticeable overhead.
     const signal = isLong ? grpc.signal : disconnected
     // A client that waits for a lock must not lose its place because of other calls.
     const reserve = isLong ? undefined : grpc.reserve

@@ -14,7 +14,7 @@ import { rangeOf, spansOf } from './ranges.ts'
 import { seenRevision } from './seen-revision.ts'
 import { afterKey, END, type Span, scanOf, subtract } from './spans.ts'
 
-/** A range in one state. */
+/** The contents of a range at one revision. */
 export interface RangeState {
   /** The entries that the response needs, and possibly more, in any order. */
   readonly entries: readonly KeyValue[]
@@ -25,7 +25,7 @@ export interface RangeState {
   readonly hasHiddenLeases: boolean
 }
 
-/** More spans are read by several queries, because a node limits the size of a query and a span can take 3 KiB. */
+/** Longer span lists are split across queries, because nodes limit the query size and a span can take 3 KiB. */
 const QUERY_SPANS_MAX = 80
 const PAGE_ENTRIES_MAX = 10_000
 /** How long a serializable read waits for its node to catch up. */
@@ -34,8 +34,8 @@ const CATCH_UP_MS = 500
 const ENTRY_BYTES = 200
 
 /**
- * The number of keys that follow a page, by revision and range. Without it, each page of a list would count the whole rest
- * again. The counts are kept per session pool, which serves one cluster.
+ * Caches the number of keys after a page, by revision and range. Without it, each page of a list would recount all
+ * remaining keys. The counts are kept per session pool, which serves one cluster.
  */
 const remainingCounts = new WeakMap<Call['sessions'], Lru<number>>()
 const REMAINING_COUNTS_BYTES = 1024 * 1024
@@ -181,7 +181,7 @@ function hasCode(error: unknown, code: ErrorCode): boolean {
   return error instanceof DecreeError && error.code === code
 }
 
-/** The first bytes that sort after the key. */
+/** The smallest byte string that sorts after the key. */
 function following(key: Buffer): Buffer {
   return Buffer.concat([key, ZERO])
 }

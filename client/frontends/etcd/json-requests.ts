@@ -3,7 +3,7 @@ import type { Codec } from './call.ts'
 import { EtcdError, tooLarge } from './errors.ts'
 import { LIMITS } from './limits.ts'
 
-/** Bytes take a third more in JSON. */
+/** Bytes are a third larger when encoded in JSON. */
 const TEXT_BYTES_MAX = (LIMITS.requestBytesMax * 4) / 3
 
 const [QUOTE, BACKSLASH, OPEN, CLOSE] = Buffer.from('"\\{}')
@@ -32,7 +32,10 @@ export async function* requestsIn(body: AsyncIterable<Buffer>, type: Codec<unkno
   if (rest.trim() !== '') yield parse(rest, type)
 }
 
-/** Ids have up to 64 bits, which numbers of JavaScript do not. Strings in these requests have no colons: they are base64. */
+/**
+ * Matches 64-bit ids, which JavaScript numbers cannot represent. The pattern cannot match inside a string, because
+ * strings in these requests are base64 and contain no colons.
+ */
 const LARGE_NUMBERS = /(:\s*)(-?\d{16,})(?=\s*[,}])/g
 
 function parse(text: string, type: Codec<unknown>): unknown {
@@ -53,7 +56,7 @@ function withNames(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, part]) => [snakeCase(name), withNames(part)]))
 }
 
-/** Keeps `memberID`, which is the name of that field. */
+/** Leaves `memberID` unchanged, because that is the field's actual name. */
 function snakeCase(name: string): string {
   return name.replace(/(?<=[a-z])[A-Z](?![A-Z])/g, (letter) => `_${letter.toLowerCase()}`)
 }

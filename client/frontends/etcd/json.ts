@@ -8,7 +8,7 @@ import { requestsIn } from './json-requests.ts'
 import { LIMITS } from './limits.ts'
 import { converse, type Port, unknownMethod } from './methods.ts'
 
-/** The paths below `/v3`, with those of the methods that they stand for. Some clients look for leases among the keys. */
+/** Maps the paths under `/v3` to gRPC methods. Some clients expect the lease methods under `/kv`. */
 const PATHS: { readonly [path: string]: string } = {
   '/kv/range': '/etcdserverpb.KV/Range',
   '/kv/put': '/etcdserverpb.KV/Put',
@@ -38,7 +38,7 @@ const PATHS: { readonly [path: string]: string } = {
   '/auth/authenticate': '/etcdserverpb.Auth/Authenticate',
 }
 
-/** How HTTP says what gRPC says, as clients of the JSON API expect it. */
+/** Maps gRPC status codes to the HTTP statuses that clients of the JSON API expect. */
 const HTTP_STATUS: { readonly [code: number]: number } = {
   [status.CANCELLED]: 408,
   [status.INVALID_ARGUMENT]: 400,
@@ -52,7 +52,9 @@ const HTTP_STATUS: { readonly [code: number]: number } = {
   [status.UNAUTHENTICATED]: 401,
 }
 
-/** Serves a request of the JSON API. The content type does not matter: some clients send none, and others that of a form. */
+/**
+ * Serves a JSON API request. The content type is ignored, because some clients send none and others send a form type.
+ */
 export async function serveJson(request: IncomingMessage, response: ServerResponse, port: Port): Promise<void> {
   const { methods, sessions, leadership } = port
   const gone = new AbortController()
@@ -99,7 +101,7 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
     const failure = { grpc_code: code, http_code: httpCode, message, http_status: STATUS_CODES[httpCode] }
     response.end(`${JSON.stringify({ error: failure })}\n`)
   } finally {
-    // The connection can carry the next request only after the rest of this one.
+    // Drain the rest of the body, so that the connection can carry the next request.
     request.resume()
   }
 }

@@ -5,7 +5,7 @@ import { formatValue } from '../../json/value.ts'
 import { asBytes, asString } from '../../wire/parts.ts'
 import { emptyKey, reservedKey } from './errors.ts'
 
-// Keys and values of etcd are bytes. Those that are text are the same text in Decree, so that programs can use them.
+// etcd keys and values are bytes. Those that are valid text are stored as that text, so that programs can use them.
 
 /** The escape for the byte 0 in a key. The 255 code points after it are escapes for bytes that are not valid UTF-8. */
 export const FIRST_ESCAPE = 0x10ff00
@@ -45,12 +45,12 @@ export function plainLength(bytes: Buffer, at: number): number {
   return isPlain(bytes.subarray(at, at + length)) ? length : 0
 }
 
-/** Whether the bytes are text without the characters that stand for bytes. */
+/** Whether the bytes are valid text that needs no escaping. */
 export function isPlain(bytes: Buffer): boolean {
   return isUtf8(bytes) && !bytes.includes(0) && (!bytes.includes(0xf4) || !SPECIAL.test(bytes.toString()))
 }
 
-/** The bytes that the key stands for. */
+/** Converts a stored key back to its bytes. */
 export function bytesOf(key: string): Buffer {
   if (!SPECIAL.test(key)) return Buffer.from(key)
   const parts = key.split(SPECIALS).map((part) => {
@@ -65,7 +65,10 @@ export function storedValue(bytes: Buffer): string | Buffer {
   return isUtf8(bytes) ? bytes.toString() : bytes
 }
 
-/** A stored value as bytes. What is neither text nor bytes was written by others, and is read as JSON. */
+/**
+ * Converts a stored value to bytes. Values other than strings and bytes were written through another API, and are
+ * returned as JSON.
+ */
 export function valueBytes(value: WireValue | undefined): Buffer {
   return asBytes(value) ?? Buffer.from(asString(value) ?? formatValue(value, 'compact'))
 }
@@ -79,7 +82,7 @@ export function leaseKey(id: bigint): string {
   return `${LEASES}${BigInt.asUintN(64, id).toString(16).padStart(16, '0')}`
 }
 
-/** The id of the lease with this key; 0: it is none. */
+/** Returns the id of the lease with this key, or 0 if the key is not a lease. */
 export function leaseId(key: string): bigint {
   return isLease(key) ? BigInt.asIntN(64, BigInt(`0x${key.slice(LEASES.length)}`)) : 0n
 }

@@ -2,9 +2,9 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { clusterHasNoLeader } from './errors.ts'
 import { LIMITS } from './limits.ts'
 
-/** How often the node's report is read while something depends on it, in ms. */
+/** How often the node's leader status is polled while it is needed, in ms. */
 const POLL_MS = 100
-/** How long a health check waits for a change of the leader to finish, in ms. */
+/** How long a health check waits for a leader change to finish, in ms. */
 const HEALTH_MS = 500
 
 /** Whether the node knows a leader. Health checks and calls with the header `hasleader: true` depend on that. */

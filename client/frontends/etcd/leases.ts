@@ -11,7 +11,7 @@ import { intOf, textIn } from './entries.ts'
 import { leaseExists, leaseNotFound, leaseTooLong } from './errors.ts'
 import { bytesOf, LEASES, leaseId, leaseKey } from './keys.ts'
 
-/** As in etcd, which rounds up to what its election of a leader may take. */
+/** As in etcd, which rounds a TTL up to the time that a leader election may take. */
 const SECONDS_MIN = 2n
 /** As in etcd. A key lives for `TTL_MS_MAX` at most, so a longer lease expires after ten years without a renewal. */
 const SECONDS_MAX = 9_000_000_000n
@@ -43,7 +43,8 @@ export const leases = {
   async leaseGrant(call, { ID, TTL }) {
     const seconds = TTL < SECONDS_MIN ? SECONDS_MIN : TTL
     if (seconds > SECONDS_MAX) throw leaseTooLong()
-    // Clients in JavaScript and JSON can read it without loss, and CoreDNS takes its lower half for a time.
+    // The id is small enough for JavaScript and JSON clients to read exactly. CoreDNS interprets its lower half as a
+    // time.
     const id = ID === 0n ? BigInt(randomBytes(6).readUIntBE(0, 6)) + (1n << 48n) : ID
     const answer = await run(call, GRANT, { lease: leaseKey(id), seconds }, MANAGING)
     if (answer.$case === 'aborted') throw leaseExists()

@@ -1,6 +1,6 @@
-/** Bounds on requests of etcd's clients. Sizes are in bytes, times in ms. */
+/** Limits on etcd requests. Sizes are in bytes, times in ms. */
 export const LIMITS = {
-  /** A request with the largest parameters of a program. etcd takes 1.5 MiB. */
+  /** Large enough for a program's maximum parameter size. etcd's limit is 1.5 MiB. */
   requestBytesMax: 3 * 1024 * 1024,
   /** A connection's new requests are rejected while its requests and unread responses take more than this, in MB. A range may have many large values. */
   connectionMbMax: 256,
@@ -13,8 +13,8 @@ export const LIMITS = {
   timeoutMsMax: 600_000,
   /** How long a new connection may be silent. */
   silentMs: 10_000,
-  /** After this silence, TCP checks whether the client is still there. */
+  /** The idle time before TCP keepalive probes start. */
   keepAliveMs: 60_000,
-  /** How long a request in progress may take when the node stops. */
+  /** The grace period for requests in progress at shutdown. */
   endingMs: 1_000,
 } as const

@@ -18,13 +18,13 @@ import { leases } from './leases.ts'
 import { election, locks } from './queues.ts'
 import { watches } from './watches.ts'
 
-/** A method as both faces serve it. Exactly one of the functions is there. */
+/** A method served over both gRPC and JSON. Exactly one of `answer` and `converse` is set. */
 export interface Method {
   readonly requestType: Codec<unknown>
   readonly responseType: Codec<unknown>
   readonly answer?: (call: Call, request: unknown) => Promise<unknown>
   readonly converse?: (call: Call, requests: AsyncIterable<unknown>, send: Send<unknown>) => Promise<void>
-  /** Whether it may wait for others, for as long as the client does. */
+  /** Whether the method may block on other clients for as long as the caller is willing to wait. */
   readonly waits: boolean
 }
 
@@ -83,7 +83,7 @@ export function converse(
   }).finally(() => forget?.())
 }
 
-/** What a method that is not served is called, and how Decree does it. */
+/** The description of each unsupported method, and Decree's alternative. */
 const OTHERS: readonly (readonly [path: RegExp, what: string, instead: string])[] = [
   [/auth/i, 'users and roles', 'Use access tokens: `client token`.'],
   [/member/i, 'changes of members', 'Use `client member`.'],

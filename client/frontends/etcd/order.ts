@@ -26,7 +26,7 @@ export function neededFor(request: RangeRequest): Needed {
   return sortOrder === SortOrder.NONE ? { ...all, limit: limit + 1 } : all
 }
 
-/** The needed entries among some entries of the range, sorted by key in the direction in which they are needed. */
+/** Selects the needed entries from `entries`, sorted by key in the requested direction. */
 export function firstByKey(entries: readonly KeyValue[], { limit, isReverse }: Needed): KeyValue[] {
   const direction = isReverse ? -1 : 1
   return entries.toSorted((one, other) => direction * one.key.compare(other.key)).slice(0, limit)

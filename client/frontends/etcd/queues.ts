@@ -117,7 +117,9 @@ export const election = {
   },
 } satisfies Serving<typeof ElectionDefinition>
 
-/** Takes a place in a queue, and resolves when it is at the head. Rejects with `lost()` if its key was deleted meanwhile. */
+/**
+ * Joins a queue and resolves on reaching the head. Rejects with `lost()` if the caller's key is deleted while waiting.
+ */
 async function lead(call: Call, name: Buffer, given: bigint, value: Buffer, lost: () => EtcdError) {
   const lease = given || (await leases.leaseGrant(call, { ID: 0n, TTL: SECONDS })).ID
   const queue = queueOf(name)
@@ -134,7 +136,7 @@ async function lead(call: Call, name: Buffer, given: bigint, value: Buffer, lost
       await changed(call, textOf(predecessor.key), since)
     }
   } catch (error) {
-    // Nobody would use the place.
+    // Leave the queue, because the caller is no longer waiting.
     await run({ ...call, signal: new AbortController().signal }, LEAVE, { key, created: rev })
     throw error
   }

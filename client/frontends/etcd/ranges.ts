@@ -32,7 +32,7 @@ export function isIn(range: KeyRange, key: string): boolean {
   return range.some(([from, to]) => compareKeys(key, from) >= 0 && compareKeys(key, to) < 0)
 }
 
-/** A prefix that all keys of the range have. */
+/** A prefix shared by all keys in the range. */
 export function prefixOf(range: KeyRange): string {
   if (typeof range === 'string') return range
   return scanOf([range[0]?.[0] ?? '', range.at(-1)?.[1] ?? END])[0]

@@ -15,8 +15,8 @@ import { LIMITS } from './limits.ts'
 import { methodsOf } from './methods.ts'
 
 /**
- * Serves etcd's clients: gRPC by HTTP/2, and JSON by HTTP/1.1, on one port. Resolves when it listens, with a function that
- * ends it.
+ * Serves etcd clients on one port: gRPC over HTTP/2 and JSON over HTTP/1.1. Resolves once it is listening, with a
+ * function that stops the server.
  */
 export async function serveEtcd(
   options: ServingOptions,
@@ -53,7 +53,7 @@ export async function serveEtcd(
     const secure = createTlsServer({
       requestCert: tls.certifiesClients,
       rejectUnauthorized: tls.certifiesClients,
-      // Clients that know both send JSON; those of gRPC know HTTP/2 only.
+      // Clients that offer both protocols send JSON. gRPC clients offer only HTTP/2.
       ALPNCallback: ({ protocols }) =>
         protocols.find((name) => name === 'http/1.1') ?? protocols.find((name) => name === 'h2'),
     })

@@ -52,7 +52,7 @@ export function subtract(spans: readonly Span[], removed: readonly Span[]): read
   return remaining
 }
 
-/** The operands of a scan. The bounds follow the prefix, and a null `to` is no bound. */
+/** The operands of a scan. The bounds are relative to the prefix, and a null `to` is unbounded. */
 export type Scan = readonly [prefix: string, from: string, to: string | null]
 
 /** The scan that reads a span. Its prefix is long, because the access token must allow all keys with that prefix. */

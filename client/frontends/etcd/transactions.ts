@@ -65,7 +65,7 @@ const ABORT_ERRORS = new Map<string, () => EtcdError>([
   [ABORTS.rights, permissionDenied],
 ])
 
-/** Runs the program. Returns undefined if the transaction is too large for this way of running it; then nothing was written. */
+/** Runs the program. Returns undefined without writing if the transaction is too large to run this way. */
 async function execute(
   call: Call,
   { conditions, steps }: Plan,

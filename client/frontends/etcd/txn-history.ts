@@ -68,7 +68,7 @@ export function isSerializable({ success, failure }: TxnRequest): boolean {
   return operations.length > 0 && operations.every((each) => each?.$case === 'requestRange' && each.value.serializable)
 }
 
-/** Runs such a transaction on one state of the local node. */
+/** Runs a transaction of serializable ranges against one state of the local node. */
 export async function readSerializably(history: History, request: TxnRequest): Promise<TxnResponse> {
   const plan = planOf(request)
   const revision = await history.currentRevision()

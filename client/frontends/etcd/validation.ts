@@ -19,9 +19,15 @@ import {
 // The checks that etcd makes before it looks at any data. They run in etcd's order, so that a request with several mistakes
 // gets the same error. Each throws an `EtcdError`.
 
-/** etcd's limit on the comparisons and on each branch of a transaction. A nested transaction gets what its parent leaves. */
+/**
+ * etcd's limit on the comparisons and on each branch of a transaction. A nested transaction gets its parent's remaining
+ * budget.
+ */
 const OPERATIONS_MAX = 128
-/** The operations of all levels together. Nesting multiplies them, and each put is checked against each delete. */
+/**
+ * The limit on operations across all nesting levels. Nesting multiplies them, and each put is checked against each
+ * delete.
+ */
 const ALL_OPERATIONS_MAX = 10_000
 
 export function checkKey({ key }: { readonly key: Buffer }): void {

@@ -4,11 +4,11 @@ import { headerAt, type Send } from './call.ts'
 /** The id in responses that concern all watches of a stream, or none. */
 export const ALL_WATCHES = -1n
 
-/** The watches of a stream pause while it has this many bytes in responses that its client has not taken. */
+/** A stream's watches pause while this many response bytes are waiting for the client. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024
 /** The size of a fragment. etcd uses its limit on requests. */
 const FRAGMENT_BYTES = 1.5 * 1024 * 1024
-/** What a response or an event takes in memory, without keys and values. */
+/** The memory used by a response or an event, excluding keys and values. */
 const OVERHEAD_BYTES = 200
 
 export function watchResponse(watchId: bigint, revision: number): WatchResponse {
@@ -50,7 +50,7 @@ function eventBytes({ kv, prevKv }: Event): number {
   return bytes
 }
 
-/** The responses of a stream that wait for its client. */
+/** The queue of a stream's unsent responses. */
 export class Outbox {
   readonly #send: Send<WatchResponse>
   #sent = Promise.resolve()
@@ -73,12 +73,12 @@ export class Outbox {
     })
   }
 
-  /** Waits until the client has taken what the outbox contains now. */
+  /** Waits until the currently queued responses have been sent. */
   whenSent(): Promise<void> {
     return this.#sent
   }
 
-  /** If the outbox is full, waits until the client has taken what it contains now. */
+  /** If the outbox is full, waits until the currently queued responses have been sent. */
   async whenRoom(): Promise<void> {
     if (this.isFull) await this.#sent
   }

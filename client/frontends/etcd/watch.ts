@@ -38,11 +38,11 @@ export class EtcdWatch implements Fed {
   readonly #onClose: () => void
   readonly #parts = new Parts()
   #range: KeyRange = []
-  /** The id at the feed; 0 while the watch is paused. */
+  /** The watch's id in the feed, or 0 while it is paused. */
   #fedId = 0
-  /** The client must not be told of progress before this revision, because it would resume there. */
+  /** Progress notifications must not report a revision below this one, because the client would resume from there. */
   #known: number
-  /** Ends the wait of `begin`; null after the client has been told whether the watch was created. */
+  /** Resolves `begin`. Null once the client has been notified whether the watch was created. */
   #confirmed: (() => void) | null = null
   #isQuiet = true
   #isClosed = false
@@ -61,7 +61,7 @@ export class EtcdWatch implements Fed {
 
   get prefix(): string {
     const prefix = prefixOf(this.#range)
-    // No key has such a prefix, but nodes reject it. A shorter one only selects more changes.
+    // Nodes reject a prefix longer than any key. Truncating it is safe, because that only selects more changes.
     return Buffer.byteLength(prefix) > limits.keyBytesMax
       ? [...prefix].slice(0, limits.keyBytesMax / 4).join('')
       : prefix
@@ -161,7 +161,7 @@ export class EtcdWatch implements Fed {
 
   /** The client can read the state at `revision`, and watch from there. */
   #compact(revision: number): void {
-    // Clients that simply watch again from the named revision must get further than this time.
+    // A client that simply restarts the watch from the reported revision must make progress.
     const compactRevision = BigInt(revision === this.after + 1 ? revision + 1 : revision)
     this.#context.outbox.add({ ...watchResponse(this.#id, revision), canceled: true, compactRevision })
     this.close()

@@ -38,7 +38,7 @@ import { addTokenRoutes } from './tokens.ts'
 import { addTopRoute } from './top.ts'
 import { addWatchRoute } from './watch.ts'
 
-/** What is served below `/v1`, in the order of the description. */
+/** The routes under `/v1`, in the order in which the API description lists them. */
 const ROUTES: readonly AddRoutes[] = [
   addEntryRoutes,
   addListRoute,
@@ -61,8 +61,8 @@ const OTHERS: readonly AddRoutes[] = [addOgorodRoutes, addDkvRoutes]
 const COMPRESSED_BYTES_MIN = 1_024
 
 /**
- * Builds the HTTP server of a node. It begins to listen with `listen`, and ends with `close`. `callNode` passes a call to the node if
- * that is in the same process.
+ * Builds a node's HTTP server. Start it with `listen` and stop it with `close`. `callNode` calls the node directly if
+ * it runs in the same process.
  */
 export async function createApp(
   options: ServingOptions,
@@ -114,14 +114,14 @@ export async function createApp(
   app.setNotFoundHandler((request) => {
     throw notFound(request)
   })
-  // The hooks that every request passes are no async functions, which would cost more than what they do.
+  // Hooks that run on every request are not async, because the overhead would exceed their actual work.
   app.addHook('onRequest', (_request, reply, done) => {
     // A browser must neither render a value as a page, nor show the console inside another page.
     reply.header('x-content-type-options', 'nosniff').header('x-frame-options', 'DENY')
     done()
   })
   guardOrigins(app, options)
-  // Whoever may not do anything here cannot keep the thread busy with a large body.
+  // Reject before parsing, so that an unauthorized client cannot keep the thread busy with a large body.
   app.addHook('onRequest', (request, _reply, done) => {
     if (request.is404) throw notFound(request)
     done()
@@ -193,14 +193,14 @@ function unknownEncoding(encoding: string): HttpError {
 }
 
 /**
- * `int64` tells generators of clients which type they need. Checking each schema by that of JSON Schema would take half of the time in
- * which a node begins to serve HTTP.
+ * `int64` tells client generators which type to use. Validating each schema against the meta-schema would take half of
+ * the HTTP server's startup time.
  */
 const COMMON = { strict: false, formats: { int64: true }, meta: false, validateSchema: false } as const
 
-/** Bodies are taken as they are. */
+/** Bodies are validated without coercion. */
 const exact = new Ajv(COMMON)
-/** In paths, queries and headers everything is a string, also numbers. */
+/** Paths, queries and headers need coercion, because even numbers arrive as strings. */
 const coercing = new Ajv({ ...COMMON, coerceTypes: 'array', useDefaults: true })
 
 /** Compiles the schemas that validate requests. */

@@ -6,7 +6,7 @@ import { tokenOf } from './calls.ts'
 import type { Api, HttpContext } from './schema-types.ts'
 import { responses, some, TIMEOUT } from './schemas.ts'
 
-/** Adds the download of backups. */
+/** Adds the route that downloads a backup. */
 export function addBackupRoute(app: Api, sessions: SessionPool, { log }: HttpContext): void {
   const schema = {
     operationId: 'backUp',
@@ -24,10 +24,10 @@ export function addBackupRoute(app: Api, sessions: SessionPool, { log }: HttpCon
     const { timeoutMs } = request.query
     const file = new PassThrough()
     const saved = backUp(await sessions.accessOf(tokenOf(request)), file, { timeoutMs })
-    // A backup that cannot begin is a response of its own.
+    // Wait for the first data, so that a backup that fails to start gets an error response.
     await Promise.race([saved, once(file, 'readable')])
     saved.catch((error: unknown) => {
-      // The connection is closed before the end of the file, which tells the client that the file is not complete.
+      // Closing the connection early signals to the client that the file is incomplete.
       if (!reply.raw.destroyed) log.warn({ err: error }, 'a backup over HTTP has failed')
       file.destroy()
     })

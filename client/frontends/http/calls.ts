@@ -24,7 +24,7 @@ export interface Asked {
   readonly query: { readonly timeoutMs: number }
 }
 
-/** The header `Idempotency-Key`; undefined without one. Its draft demands quotes, and many clients omit them. */
+/** Returns the `Idempotency-Key` header, if any. The draft standard requires quotes, but many clients omit them. */
 function idempotencyKeyOf({ headers }: Asked): string | undefined {
   const header = headers['idempotency-key']
   if (typeof header !== 'string') return undefined
@@ -33,26 +33,26 @@ function idempotencyKeyOf({ headers }: Asked): string | undefined {
   throw invalid('The header Idempotency-Key must not be empty.')
 }
 
-/** The program that an HTTP request stands for. */
+/** The program that implements an HTTP request. */
 export interface HttpProgram {
   readonly text: string
   readonly parameters: { readonly [name: string]: Parsed }
   /**
-   * Names a program that is part of this API, and not of the request. By this name and the parameters, all nodes recognize a
-   * repeat, even if their versions of the program differ.
+   * Identifies a program that is built into this API rather than sent by the client. Nodes recognize a retry by this
+   * name and the parameters, even if their versions of the program differ.
    */
   readonly name?: string
-  /** The HTTP client has written the program, so errors may speak of it. */
+  /** Whether the HTTP client wrote the program, so that errors may refer to it. */
   readonly isOfClient?: boolean
-  /** Whether the header `Idempotency-Key` has a meaning. Default true. */
+  /** Whether the `Idempotency-Key` header is honoured. Default true. */
   readonly isRepeatable?: boolean
   /** Whether the result's `reads` are needed. Default false. */
   readonly reads?: boolean
 }
 
 /**
- * Runs a program. With an idempotency key, a repeat of the same call within ten minutes gets the first answer. Programs that only
- * read are run again.
+ * Runs a program. With an idempotency key, a retry of the same call within ten minutes returns the original result.
+ * Read-only programs are run again.
  */
 export async function runCall(
   sessions: SessionPool,
@@ -87,7 +87,7 @@ export function runRead<T>(
   return sessions.run(tokenOf(request), timeoutMs, ({ session }) => read(session, waiting))
 }
 
-/** Removes what only makes sense to the author of the program: a position in it, and that the key is its parameter `$key`. */
+/** Strips the details that only the program's author would understand: the source position and references to `$key`. */
 function aboutTheRequest(error: unknown): unknown {
   if (!(error instanceof DecreeError)) return error
   const { code, outcome, position, retryAfterMs, readable } = error

@@ -10,25 +10,26 @@ import { renewIdentity } from '../shared/renew-identity.ts'
 import { LIMITS } from './limits.ts'
 import { HttpError } from './problem.ts'
 
-/** How long a response may go on when the certificate of its client is not valid any more, in ms. */
+/** How long a response may continue after its client's certificate becomes invalid, in ms. */
 const LEAVE_MS = 5_000
 
 /**
- * The part of the server's options about certificates of clients. One that they need is checked after the handshake,
- * because a refusal within it would not tell them the reason. Browsers ask their users for one if the server does.
+ * Returns the server options for client certificates. A required certificate is checked after the handshake, because a
+ * failed handshake would not give the client a reason. Browsers prompt the user for a certificate if the server
+ * requests one.
  */
 export function certificateOptions({ certifiesClients }: TlsSettings) {
   return { requestCert: certifiesClients, rejectUnauthorized: false } as const
 }
 
 /**
- * Refuses clients without a valid certificate if they need one, and uses new files when they change. Call it before the
- * first route is added. Throws a `TlsError` if a file is missing or wrong.
+ * Rejects clients without a valid certificate if one is required, and reloads the TLS files when they change. Call it
+ * before adding any route. Throws a `TlsError` if a file is missing or invalid.
  */
 export function protect(app: FastifyInstance, settings: TlsSettings, log: ServingLog): void {
   const server = tlsServerOf(app.server)
   const reports = new Reports((address, why) => log.warn({ address, why }, 'no connection by TLS'))
-  /** Why the client at the other end is not served. */
+  /** The reason for each rejected connection. */
   const refusals = new WeakMap<object, string>()
   /** Connections with a request in progress. */
   const busy = new WeakSet<object>()
@@ -36,7 +37,7 @@ export function protect(app: FastifyInstance, settings: TlsSettings, log: Servin
     refusals.set(socket, why)
     reports.add(socket.remoteAddress ?? 'a client', why)
   }
-  /** The client can open another connection. */
+  /** Closes a connection. The client may reconnect. */
   const dismiss = (socket: TLSSocket) => {
     setTimeout(() => socket.destroy(), busy.has(socket) ? LEAVE_MS : 0).unref()
   }
@@ -59,7 +60,7 @@ function tlsServerOf(server: Server): TlsServer {
   throw new Error('a server without TLS needs no certificates')
 }
 
-/** The first byte of a connection with TLS: that of a handshake record. No HTTP request begins with it. */
+/** The handshake record type, which is the first byte of a TLS connection. No HTTP request starts with it. */
 const HANDSHAKE = 0x16
 
 const TEXT = 'This node serves HTTPS: use https:// instead of http://.\n'
@@ -72,14 +73,14 @@ const RESPONSE = [
   TEXT,
 ].join('\r\n')
 
-/** Tells clients that use HTTP without TLS what to do. Otherwise the connection would end without a word. */
+/** Responds to plain HTTP with instructions to use HTTPS. Otherwise the connection would close without a response. */
 function refusePlainHttp(server: TlsServer): void {
   const listeners = server.listeners('connection')
   server.removeAllListeners('connection')
   server.on('connection', (socket: Socket) => {
     const timer = setTimeout(() => socket.destroy(), LIMITS.headersMs)
     socket.once('close', () => clearTimeout(timer))
-    // Whoever serves the connection handles its later errors.
+    // Later errors are handled by the code that takes over the connection.
     const ignore = () => undefined
     socket.on('error', ignore)
     socket.once('readable', () => {

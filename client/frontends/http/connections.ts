@@ -3,17 +3,17 @@ import type { Socket } from 'node:net'
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import { within } from '../../session/deadline.ts'
 
-// Listeners are added once for each connection. For each request they would take more time than the rest of this API.
+// Listeners are added once per connection. Adding them per request would cost more than the rest of this API.
 
-/** How long requests in progress may take when the node stops, in ms. */
+/** The grace period for requests in progress at shutdown, in ms. */
 const ENDING_MS_MAX = 1_000
 
 /**
- * Closes connections in time:
+ * Closes connections in two cases:
  *
- * - One that is silent for long, unless its client waits for a response. A client that does not read its response makes the connection
- *   silent, too.
- * - All when the server closes, but requests in progress may end before. Event streams never end.
+ * - A connection has been idle for too long, and its client is not waiting for a response. A client that does not read
+ *   its response also counts as idle.
+ * - The server is closing. Requests in progress get time to finish first, though event streams never do.
  */
 export function closeInTime(app: FastifyInstance): void {
   /** The latest response of each connection. */
@@ -37,7 +37,7 @@ function isEventStream(response: ServerResponse): boolean {
   return String(response.getHeader('content-type')).startsWith('text/event-stream')
 }
 
-/** Resolves when the client has gone, or has got everything. */
+/** Resolves when the response is complete or the client has disconnected. */
 export function closed(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     if (response.closed) resolve()

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import files from '@fastify/static'
 import type { FastifyInstance } from 'fastify'
 
-/** Where the build puts the console. Tests run this file as it is in the tree. */
+/** The console's build output. The path differs in tests, which run this file from the source tree. */
 const FOLDER = new URL(
   import.meta.url.endsWith('.ts') ? '../../../dist/client/console/' : '../../console/',
   import.meta.url,
@@ -13,7 +13,7 @@ const FOLDER = new URL(
 /** The path of the console's files. */
 export const ASSETS = '/assets/'
 
-/** Stands in index.html where each response has a number of its own. See client/console/vite.config.ts. */
+/** The placeholder in index.html for the per-response nonce. See client/console/vite.config.ts. */
 const NONCE = 'NONCE-OF-THE-RESPONSE'
 
 const HEADERS = {
@@ -23,8 +23,8 @@ const HEADERS = {
 }
 
 /**
- * The page may load and ask this node only, and no text can become a script. The editor adds its styles while it runs, for which
- * it needs the nonce.
+ * The content security policy: the page may contact only this node, and cannot turn strings into scripts. The editor
+ * needs the nonce because it injects its styles at run time.
  */
 const policyOf = (nonce: string) =>
   [
@@ -49,7 +49,7 @@ export async function addConsole(app: FastifyInstance): Promise<void> {
       .type('text/html; charset=utf-8')
       .send(page.replaceAll(NONCE, nonce))
   })
-  // Their names have a hash of what is in them.
+  // Asset names contain a content hash.
   await app.register(files, {
     root: fileURLToPath(new URL('assets/', FOLDER)),
     prefix: ASSETS,

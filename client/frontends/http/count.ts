@@ -11,7 +11,7 @@ const SCHEMA = {
   response: responses({ 200: jsonResponse('The number of keys.', object({ count: INTEGER })) }, ['410']),
 } as const
 
-/** Adds the count of the keys with a prefix. */
+/** Adds the route that counts the keys with a prefix. */
 export function addCountRoute(app: Api, sessions: SessionPool): void {
   app.get('/v1/count', { schema: SCHEMA }, async (request, reply) => {
     const { prefix, after, at } = request.query

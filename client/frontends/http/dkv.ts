@@ -11,9 +11,9 @@ import { HttpError, invalid, type Problem } from './problem.ts'
 import type { Api } from './schema-types.ts'
 import { jsonResponse, KEY, object, REST, some, TEXT, TIMEOUT } from './schemas.ts'
 
-/** Adds the REST API of DKV, for programs that were written for it. docs/reference/compatibility.md describes it. */
+/** Adds DKV's REST API, for applications written for DKV. See docs/reference/compatibility.md. */
 export function addDkvRoutes(app: Api, sessions: SessionPool): void {
-  // What follows applies only to these routes.
+  // The parser and hook below apply only to these routes.
   app.register(async (dkv) => {
     // DKV reads every body as JSON.
     dkv.addContentTypeParser('*', { parseAs: 'buffer' }, async (_request: unknown, body: string | Buffer) =>
@@ -76,7 +76,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
   )
 }
 
-/** Reads base64 as Protocol Buffers do: of either alphabet, with or without padding. A missing field is empty. */
+/** Decodes base64 as Protocol Buffers does: either alphabet, with or without padding. A missing field is empty. */
 function bytesIn(field: string, base64: unknown): Buffer {
   if (base64 === undefined || base64 === null) return Buffer.alloc(0)
   const [text, digits = '', padding = ''] = /^([\w+/-]*)(={0,2})$/.exec(String(base64)) ?? []
@@ -85,18 +85,18 @@ function bytesIn(field: string, base64: unknown): Buffer {
   throw invalid(`The ${field} must be base64.`)
 }
 
-/** A value that was written otherwise is read as text: a string as it is, anything else as JSON. */
+/** Values written through other APIs are returned as text: strings unchanged, anything else as JSON. */
 function bytesOf(value: WireValue): Buffer {
   return asBytes(value) ?? Buffer.from(asString(value) ?? formatValue(value, 'compact'))
 }
 
-/** Begins the keys that stand for bytes which are no key of Decree. */
+/** The prefix for encoded byte strings that are not valid Decree keys. */
 const PREFIX = '$bytes:'
 
 /**
- * The key in Decree for a key of DKV, which can be any bytes. Those that are UTF-8 without U+0000 are the same key. Others become
- * `$bytes:` and their base64 (URL-safe, without padding), and so do those that begin with `$bytes:`, so that different bytes
- * are always different keys.
+ * Maps a DKV key, which can be any bytes, to a Decree key. UTF-8 without U+0000 is used unchanged. Other keys become
+ * `$bytes:` followed by URL-safe, unpadded base64. Keys that start with `$bytes:` are encoded too, so that distinct
+ * keys never collide.
  */
 export function keyOfBytes(bytes: Buffer): string {
   const text = isUtf8(bytes) && !bytes.includes(0) ? bytes.toString() : null
@@ -119,7 +119,7 @@ const CODES: Readonly<Record<number, status>> = {
   504: status.DEADLINE_EXCEEDED,
 }
 
-/** A problem as JSON in the form of grpc-gateway, which serves the REST APIs of many gRPC services. */
+/** Formats a problem in the JSON error format of grpc-gateway, which serves the REST APIs of many gRPC services. */
 function gatewayError({ status: httpStatus, detail }: Problem): string {
   return JSON.stringify({ code: CODES[httpStatus] ?? status.UNKNOWN, message: detail, details: [] })
 }

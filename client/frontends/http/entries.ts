@@ -35,15 +35,18 @@ import {
 
 const READ = 'get $key; return [version $key, revision $key];'
 
-/** Programs that write, by what they do, which is also their `name` in `HttpProgram`. */
+/** The write programs, keyed by their `name` in `HttpProgram`. */
 const WRITES = {
   put: writing('put $key $value;'),
-  /** Servers that do not know `ttl` can run the others. */
+  /** A separate program, so that servers without `ttl` support can still run the others. */
   'put with ttl': writing('put $key $value ttl $ttl;'),
   delete: writing('delete $key;'),
 } as const
 
-/** The program for a statement, with a precondition and without. Each node on its way copies the text, so the second one is faster. */
+/**
+ * Builds a statement's program with and without a precondition. The latter is faster, because every node along the way
+ * copies the text.
+ */
 function writing(statement: string): { readonly checked: string; readonly plain: string } {
   return { checked: `${CHECK} ${statement} return at > 0;`, plain: `at = revision $key; ${statement} return at > 0;` }
 }
@@ -58,7 +61,7 @@ interface WriteRequest extends Asked {
   readonly body: Parsed | undefined
 }
 
-/** Proxies may decode and shorten a path, but leave the query as it is. */
+/** Proxies may decode and normalize a path, but leave the query unchanged. */
 export const KEY_PARAMETER = {
   key: text('The key. Unlike a path, a query reaches the node unchanged through any proxy.'),
 } as const
@@ -82,7 +85,8 @@ function runWrite(
 ): Promise<ProgramResult> {
   const { headers } = request
   const { checked, plain } = WRITES[name]
-  // All versions recognize the repeat of a request by its parameters, which therefore include an empty precondition.
+  // All versions recognize a retry by its parameters, so a request with an idempotency key includes the precondition
+  // even if it is empty.
   const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
   const program = isPlain
     ? { name, text: plain, parameters }
@@ -145,7 +149,7 @@ function sendRaw(reply: FastifyReply, value: WireValue): FastifyReply {
   return reply.type(text === undefined ? 'application/octet-stream' : 'text/plain; charset=utf-8').send(body)
 }
 
-/** Reads the value that a body stands for: with `raw` the text or the bytes that it has, otherwise what its type says. */
+/** Parses a body into a value: as text or bytes with `raw`, otherwise according to its content type. */
 function parseEntry(request: FastifyRequest, body: Buffer): Parsed | undefined {
   const type = bodyType(request)
   const isRaw = (request.query as ReadRequest['query']).raw !== undefined
@@ -178,7 +182,7 @@ async function writeEntry(
     .send(`{"revision":${revision}}`)
 }
 
-/** Adds reading, writing and deleting of single keys. */
+/** Adds the routes that read, write and delete single keys. */
 export function addEntryRoutes(app: Api, sessions: SessionPool): void {
   // The body of these routes is a value, and may be text or bytes.
   app.register(async (entries) => {
@@ -283,7 +287,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
       schema: { ...schema, params: REST, hide: true },
       handler: (request, reply) => handler(request.params['*'], request, reply),
     })
-    // Without a key, `GET /v1/kv` is the list, which therefore has that route.
+    // `GET /v1/kv` belongs to the list route, because it lists keys when no key is given.
     if (method === 'GET') continue
     const operationId = `${schema.operationId}ByParameter`
     const properties = { ...KEY_PARAMETER, ...schema.querystring.properties }

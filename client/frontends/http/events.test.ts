@@ -18,7 +18,7 @@ function batch(revision: number, ...keys: string[]): WholeBatch {
   return { revision, changes, merged: false, reset: false, bytes: 0 }
 }
 
-/** All text of a watch that gives these batches and errors, one after the other. */
+/** The full output of a watch that produces these batches and errors in order. */
 async function textOf(...steps: readonly (WholeBatch | Error | undefined)[]): Promise<string> {
   const left = [...steps]
   const next = async () => {

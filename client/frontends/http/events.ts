@@ -6,9 +6,9 @@ import { LATE, repeatedlyWithin } from '../../session/deadline.ts'
 import type { WholeBatch } from '../../watch/parts.ts'
 import { problemOf } from './problem.ts'
 
-/** Responds with server-sent events. The next piece of text is taken when the client has taken the last one. */
+/** Responds with server-sent events. Each chunk is read only after the client has accepted the previous one. */
 export function sendEvents(reply: FastifyReply, pieces: AsyncIterable<string>): FastifyReply {
-  // Proxies such as nginx would otherwise collect events.
+  // Proxies such as nginx would otherwise buffer events.
   reply.type('text/event-stream').header('x-accel-buffering', 'no')
   return reply.send(Readable.from(pieces, { objectMode: false }))
 }
@@ -18,16 +18,16 @@ export function problemEvent(error: unknown): string {
   return `event: problem\ndata: ${JSON.stringify(problemOf(error))}\n\n`
 }
 
-/** Without any data, the headers of a response would wait, too. */
+/** An empty comment. It flushes the response headers, which would otherwise wait for the first data. */
 export const COMMENT = ':\n\n'
 
 /** Resolves with the next batch, or with undefined after the end. */
 type NextBatch = () => Promise<WholeBatch | undefined>
 
 /**
- * Formats a watch as server-sent events, in pieces. The next batch is taken when the client has taken the last one. A comment is
- * sent when there was nothing to send for `heartbeatMs`, so that neither proxies nor the client take the connection for dead. An
- * error becomes the last event.
+ * Formats a watch as chunks of server-sent events. Each batch is read only after the client has accepted the previous
+ * one. A comment is sent after `heartbeatMs` of inactivity, so that proxies and the client do not consider the
+ * connection dead. An error becomes the last event.
  */
 export async function* eventsOf(
   first: ReturnType<NextBatch>,
@@ -44,7 +44,8 @@ export async function* eventsOf(
         batch = await within(heartbeatMs)
       }
       if (batch === undefined) return
-      // With the id alone, a client learns where its watch has begun, without an event. If the connection ends, it continues there.
+      // A bare id gives the client its start revision without firing an event. The client resumes there after a
+      // disconnect.
       if (isFirst && batch.changes.length === 0 && !batch.reset) yield `id: ${batch.revision}\n\n`
       else yield* inPieces(eventOf(batch))
     }

@@ -14,7 +14,7 @@ const BODY = {
 
 const RESULT = object({ from: text('The node that has led.'), leader: text('The node that leads now.') })
 
-/** Adds the transfer of the leadership. */
+/** Adds the route that transfers leadership. */
 export function addHandOffRoute(app: Api, sessions: SessionPool): void {
   const schema = {
     operationId: 'handOff',

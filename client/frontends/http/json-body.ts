@@ -5,7 +5,10 @@ import { HttpError, invalid } from './problem.ts'
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** Where the route's JSON body has values for the store; see `parseEncoding`. Default: it has none. */
+    /**
+     * The depth at which the route's JSON body contains values for the store; see `parseEncoding`. By default it
+     * contains none.
+     */
     readonly valueDepth?: number
   }
 }
@@ -18,15 +21,15 @@ export function bodyType({ headers }: { readonly headers: IncomingHttpHeaders })
   return (headers['content-type'] ?? '').replace(/;.*/s, '').trim().toLowerCase()
 }
 
-/** `curl -d` calls every body a form, and other clients say nothing. */
+/** `curl -d` labels every body as a form, and some clients send no content type. */
 export function mayBeJson(type: string): boolean {
   return type === '' || type === 'application/x-www-form-urlencoded' || /[/+]json$/.test(type)
 }
 
 /**
- * Parses the body of a request; undefined: it is empty. Ints keep all their digits, which `JSON.parse` would lose. Text that is not
- * UTF-8 is refused, because a replacement character would change it silently. `advice` ends the error of a text that is no JSON.
- * `valueDepth` is where the body has values for the store; see `parseEncoding`.
+ * Parses a request body, or returns undefined if it is empty. Unlike `JSON.parse`, it preserves large ints. Invalid
+ * UTF-8 is rejected, because replacement characters would silently alter the text. `advice` is appended to the error
+ * for invalid JSON. `valueDepth` is the depth at which the body contains values for the store; see `parseEncoding`.
  */
 export function parseBody(body: Uint8Array, valueDepth = Number.POSITIVE_INFINITY, advice = ''): Parsed | undefined {
   if (body.length === 0) return undefined
@@ -63,8 +66,9 @@ const COMMA = 0x2c
 const COLON = 0x3a
 
 /**
- * Why a JSON text would take too long to parse, as the end of a sentence; undefined: it does not. Much smaller texts than the largest
- * one can have millions of numbers or lists, and all requests wait while one is parsed. The text need not be valid.
+ * Checks whether a JSON text would take too long to parse. Returns the reason as the end of a sentence, or undefined. A
+ * text far below the size limit can contain millions of numbers or lists, and parsing blocks all other requests. The
+ * text need not be valid JSON.
  */
 export function shapeProblem(text: Uint8Array): string | undefined {
   let depth = 0
@@ -84,7 +88,7 @@ export function shapeProblem(text: Uint8Array): string | undefined {
   return parts > LIMITS.bodyPartsMax ? `has more than ${LIMITS.bodyPartsMax} elements` : undefined
 }
 
-/** The fields of a JSON body; of one that is no object, none. */
+/** Returns the fields of a JSON body, or no fields if it is not an object. */
 export function fieldsOf(body: unknown): { readonly [name: string]: Parsed | undefined } {
   return typeof body === 'object' && body !== null ? (body as { readonly [name: string]: Parsed }) : {}
 }

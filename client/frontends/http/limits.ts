@@ -2,11 +2,11 @@
 export const LIMITS = {
   /** The request line and all headers. The longest key, two keys in a query, and a token fit. */
   headerBytesMax: 16 * 1024,
-  /** A request with the largest program and its parameters. Bytes take a third more in JSON. */
+  /** Large enough for the largest program and its parameters. Bytes are a third larger when encoded in JSON. */
   bodyBytesMax: 10 * 1024 * 1024,
   /** The elements of all lists, and the keys and values of all objects in a body. The largest parameters have fewer. */
   bodyPartsMax: 1_000_000,
-  /** The depth of lists and objects in a body. A value of the store has 31 levels. */
+  /** The nesting depth of lists and objects in a body. A stored value can have up to 31 levels. */
   bodyNestingMax: 100,
   /** The longest key, with each of its bytes encoded as `%20`. */
   pathLengthMax: 3 * 1024,
@@ -24,7 +24,7 @@ export const LIMITS = {
   watchOpenMs: 2_000,
   /** A watch without changes sends a comment after this time. */
   heartbeatMs: 10_000,
-  /** The number of entries in a list, if the request does not say. */
+  /** The default number of entries in a list. */
   listEntries: 100,
   /** The largest number of entries in a list. */
   listEntriesMax: 500,

@@ -27,9 +27,9 @@ return items;
 `
 
 /**
- * Does a step for each element of `$steps`. A step finds the next key. If it has the delimiter after the prefix, the item is its
- * beginning up to there, and the next step begins at the last possible key with that beginning. So the number of such keys does not
- * matter.
+ * Finds one key for each element of `$steps`. If the key contains the delimiter after the prefix, the item is the key
+ * up to that delimiter, and the next step starts at the last possible key of that group. The cost is therefore
+ * independent of the size of the groups.
  */
 const FOLDED = `
 items = [];
@@ -55,7 +55,7 @@ for step in $steps {
 return items;
 `
 
-/** The last characters in the order of keys with 0, 1, 2, 3 and 4 bytes. */
+/** The highest-sorting character of each length from 0 to 4 bytes. */
 const LAST = ['', '\u007f', '\u07ff', '\uffff', '\u{10ffff}'] as const
 
 interface Query {
@@ -87,7 +87,7 @@ const QUERY = {
   },
 } as const
 
-/** Adds the list of keys. */
+/** Adds the route that lists keys. */
 export function addListRoute(app: Api, sessions: SessionPool): void {
   const schema = {
     operationId: 'listEntries',
@@ -101,7 +101,7 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
       ['410'],
     ),
   }
-  // Before the defaults of the parameters are added.
+  // Runs before parameter defaults are applied.
   const preValidation = async ({ query }: FastifyRequest) => {
     const given = Object.keys(query as object)
     if (given.includes('raw') && !given.includes('key')) {
@@ -122,7 +122,7 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
       )
       return reply.type('application/json').send(rowsJson(page))
     }
-    // One more than wanted shows whether there is a next page.
+    // Fetch one extra item to detect whether there is a next page.
     const items = await fitting(query.limit + 1, async (count) => {
       const answer = await runCall(sessions, request, reply, { ...programFor(query, count), reads: true })
       const found = listOf(answer.value.value)
@@ -133,7 +133,7 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
   })
 }
 
-/** What a page has, and whether there is more. */
+/** The contents of a page, and whether more pages follow. */
 interface Items {
   readonly shown: readonly WireValue[]
   readonly values: Reads
@@ -169,7 +169,9 @@ function programFor({ prefix, after = '', delimiter }: Query, count: number) {
   return { name: 'list with delimiter', text: FOLDED, parameters }
 }
 
-/** If `after` is an element of `prefixes`, or a key with one, all keys with it were listed. */
+/**
+ * If `after` is an element of `prefixes`, or a key under one, skips that whole group, which has already been listed.
+ */
 function skipping(after: string, prefix: string, delimiter: string): string {
   const at = after.startsWith(prefix) ? after.indexOf(delimiter, prefix.length) : -1
   if (at < 0) return after

@@ -7,12 +7,13 @@ import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import { whyDeaf } from '../../../proto/util/deaf.ts'
 import type { ServingLog } from '../shared/options.ts'
 
-/** The machine does not have the address, although its list of hosts does, as in containers without IPv6. */
+/** Errors for an address that is in the hosts file but not available, as in containers without IPv6. */
 const ABSENT: ReadonlySet<unknown> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT'])
 
 /**
- * Listens at `address` (`host:port`). `localhost` often has an address of IPv4 and one of IPv6, and browsers use either. Fastify would
- * make a further server for the second one, without the demand for certificates and most limits.
+ * Listens on `address` (`host:port`). `localhost` often resolves to both an IPv4 and an IPv6 address, and browsers use
+ * either. Fastify would create another server for the second address, without the certificate requirement and most
+ * limits.
  */
 export async function listen(app: FastifyInstance, address: string, log: ServingLog): Promise<void> {
   const host = hostOf(address)
@@ -21,14 +22,17 @@ export async function listen(app: FastifyInstance, address: string, log: Serving
   await listenAt(app, hosts, portOf(address), log)
 }
 
-/** Listens at the first host, and at the others as far as possible. One server has all connections, so its settings hold for them. */
+/**
+ * Listens on the first host, and on the others where possible. One server handles all connections, so that its settings
+ * apply to all of them.
+ */
 export async function listenAt(
   app: FastifyInstance,
   [host = '', ...others]: readonly string[],
   port: number,
   log: ServingLog,
 ): Promise<void> {
-  // As in Node.js's own servers: only without TLS may a client end its side of the connection before the response.
+  // As in Node.js's own servers, a client may half-close the connection before the response only without TLS.
   const options = { allowHalfOpen: !(app.server instanceof TlsServer), noDelay: true }
   const entrances = others.map((each) => ({
     address: isIPv6(each) ? `[${each}]:${port}` : `${each}:${port}`,
@@ -49,10 +53,10 @@ export async function listenAt(
   }
 }
 
-/** The largest number of connections applies to all addresses together. */
+/** The connection limit is shared by all addresses. */
 function pass(socket: Socket, server: Server): void {
   server.getConnections((_error, open) => {
-    // One is left for the first address, because 0 would mean any number.
+    // Leave one connection for the first address, because 0 would mean unlimited.
     if (open >= server.maxConnections || server.maxConnections === 1) {
       socket.destroy()
       return

@@ -46,12 +46,12 @@ const OUTCOME = object(
   },
 )
 
-/** Adds the changes of the members. */
+/** Adds the routes for membership changes. */
 export function addMemberRoutes(app: Api, sessions: SessionPool): void {
   const change = async (request: Asked, wish: Wish, isConfirmed: boolean) => {
     let progress = ''
     const options = {
-      // The client waits no longer, even if there is progress.
+      // The client's deadline applies even if the change is making progress.
       signal: AbortSignal.timeout(request.query.timeoutMs),
       onProgress: (text: string) => {
         progress = text
@@ -62,7 +62,7 @@ export function addMemberRoutes(app: Api, sessions: SessionPool): void {
       },
     }
     const token = tokenOf(request)
-    // Before anything is done at an address that the client has chosen.
+    // Authorize before contacting an address that the client has chosen.
     await sessions.admission.checkAdministrator(token)
     try {
       const { members, tolerates } = await changeMembers(await sessions.accessOf(token), wish, options)

@@ -4,8 +4,8 @@ import { HttpError } from './problem.ts'
 const METHODS: readonly HTTPMethods[] = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'PATCH', 'OPTIONS']
 
 /**
- * Watches which routes are added. The returned function then makes all of their paths refuse other methods with 405, which lists
- * those that they have. The framework alone would say that there is no such path. OPTIONS lists them, too.
+ * Records routes as they are added. The returned function makes their paths reject other methods with a 405 that lists
+ * the allowed ones, where Fastify would report an unknown path. OPTIONS also lists the allowed methods.
  */
 export function refuseOtherMethods(app: FastifyInstance): () => void {
   const known = new Map<string, Set<string>>()
@@ -21,7 +21,7 @@ export function refuseOtherMethods(app: FastifyInstance): () => void {
         url,
         method: METHODS.filter((method) => !methods.has(method)),
         schema: { hide: true },
-        // Before the body is read.
+        // Respond before the body is read.
         onRequest: async (request, reply) => {
           reply.header('allow', allow)
           if (request.method === 'OPTIONS') return reply.code(204).send()

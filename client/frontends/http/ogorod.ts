@@ -33,7 +33,7 @@ interface KeyRequest extends Asked {
   readonly params: { readonly key: string }
 }
 
-/** Adds the API of Ogorod, for programs that were written for it. docs/reference/compatibility.md describes it. */
+/** Adds Ogorod's API, for applications written for Ogorod. See docs/reference/compatibility.md. */
 export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
   const run = (request: KeyRequest, reply: FastifyReply, text: string, parameters: HttpProgram['parameters']) => {
     const program = {
@@ -102,7 +102,7 @@ function entryJson(version: bigint | null, value: WireValue): string {
   return `{"version":${version},"value":${formatValue(value, 'compact')}}`
 }
 
-/** What the program has returned, or aborted with. Null: there is no such key. */
+/** The version that the program returned or aborted with, or null if the key does not exist. */
 function versionIn({ value: { value } }: ProgramResult): bigint | null {
   const version = isNull(value) ? null : asInt(value)
   if (version === undefined) throw unexpected('the version of a key')

@@ -22,10 +22,12 @@ import { HttpError } from './problem.ts'
 
 /** How long one node may take to respond before another one is asked, in ms. */
 const SILENT_MS_MAX = 2_000
-/** Pause between two attempts while no node leads, in ms. */
+/** The delay between attempts while there is no leader, in ms. */
 const RETRY_MS = 50
 
-/** With these, the same request may succeed later or elsewhere. It has an id, so it is executed once at most. */
+/**
+ * Errors after which the request may succeed later or on another node. Its id ensures that it executes at most once.
+ */
 const TEMPORARY: ReadonlySet<ErrorCode> = new Set(['unreachable', 'overloaded', 'closed', 'timeout'])
 
 /** How long an HTTP client waits. */
@@ -42,10 +44,10 @@ export interface Waiting {
 const CLAIM = 'for key in [] { delete key; } return $request;'
 
 /**
- * Executes a program under an id that the caller has chosen: the header `Idempotency-Key`. With the parameters of the program,
- * `name` tells apart different requests with the same key. Whoever repeats the same program with the same token and key
- * within ten minutes gets the first answer, from any node. Throws an `HttpError` if the key belongs to another request, because
- * its caller would take the first answer for that of the second request.
+ * Executes a program under the caller's `Idempotency-Key`. `name` and the program's parameters distinguish different
+ * requests that use the same key. A retry with the same program, token and key within ten minutes returns the original
+ * result, on any node. Throws an `HttpError` if the key belongs to another request, because the caller would mistake
+ * that request's result for its own.
  */
 export async function executeOnce(
   pooled: PooledSession,
@@ -80,8 +82,8 @@ function digest(data: string | Uint8Array): string {
 }
 
 /**
- * Returns a function that executes programs under ids. It repeats a request, under the same id and on any node, until one gives
- * the answer or the time is over. It throws a `DecreeError`.
+ * Returns a function that executes a program under a request id. The function retries with the same id, on any node,
+ * until it gets a result or the deadline passes. It throws a `DecreeError`.
  */
 export function repeating({ session, credentials }: PooledSession, { timeoutMs, signal }: Waiting) {
   const untilMs = performance.now() + timeoutMs
@@ -120,7 +122,8 @@ export function repeating({ session, credentials }: PooledSession, { timeoutMs, 
         await waitAfter(kind.value, untilMs, mayHaveRun)
       } else if (kind?.$case === 'redirect') {
         const { address: named } = kind.value
-        // Two nodes that take each other for the leader would otherwise be asked without a pause.
+        // Follow only one redirect without a delay. Two nodes that name each other as leader would otherwise cause a
+        // busy loop.
         if (named !== '' && named !== address && !hasHopped) {
           address = named
           hasHopped = true
@@ -139,7 +142,7 @@ export function repeating({ session, credentials }: PooledSession, { timeoutMs, 
   }
 }
 
-/** Waits for as long as the node asks for. Throws if another attempt would fail, too, or come too late. */
+/** Waits for the delay that the node requested. Throws if a retry would also fail, or would miss the deadline. */
 async function waitAfter(failed: Failed, untilMs: number, mayHaveRun: boolean) {
   const { code: name, message, unknown, position, retryAfterMs, readable } = failed
   const code = errorCode(name)

@@ -8,12 +8,12 @@ import { ASSETS } from './console.ts'
 import { HttpError } from './problem.ts'
 
 /**
- * Keeps web pages of other origins from reading and writing. A browser on the operator's machine can reach the node, and would
- * otherwise act for any page that it shows.
+ * Blocks reads and writes by web pages from other origins. A browser on the operator's machine can reach the node, and
+ * would otherwise send requests on behalf of any page.
  *
- * - `Origin` and `Sec-Fetch-Site`, which pages cannot change, tell where a request comes from.
- * - `Host` tells for which name the browser has taken this server. A foreign page could have its own name resolved to the
- *   address of the node, and would then be of the same origin.
+ * - `Origin` and `Sec-Fetch-Site`, which pages cannot change, identify the source of a request.
+ * - `Host` is the name that the browser used for this server. Checking it prevents DNS rebinding, where a foreign page
+ *   resolves its own name to the node's address and so becomes same-origin.
  */
 export function guardOrigins(app: FastifyInstance, { address, servers, origins }: ServingOptions): void {
   const allowed: ReadonlySet<string> = new Set(origins)
@@ -23,12 +23,13 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
     ...[address, ...servers].map(nameOf),
     ...origins.map((origin) => new URL(origin).hostname),
   ])
-  /** The last value of `Host` that was right. Most requests have the same. */
+  /** Caches the last valid `Host`, which most requests share. */
   let known = ''
   const isOwnHost = (host: string): boolean => {
     if (host === known) return true
     const name = nameOf(host)
-    // Every browser sends the name. An address was not looked up, so nobody has had it resolved to this node.
+    // Browsers always send a host. An IP address is safe, because it involves no lookup that could be pointed at this
+    // node.
     if (name !== '' && isIP(name) === 0 && !hosts.has(name)) return false
     known = host
     return true
@@ -39,8 +40,8 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
       const remedy = `add --http-origin ${request.protocol}://${host} if this name belongs to the node`
       throw new HttpError('not_allowed', 421, `This node is not known as ${host}; ${remedy}.`)
     }
-    // The console's own files are no secret. A browser names the origin of each script that it loads, and through a proxy that is not
-    // the name of this node. So the page can at least show why its requests are refused.
+    // The console's assets are not secret. Browsers send an origin when loading a script, and behind a proxy it differs
+    // from this node's name. Serving the assets anyway lets the page show why its requests are rejected.
     if (request.url.startsWith(ASSETS)) return done()
     const isOwn = origin === `${request.protocol}://${host}`
     if (origin === undefined ? isEmbedded(request) : !isOwn && !allowed.has(origin)) {
@@ -59,13 +60,13 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
   }
 }
 
-/** Whether another site's page has embedded the request, as the source of an image or a frame. Links may lead here. */
+/** Whether the request is for an image or frame embedded in another site's page. Links from other sites are allowed. */
 function isEmbedded({ headers }: FastifyRequest): boolean {
   const site = headers['sec-fetch-site']
   return (site === 'cross-site' || site === 'same-site') && headers['sec-fetch-dest'] !== 'document'
 }
 
-/** As browsers compare hosts. */
+/** Normalizes a host name for comparison, as browsers do. */
 function nameOf(address: string): string {
   return hostOf(address).toLowerCase()
 }

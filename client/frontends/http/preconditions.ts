@@ -1,14 +1,14 @@
 import { invalid } from './problem.ts'
 
-/** The header `ETag` of a revision. */
+/** The `ETag` header for a revision. */
 export function etagOf(revision: number | bigint): string {
   return `"${revision}"`
 }
 
-/** Revisions that a header names by their tags; `*`: any; null: there is no header. */
+/** The revisions in a header's entity tags: `*` for any revision, or null if the header is absent. */
 type Named = '*' | readonly bigint[] | null
 
-/** Aborts with the present revision of `$key`, or 0 if it does not exist, unless the precondition holds. */
+/** If the precondition fails, aborts with the current revision of `$key`, or 0 if the key does not exist. */
 export const CHECK = `
 at = revision $key;
 fits = $match == null || at > 0 && ($match == "*" || contains($match, at));
@@ -17,8 +17,8 @@ if !fits || clashes { abort at; }
 `
 
 /**
- * What must hold before a write, for `CHECK`: the key must exist with one of the revisions of `If-Match`, and not with one of
- * `If-None-Match`. Throws an `HttpError` for a header that is not valid.
+ * Returns a write's precondition as parameters for `CHECK`: the key must exist at a revision listed in `If-Match`, and
+ * must not be at one listed in `If-None-Match`. Throws an `HttpError` for an invalid header.
  */
 export function preconditionOf(headers: Readonly<Record<string, unknown>>): { readonly [name: string]: Named } {
   const named = (name: string): Named => {
@@ -32,7 +32,7 @@ export function preconditionOf(headers: Readonly<Record<string, unknown>>): { re
   return { match: named('if-match'), none: named('if-none-match') }
 }
 
-/** Whether the header `If-Match` or `If-None-Match` of a read names the present revision. */
+/** Whether a read's `If-Match` or `If-None-Match` header matches the current revision. */
 export function isCurrent(header: string | undefined, revision: bigint): boolean {
   const tags = header === undefined ? undefined : tagsIn(header)
   return tags === '*' || tags?.includes(revision) === true
@@ -40,13 +40,13 @@ export function isCurrent(header: string | undefined, revision: bigint): boolean
 
 const TAG = /(?:W\/)?"([^"]*)"/g
 
-/** Undefined: the header is malformed. Tags of others, which a browser may have kept, match nothing. */
+/** Returns undefined if the header is malformed. Foreign tags, which a browser may have cached, match nothing. */
 function tagsIn(header: string): '*' | readonly bigint[] | undefined {
   if (header.trim() === '*') return '*'
   if (!/^\s*(?:W\/)?"[^"]*"\s*(?:,\s*(?:W\/)?"[^"]*"\s*)*$/.test(header)) return undefined
   return Array.from(header.matchAll(TAG), ([, tag = '']) => tag).flatMap((tag) => {
-    // Proxies that compress responses mark their tags as weak, or add a suffix. This API itself has only strong tags, so the
-    // revision is exact all the same, also for If-Match.
+    // Proxies that compress responses mark their tags as weak, or add a suffix. This API issues only strong tags, so
+    // the revision is still exact, even for If-Match.
     const digits = /^(\d{1,18})(?:--?(?:gzip|br|zstd|deflate))?$/.exec(tag)?.[1]
     return digits === undefined ? [] : [BigInt(digits)]
   })

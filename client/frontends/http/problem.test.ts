@@ -8,7 +8,7 @@ it('leaves open whether an earlier copy of a request had its effect, unless the 
   expect(['timeout', 'overloaded', 'unreachable', 'closed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 4 }, () => 'unknown'),
   )
-  // The program has failed, and every copy of it fails in the same way.
+  // The program itself failed, and every attempt fails in the same way.
   expect(['type_error', 'limit_exceeded', 'not_allowed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 3 }, () => 'none'),
   )

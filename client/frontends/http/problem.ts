@@ -3,7 +3,7 @@ import { Refusal } from '../../admin/leader-client.ts'
 import { DecreeError, type ErrorCode, type Note, type Position } from '../../errors.ts'
 import { isAboutTheToken } from '../shared/refusal.ts'
 
-/** Codes that only HTTP has, beside those of `ErrorCode`, with their status. */
+/** The HTTP-specific error codes that supplement `ErrorCode`, with their statuses. */
 export const HTTP_ONLY = {
   not_found: 404,
   refused: 409,
@@ -15,8 +15,8 @@ export const HTTP_ONLY = {
 type ProblemCode = keyof typeof HTTP_ONLY | ErrorCode
 
 /**
- * An error with its description for clients, as of RFC 9457. Its members are those of a `DecreeError`. There is no `type`, so
- * `title` only explains the status.
+ * An RFC 9457 error response, with the members of a `DecreeError`. There is no `type`, so `title` only describes the
+ * status.
  */
 export interface Problem {
   readonly status: number
@@ -29,7 +29,7 @@ export interface Problem {
   readonly position?: Position | undefined
   readonly notes?: readonly Note[] | undefined
   readonly readable?: readonly string[] | undefined
-  /** Of a failed precondition: the revision of the key; 0 if it does not exist. */
+  /** For a failed precondition, the key's revision, or 0 if the key does not exist. */
   readonly revision?: number
 }
 
@@ -48,7 +48,7 @@ export function invalid(detail: string): HttpError {
   return new HttpError('invalid_argument', 400, detail)
 }
 
-/** The status of a response for each code. Requests that HTTP itself refuses have others. */
+/** The HTTP status for each error code. Requests rejected at the HTTP level use other statuses. */
 export const STATUSES: Readonly<Record<ErrorCode, number>> = {
   syntax_error: 400,
   unknown_name: 400,
@@ -89,7 +89,7 @@ export function problemOf(thrown: unknown): Problem {
   return { status: httpStatus, title, code, detail, outcome, retryable, retryAfterMs, position, notes, readable }
 }
 
-/** With these, a request is refused before the cluster has looked for the answer to an earlier copy. */
+/** Errors that reject a request before the cluster has looked up the result of an earlier attempt. */
 const WITHOUT_LOOKING: ReadonlySet<string> = new Set([
   'timeout',
   'overloaded',
@@ -100,8 +100,8 @@ const WITHOUT_LOOKING: ReadonlySet<string> = new Set([
 ])
 
 /**
- * The problem of a request with an `Idempotency-Key`. The client may have sent it before, and the earlier copy may have had its
- * effect, even if this one certainly had none.
+ * Adjusts the problem for a request with an `Idempotency-Key`. An earlier attempt may have taken effect, even if this
+ * one certainly did not.
  */
 export function problemOfRepeat(problem: Problem): Problem {
   const isOpen = WITHOUT_LOOKING.has(problem.code) || problem.status === 401

@@ -21,7 +21,7 @@ const BODY = {
   additionalProperties: false,
 } as const
 
-/** Adds the execution of programs. */
+/** Adds the routes that run programs. */
 export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   const result = jsonResponse('The result. An `abort` is a result, too.', { $ref: 'Result#' })
   const schema = {
@@ -34,7 +34,7 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   }
   app.post('/v1/run', { schema, config: { valueDepth: 2 } }, async (request, reply) => {
     const { program: text, parameters = {}, reads = true } = request.body
-    // A request without reads is not a repeat of one with reads.
+    // A request without reads is not a retry of one with reads.
     const name = reads ? text : `without reads: ${text}`
     const answer = await runCall(sessions, request, reply, { name, text, parameters, reads, isOfClient: true })
     return reply.type('application/json').send(answerJson(reads ? answer : withoutReads(answer)))

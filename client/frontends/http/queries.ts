@@ -4,14 +4,15 @@ import { listText } from '../../admin/words.ts'
 import { invalid } from './problem.ts'
 
 /**
- * Refuses queries that would otherwise be misunderstood: if `?ttl=` were ignored instead of `?ttlMs=`, the key would never expire.
- * Parameters that begin with `_` are ignored, because clients and proxies add those, mostly against caches.
+ * Rejects queries that would otherwise be misinterpreted. For example, if a client wrote `?ttl=` for `?ttlMs=` and it
+ * were ignored, the key would never expire. Parameters that start with `_` are ignored, because clients and proxies add
+ * them, mostly for cache busting.
  */
 export function checkQueries(app: FastifyInstance): void {
   app.addHook('onRequest', (request, _reply, done) => {
     const at = request.url.indexOf('?')
     if (at < 0) return done()
-    // The parser would take an escape that is not valid for the text itself, and so for another key.
+    // The parser would treat an invalid escape as literal text, which would address a different key.
     if (!isDecodable(request.url.slice(at))) {
       throw invalid('The query is not valid: a % must begin an escape such as %20, and the escapes must be UTF-8.')
     }

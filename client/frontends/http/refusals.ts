@@ -6,7 +6,7 @@ import { HttpError, type Problem } from './problem.ts'
 export const JSON_WANTED = 'The body must be JSON, with the header Content-Type: application/json.'
 const MiB = 1024 * 1024
 
-/** Sentences for errors of the framework, by their code. */
+/** Messages for Fastify errors, by error code. */
 const SENTENCES: Readonly<Record<string, string>> = {
   FST_ERR_CTP_INVALID_MEDIA_TYPE: JSON_WANTED,
   FST_ERR_CTP_BODY_TOO_LARGE: `The body is larger than ${LIMITS.bodyBytesMax / MiB} MiB.`,
@@ -15,7 +15,9 @@ const SENTENCES: Readonly<Record<string, string>> = {
   FST_ERR_BAD_URL: 'The path is not valid: a % must begin an escape such as %20, and the escapes must be UTF-8.',
 }
 
-/** Returns the error of the framework as one of this API, if it refuses a request: for its size, or by its schema. */
+/**
+ * Converts a Fastify error to an `HttpError` if it rejects a request, for example for its size or a schema violation.
+ */
 export function refusalIn(thrown: unknown): HttpError | undefined {
   if (!(thrown instanceof Error) || !('statusCode' in thrown) || typeof thrown.statusCode !== 'number') return undefined
   const { statusCode, message } = thrown
@@ -40,7 +42,7 @@ export function violationError([first]: readonly FastifySchemaValidationError[],
   return new Error(`${subject} ${rule}.`)
 }
 
-/** Responds to what is not HTTP, or came too slowly, for which the framework has no request. */
+/** Responds to input that is not HTTP or arrived too slowly. Fastify has no request object in these cases. */
 export function refuseConnection(error: Error & { readonly code?: string }, socket: Socket): void {
   const problem = problemOfConnection(error)
   if (error.code === 'ECONNRESET' || !socket.writable || socket.bytesWritten > 0) {

@@ -11,7 +11,7 @@ import type { ServingLog } from '../shared/options.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import type { HttpLimits } from './limits.ts'
 
-/** What a route is added to. The types of its requests are those of their schemas. */
+/** A Fastify instance that infers request types from route schemas. */
 export type Api = FastifyInstance<
   RawServerDefault,
   RawRequestDefaultExpression,
@@ -24,7 +24,7 @@ export interface SchemaTypes extends FastifyTypeProvider {
   readonly validator: Fitting<this['schema']>
 }
 
-/** The type of what fits a schema, as far as the schemas of requests here need it. */
+/** The type that a schema describes. Supports only the features that the request schemas use. */
 export type Fitting<Schema> = Schema extends { readonly properties: infer Properties }
   ? Members<Properties, Schema> | (Schema extends { readonly type: readonly ['object', 'null'] } ? null : never)
   : Schema extends { readonly type: 'array'; readonly items: infer Items }
@@ -51,14 +51,14 @@ type Members<Properties, Schema> = {
   >
 }
 
-/** The members that are always there: a request without them is refused, or they have a default. */
+/** The members that are always present, because they are required or have a default. */
 type Given<Properties, Schema> =
   | (Schema extends { readonly required: readonly (infer Name)[] } ? Name : never)
   | {
       [Name in keyof Properties]: Properties[Name] extends { readonly default: unknown } ? Name : never
     }[keyof Properties]
 
-/** What some routes need beside the connections to the cluster. */
+/** Route dependencies other than the cluster connections. */
 export interface HttpContext {
   readonly limits: HttpLimits
   readonly log: ServingLog

@@ -1,4 +1,4 @@
-// Schemas that several routes share, for the description. Those of requests also validate them.
+// Schemas shared by several routes, for the API description. Request schemas are also used for validation.
 
 /** Any value, in the JSON form of `--json`. */
 export const VALUE = {
@@ -15,7 +15,7 @@ export function object<const R extends object, const O extends object = Record<n
   return { type: 'object', required, properties: { ...members, ...optional } } as const
 }
 
-/** What a request may have: the parameters of its query, or headers. */
+/** A schema for a request's optional query parameters or headers. */
 export function some<const P extends object>(properties: P) {
   return { type: 'object', properties } as const
 }
@@ -86,7 +86,7 @@ export const RESULT = {
   ),
 } as const
 
-/** The data of an event of a watch. */
+/** The data of a watch event. */
 export const CHANGES = {
   $id: 'Changes',
   ...object({
@@ -141,7 +141,7 @@ const PROBLEMS = {
   422: 'The `Idempotency-Key` belongs to another request.',
 } as const
 
-/** The responses of a route: its own, some of `PROBLEMS`, and those that every route can give. */
+/** A route's responses: its own, the selected `PROBLEMS`, and those common to all routes. */
 export function responses<T extends object>(own: T, problems: readonly `${keyof typeof PROBLEMS}`[] = []) {
   const content = { 'application/problem+json': { schema: { $ref: 'Problem#' } } }
   return {
@@ -180,7 +180,7 @@ export const AT = {
 /** The parameter of a path that ends with a key. */
 export const KEY = object({ key: text('Percent-encoded. A `/` may also stand as it is.') })
 
-/** The same for a key with a `/` that is not encoded. */
+/** Like `KEY`, for a key with an unencoded `/`. */
 export const REST = object({ '*': TEXT })
 
 export const IDEMPOTENCY = {

@@ -17,7 +17,7 @@ const QUERY = some({
   },
 })
 
-/** Adds the status and the recent events of the cluster. */
+/** Adds the routes for the cluster's status and recent events. */
 export function addStatusRoute(app: Api, sessions: SessionPool): void {
   const schema = {
     operationId: 'getStatus',
@@ -44,7 +44,7 @@ export function addStatusRoute(app: Api, sessions: SessionPool): void {
   })
 }
 
-// Schemas for the description of the responses about the state of the cluster.
+// Schemas that describe the cluster status responses.
 
 const ADDRESS = text('`host:port`')
 const ADDRESS_OR_NONE = { ...ADDRESS, type: ['string', 'null'] } as const
@@ -59,7 +59,7 @@ const EVENT = object({
   reportedBy: { type: 'array', items: ADDRESS },
 })
 
-/** What is common to both descriptions of the cluster. */
+/** The fields shared by both cluster schemas. */
 const CLUSTER = {
   healthy: BOOLEAN,
   summary: text('One sentence for people.'),
@@ -68,7 +68,7 @@ const CLUSTER = {
   members: INTEGER,
 } as const
 
-/** A node that has not responded has only these, and `why`. */
+/** An unreachable node has only these fields and `why`. */
 const NODE = { address: ADDRESS, reached: BOOLEAN } as const
 const WHY = { why: text('Why it was not reached.') } as const
 

@@ -33,7 +33,7 @@ const BODY = { ...object({ name: NAME }, { ...RIGHTS, expires: EXPIRES }), addit
 
 const ONE = object({ name: NAME })
 
-/** Adds the administration of access tokens. */
+/** Adds the routes that manage access tokens. */
 export function addTokenRoutes(app: Api, sessions: SessionPool): void {
   const querystring = some(TIMEOUT)
 
@@ -78,7 +78,7 @@ export function addTokenRoutes(app: Api, sessions: SessionPool): void {
   })
 }
 
-/** Null: never. */
+/** Returns null if the token never expires. */
 function expiryOf(expires: string | null | undefined): Date | null {
   if (expires === undefined || expires === null) return null
   const validMs = parseValidity(expires)

@@ -10,7 +10,7 @@ import { COMMENT, problemEvent, sendEvents } from './events.ts'
 import type { Api } from './schema-types.ts'
 import { responses } from './schemas.ts'
 
-/** Adds the stream that tells each second what the nodes do. */
+/** Adds the route that streams node activity once per second. */
 export function addTopRoute(app: Api, sessions: SessionPool): void {
   /** By access token. */
   const all = new Map<string, ReturnType<typeof shareTop>>()
@@ -41,22 +41,24 @@ async function* eventsOf(follow: ReturnType<typeof shareTop>, signal: AbortSigna
 }
 
 const EVERY_MS = 1_000
-/** When a node has ended, others may end at the same moment, in ms. */
+/** How long to wait after a node exits, in ms, because other nodes may be exiting at the same time. */
 const TOGETHER_MS = 50
-/** How long the last response is of use without clients, in ms. The console makes a new request every few seconds. */
+/** How long the last response is kept without clients, in ms. The console reconnects every few seconds. */
 const KEPT_MS = 3_000
 
 /**
- * Asks the nodes each second what they do, and at once when one has ended. Does so once for all clients with the same access token.
- * It is over a few seconds after the last of them has gone, which `onEnd` is told. Returns a function that describes the nodes until
- * its signal fires. It throws a `DecreeError` when the token is not valid any more.
+ * Polls the nodes every second, and immediately when one exits. All clients with the same access token share the poll.
+ * It stops a few seconds after the last client disconnects, and calls `onEnd`.
+ *
+ * Returns a function that streams the results until its signal fires. That function throws a `DecreeError` when the
+ * token is no longer valid.
  */
 function shareTop(sessions: SessionPool, token: string, access: ClusterAccess, onEnd: () => void) {
   const stop = new AbortController()
   const poll = new Poll({ ...access, signal: stop.signal })
   let clients = 0
   let askedMs = Number.NEGATIVE_INFINITY
-  /** The description that the clients wait for; null: none of them is ready for it. */
+  /** The pending result that clients are waiting for, or null if no client is ready for one. */
   let next: Promise<string> | null = null
   let latest: string | null = null
   let ending: NodeJS.Timeout | undefined
@@ -71,7 +73,7 @@ function shareTop(sessions: SessionPool, token: string, access: ClusterAccess, o
     }
     askedMs = performance.now()
     await poll.round()
-    // A node that refuses the token is not reached.
+    // A node that rejects the token appears unreachable.
     if (poll.nodes.some(({ server }) => !server.reached)) await sessions.admission.check(token)
     latest = topJson(poll.nodes)
     return latest

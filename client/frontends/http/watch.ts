@@ -41,7 +41,7 @@ const SCHEMA = {
   }),
 } as const
 
-/** Adds the watch of a prefix. */
+/** Adds the route that watches a prefix. */
 export function addWatchRoute(app: Api, sessions: SessionPool, { limits }: HttpContext): void {
   app.get('/v1/watch', { schema: SCHEMA, exposeHeadRoute: false }, async (request, reply) => {
     const { prefix, after: given, lastEventId } = request.query
@@ -54,9 +54,10 @@ export function addWatchRoute(app: Api, sessions: SessionPool, { limits }: HttpC
       const watching = watches.begin(prefix, { after: start, showsFirst: true, signal, previous })
       try {
         const first = watching.next()
-        // A refusal comes at once, and is a response of its own. Without a leader nothing comes, and the client waits for events.
+        // A rejection arrives immediately and becomes an error response. Without a leader nothing arrives, so the
+        // stream opens and the client waits for events.
         await within(limits.watchOpenMs, first)
-        // The client may go away before anybody waits for it.
+        // The client may disconnect before this promise is awaited.
         first.catch(() => undefined)
         sendEvents(
           reply,
@@ -71,7 +72,7 @@ export function addWatchRoute(app: Api, sessions: SessionPool, { limits }: HttpC
   })
 }
 
-/** The revision that a browser sends when it continues; undefined: it begins. */
+/** Parses the revision that a browser sends to resume a watch. Returns undefined for a new watch. */
 function lastOf(id: string | readonly string[] | undefined): number | undefined {
   if (id === undefined || id === '') return undefined
   const revision = Number(id)

@@ -13,12 +13,12 @@ import { unary } from '../../session/unary.ts'
 /** How connections to the cluster are protected. */
 export type Protection = Pick<Access, 'tls' | 'isTlsOptional'>
 
-/** How long the node may take to respond, in ms. It waits up to a second for news of an unknown token. */
+/** How long the node may take to respond, in ms. It waits up to a second to learn of an unknown token. */
 const ANSWER_MS = 5_000
 
 /**
- * Asks the node itself whether access tokens are valid, on one connection for all. So a token that is not costs no connections of
- * its own, however many are tried.
+ * Validates access tokens with the local node over one shared connection. Invalid tokens therefore open no new
+ * connections, however many are tried.
  */
 export class Admission {
   readonly #address: string
@@ -33,8 +33,8 @@ export class Admission {
   }
 
   /**
-   * Throws a `DecreeError` `not_allowed` if the token (empty: none) is not valid. If the node does not run yet, or is cut off from
-   * the cluster, others must decide.
+   * Throws `not_allowed` if the token (empty for none) is invalid. If the node is not running yet, or is partitioned
+   * from the cluster, the check is left to other nodes.
    */
   async check(token: string): Promise<void> {
     await this.#status(token).catch((error: ServiceError) => {
@@ -49,7 +49,7 @@ export class Admission {
     })
   }
 
-  /** Whether the node runs, and knows of no leader. */
+  /** Whether the node is running and has no known leader. */
   isLeaderless(token: string): Promise<boolean> {
     return this.#status(token).then(
       ({ leader }) => leader === '',

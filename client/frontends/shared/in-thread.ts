@@ -4,8 +4,8 @@ import type { CallNode } from './node-channel.ts'
 import type { ServingLog, ServingNews, ServingOptions } from './options.ts'
 
 /**
- * Serves clients for a node in a thread of its own: neither a large request nor an error there can delay or end the node. `serve`
- * resolves when it listens, with a function that ends it.
+ * Serves a node's clients in a dedicated thread, so that a large request or an error cannot delay or crash the node.
+ * `serve` resolves once it is listening, with a function that stops it.
  */
 export async function serveInThread(
   serve: (options: ServingOptions, log: ServingLog, callNode: CallNode) => Promise<() => Promise<unknown>>,
@@ -30,7 +30,7 @@ export async function serveInThread(
   }
 }
 
-/** Errors lose their class on the way to the node, so they travel as they are logged. */
+/** Converts errors to their log format, because they lose their class when posted to the node's thread. */
 function readable(fields: object): object {
   const told = (value: unknown) =>
     value instanceof Error ? { type: value.name, message: value.message, stack: value.stack } : value

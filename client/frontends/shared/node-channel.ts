@@ -50,7 +50,7 @@ export function nodeChannel({ address, callNode, token, isEtcd = false, credenti
   return {
     ...channel,
     passesOn: true,
-    // Each socket is read in a callback of its own, and the requests of all of them share a frame.
+    // Each socket is read in a separate callback. Deferring the write lets their requests share a frame.
     soon: (write) => void setImmediate(write),
     open(events) {
       const line = channel.open({

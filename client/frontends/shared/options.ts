@@ -5,10 +5,11 @@ import type { ThreadCall } from '../../../proto/wire/thread-call.ts'
 export interface ServingOptions {
   /** `host:port` to listen on. */
   readonly address: string
-  /** `host:port` of nodes, first that of the node itself. */
+  /** The nodes' `host:port` addresses, starting with the local node. */
   readonly servers: readonly string[]
   /**
-   * The certificates of the node. `isOptional`: clients may still connect without TLS, so HTTP has none yet. Null: without TLS.
+   * The node's certificates, or null without TLS. With `isOptional`, clients may still connect without TLS, so HTTP
+   * does not use it yet.
    */
   readonly tls: TlsSettings | null
   /** The origins of other web pages that may use the API, such as `https://ops.example.org`. */
@@ -18,14 +19,17 @@ export interface ServingOptions {
   readonly hasHistory?: boolean
   /** The version of the software. */
   readonly version: string
-  /** Shared memory with one element, which the node updates: the time for which it has known no leader, in ms. Default: always 0. */
+  /**
+   * A one-element shared array in which the node stores how long it has been without a leader, in ms. Default: always
+   * 0.
+   */
   readonly leaderlessMs?: Int32Array
 }
 
-/** What the thread that serves clients tells its node. */
+/** Messages from the serving thread to its node. */
 export type ServingNews =
   | { readonly type: 'listening' }
-  /** It cannot listen, or an option is wrong. `why`: part of a sentence. */
+  /** The thread cannot listen, or an option is invalid. `why` is a sentence fragment. */
   | { readonly type: 'refused'; readonly why: string }
   | { readonly type: 'call'; readonly call: ThreadCall }
   | {

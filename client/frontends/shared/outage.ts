@@ -1,23 +1,23 @@
 import { DecreeError } from '../../errors.ts'
 
-/** A shorter time without a leader is an ordinary failover, in ms. */
+/** A leaderless period shorter than this many ms is an ordinary failover. */
 const FAILOVER_MS = 3_000
-/** Interval at which the node is asked whether somebody leads again, in ms. */
+/** How often the node is polled for a new leader, in ms. */
 const ASK_MS = 250
 /** When clients should try again, in ms. */
 const RETRY_MS = 1_000
 
 /**
- * Remembers that nobody leads, because no majority of the nodes runs. Requests are then refused at once, instead of at their
- * deadline.
+ * Tracks an outage in which there is no leader because no majority is running. Requests are then rejected immediately
+ * instead of at their deadline.
  */
 export class Outage {
   #sinceMs: number | null = null
   #timer: NodeJS.Timeout | undefined
 
   /**
-   * A call that began at `startMs` has got no answer. `isLeaderless` asks the node whether it knows of no leader. All times are those
-   * of `performance.now()`.
+   * Reports that a call started at `startMs` received no response. `isLeaderless` asks the node whether it is without a
+   * leader. All times come from `performance.now()`.
    */
   async noticed(startMs: number, isLeaderless: () => Promise<boolean>): Promise<void> {
     if (this.#sinceMs !== null || !(await isLeaderless())) return
@@ -25,7 +25,10 @@ export class Outage {
     this.#askAgain(isLeaderless)
   }
 
-  /** Throws `unreachable` if nobody has led for as long as the call may wait. So no request fails that would have waited long enough. */
+  /**
+   * Throws `unreachable` once the outage has lasted as long as the call's timeout. A request is therefore never
+   * rejected for an outage that it could have waited out.
+   */
   check(timeoutMs: number): void {
     if (this.#sinceMs === null || performance.now() - this.#sinceMs < Math.max(timeoutMs, FAILOVER_MS)) return
     const message = 'no node leads, because a majority of the nodes is down or cut off; the request had no effect'

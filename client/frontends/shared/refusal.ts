@@ -1,12 +1,12 @@
 import { status } from '@grpc/grpc-js'
 import type { DecreeError } from '../../errors.ts'
 
-/** Within a stream, nodes distinguish an invalid token from one with too few rights only by the message. */
+/** Within a stream, only the message distinguishes an invalid token from insufficient permissions. */
 const TOKEN_WANTED = /^[^"]*(the access token is not valid|only be used with an access token)/i
 
 /**
- * Whether an error with the code `not_allowed` is about the token itself, not only about what is done with it. The cluster then ends
- * the stream of the connection, or rejects each call of a stream that it had accepted before the token was revoked.
+ * Whether a `not_allowed` error concerns the token itself rather than the operation. The cluster then closes the
+ * connection's stream, or rejects each call on a stream that it accepted before the token was revoked.
  */
 export function isAboutTheToken(error: DecreeError): boolean {
   if (error.readable !== undefined) return false

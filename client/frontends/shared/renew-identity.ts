@@ -14,9 +14,9 @@ import type { ServingLog } from './options.ts'
 const LOOK_MS = 2_000
 
 /**
- * Gives the server the certificates in the files. They are read again until it closes, so that renewed ones are used
- * without a restart. If clients need a certificate, `refuse` is called for a new connection without a valid one, and
- * `dismiss` for an open one that would not be accepted any more. Throws a `TlsError` if a file is missing or wrong.
+ * Loads the server's certificates, and reloads the files until the server closes, so that a renewal needs no restart.
+ * If client certificates are required, `refuse` is called for a new connection without a valid one, and `dismiss` for
+ * an open connection that would no longer be accepted. Throws a `TlsError` if a file is missing or invalid.
  */
 export function renewIdentity(
   server: Server,
@@ -42,7 +42,7 @@ export function renewIdentity(
       identity = found
       server.setSecureContext(serverContextOptions(identity))
     } catch (error) {
-      // The node itself reports files that are wrong. The earlier certificates stay in use.
+      // The node itself reports invalid files. The previous certificates stay in use.
       if (!(error instanceof TlsError)) log.error({ err: error }, 'the certificates for HTTP cannot be replaced')
     }
   }

@@ -24,9 +24,9 @@ export interface PooledSession {
 
 /** A connection without requests is closed after this time, in ms. */
 const IDLE_MS = 60_000
-/** Each token has a connection of its own. Beyond this number, the one that was idle for longest is closed. */
+/** Each token has a separate connection. Beyond this number, the connection that has been idle longest is closed. */
 const SESSIONS_MAX = 100
-/** When to try again if all of them are in use, in ms. */
+/** The retry delay when all connections are in use, in ms. */
 const BUSY_MS = 1_000
 
 interface Known {
@@ -36,7 +36,7 @@ interface Known {
   usedMs: number
 }
 
-/** The connections to the cluster on behalf of clients by HTTP or etcd's protocol, by access token. */
+/** The cluster connections used on behalf of HTTP and etcd clients, one per access token. */
 export class SessionPool {
   readonly #servers: readonly string[]
   readonly #callNode: CallNode | null
@@ -48,8 +48,9 @@ export class SessionPool {
   readonly #timer: NodeJS.Timeout
 
   /**
-   * `callNode`: reaches the first of the servers; null: it is reached as the others are. `isEtcd`: see `ThreadCall`. Only calls
-   * through `callNode` can claim that, so such a pool sends all requests and watches there, whichever server its session chooses.
+   * `callNode` reaches the first server directly. If it is null, that server is reached like the others. For `isEtcd`,
+   * see `ThreadCall`. Only calls through `callNode` can set that flag, so an etcd pool sends all requests and watches
+   * there, whichever server its session chooses.
    */
   constructor(
     { servers, tls }: Pick<ServingOptions, 'servers' | 'tls'>,
@@ -69,8 +70,8 @@ export class SessionPool {
   }
 
   /**
-   * Calls `act` with the connection for the token; empty: without one. Throws a `DecreeError` if no node can be reached, or if
-   * the token is not valid.
+   * Calls `act` with the connection for the token (empty for none). Throws a `DecreeError` if no node is reachable or
+   * the token is invalid.
    */
   async with<T>(token: string, act: (pooled: PooledSession) => Promise<T>): Promise<T> {
     const known = this.#known.get(token) ?? (await this.#begin(token))
@@ -88,7 +89,8 @@ export class SessionPool {
   }
 
   /**
-   * As `with`, for a program that may take `timeoutMs`. Throws `unreachable` at once if no node has led for so long.
+   * Like `with`, for a program that may take `timeoutMs`. Throws `unreachable` immediately if there has been no leader
+   * for that long.
    */
   async run<T>(token: string, timeoutMs: number, act: (pooled: PooledSession) => Promise<T>): Promise<T> {
     this.#outage.check(timeoutMs)
@@ -104,14 +106,18 @@ export class SessionPool {
   }
 
   /**
-   * The cluster as the holder of the token administers it; empty: without one. Throws a `DecreeError` if the token is not valid.
+   * Returns the settings for administering the cluster with the token (empty for none). Throws a `DecreeError` if the
+   * token is invalid.
    */
   async accessOf(token: string): Promise<ClusterAccess> {
     await this.admission.check(token)
     return { servers: this.#servers, credentials: this.#credentialsOf(token) }
   }
 
-  /** Calls `done`, with a `DecreeError` if the token is not valid. Asks nobody if there is a connection for it. */
+  /**
+   * Calls `done`, with a `DecreeError` if the token is invalid. The check is skipped if the token already has a
+   * connection.
+   */
   admit(token: string, done: (error?: Error) => void): void {
     if (this.#known.has(token)) done()
     else this.admission.check(token).then(() => done(), done)
@@ -127,13 +133,13 @@ export class SessionPool {
 
   async #begin(token: string): Promise<Known> {
     await this.admission.check(token)
-    // Another request with the same token may have been faster.
+    // A concurrent request with the same token may have connected first.
     return this.#known.get(token) ?? this.#connect(token)
   }
 
   /**
-   * After a refusal: the token may have been revoked, or have expired, since the connection was made. Then the next request needs
-   * a new one. This request keeps its own error, which says whether it may have had an effect.
+   * Revalidates the token after a rejection. If it was revoked or has expired, the next request needs a new connection.
+   * The rejected request keeps its original error, which indicates whether it may have taken effect.
    */
   async #checkAgain(token: string): Promise<void> {
     try {
@@ -185,7 +191,7 @@ export class SessionPool {
     throw new DecreeError('overloaded', message, { retryAfterMs: BUSY_MS })
   }
 
-  /** The next request with the token needs a new connection. Others that use the present one may still finish. */
+  /** Makes the token's next request open a new connection. Requests on the current connection may still finish. */
   #forget(token: string): void {
     const known = this.#known.get(token)
     if (known === undefined) return
@@ -202,5 +208,5 @@ function closeConnection({ pooled }: Known): void {
   }, ignore)
 }
 
-/** Whoever waited for the connection has got the error. */
+/** The requests that waited for the connection have already received the error. */
 function ignore(): void {}

@@ -2,7 +2,7 @@ import type { Range } from '@codemirror/state'
 import { Decoration, type DecorationSet, type EditorView, ViewPlugin, type ViewUpdate } from '@codemirror/view'
 import { highlight, type Span } from '../../../../lang/tools/highlight.ts'
 
-/** Colours what is visible of the program. Each piece gets the class `look-…`. */
+/** Highlights the visible part of the program. Each span gets the class `look-…`. */
 export const colours = ViewPlugin.define(
   (view) => {
     let spans = highlight(view.state.doc.toString())

@@ -13,12 +13,12 @@ import { parametersIn } from '../../../../lang/tools/parameters.ts'
 import { helpOn } from '../../../cli/repl/help.ts'
 import { ask, Problem } from '../../api/ask.ts'
 
-/** The number of keys that are offered. */
+/** The maximum number of keys to suggest. */
 const KEYS_MAX = 50
-/** They are of use for as long as the user does not go on typing, which ends the request. */
+/** Suggestions remain useful until the user continues typing, which cancels the request. */
 const TIMEOUT_MS = 60_000
 
-/** Offers what can stand at the cursor. */
+/** Returns the completions at the cursor. */
 export async function completions(context: CompletionContext): Promise<CompletionResult | null> {
   const { pos, state, explicit } = context
   const text = state.sliceDoc(0, pos)
@@ -27,7 +27,7 @@ export async function completions(context: CompletionContext): Promise<Completio
     const aborted = new AbortController()
     context.addEventListener('abort', () => aborted.abort(), { onDocChange: true })
     const { from, candidates } = completionOf(text, await findKeys(begun, aborted.signal))
-    // The editor has added the closing quote when the opening one was typed.
+    // The editor inserted the closing quote when the opening one was typed.
     const to = state.sliceDoc(pos, pos + 1) === text[from] ? pos + 1 : pos
     return { from, to, options: candidates.map(optionOf), filter: false }
   }
@@ -40,7 +40,7 @@ export async function completions(context: CompletionContext): Promise<Completio
   return { from, options, validFor: /^\$?\w*$/ }
 }
 
-/** Finds keys that start with a prefix. Those that have a further `/` are summed up by what comes before it. */
+/** Finds keys that start with a prefix. Keys that contain another `/` are grouped by the part before it. */
 async function findKeys(prefix: string, signal: AbortSignal): Promise<readonly string[]> {
   const query = new URLSearchParams({ prefix, delimiter: '/', limit: String(KEYS_MAX), timeoutMs: String(TIMEOUT_MS) })
   try {
@@ -48,7 +48,7 @@ async function findKeys(prefix: string, signal: AbortSignal): Promise<readonly s
     const found: { entries: readonly { key: string }[]; prefixes: readonly string[] } = await response.json()
     return [...found.entries.map(({ key }) => key), ...found.prefixes].sort()
   } catch (error) {
-    // The user goes on typing, or may not read these keys. Then none are offered.
+    // Suggest nothing if the user has continued typing or may not read these keys.
     if (signal.aborted || error instanceof Problem) return []
     throw error
   }
@@ -64,7 +64,7 @@ function optionOf({ text, kind }: Candidate): Completion {
   return { label: name, detail: signature.slice(name.length), info: () => infoOf(summary), apply: applyFunction }
 }
 
-/** Adds the parentheses as if the user had typed the first one, so that typing the second one moves behind it. */
+/** Inserts the parentheses as if the user had typed `(`, so that typing `)` skips over the closing one. */
 function applyFunction(view: EditorView, { label }: Completion, from: number, to: number): void {
   view.dispatch(insertCompletionText(view.state, label, from, to))
   const { head } = view.state.selection.main
@@ -72,7 +72,7 @@ function applyFunction(view: EditorView, { label }: Completion, from: number, to
   view.dispatch(insertBracket(view.state, '(') ?? view.state.replaceSelection('('))
 }
 
-/** Stays inside the quotes and goes on with the keys below. */
+/** Keeps the cursor inside the quotes and continues completion with the directory's keys. */
 function applyDirectory(view: EditorView, { label }: Completion, from: number, to: number): void {
   const inside = { anchor: from + label.length - 1 }
   view.dispatch({ ...insertCompletionText(view.state, label, from, to), selection: inside })

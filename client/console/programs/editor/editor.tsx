@@ -11,7 +11,7 @@ import { completions } from './completion.ts'
 import { indentation } from './indentation.ts'
 import { markOf } from './mistakes.ts'
 
-/** The id of the element that says what is wrong with the program. Screen readers read it with the editor. */
+/** The id of the element that shows the program's error. Screen readers announce it with the editor. */
 export const MISTAKE_ID = 'program-mistake'
 
 function command(act: () => unknown): () => boolean {
@@ -22,7 +22,7 @@ function command(act: () => unknown): () => boolean {
 }
 
 const features: Extension = [
-  // Tab has no command, so it moves the focus on, as everywhere else.
+  // Tab is left unbound, so that it moves the focus as usual.
   keymap.of([
     { key: 'Mod-Enter', run: command(runDraft) },
     { key: 'Shift-Alt-f', run: command(formatDraft) },
@@ -38,11 +38,11 @@ const features: Extension = [
   EditorView.contentAttributes.of({ 'aria-label': 'Program', 'aria-describedby': MISTAKE_ID }),
 ]
 
-/** The editor for the program of the draft. */
+/** The editor for the draft program. */
 export function ProgramEditor() {
   const marks = useMemo(() => {
     const { text, mistake, explanation } = examined.value
-    // Until a changed text is examined, the editor moves the marks with it.
+    // Until the edited text has been analysed, the existing marks move with the edits.
     if (text !== program.peek()) return undefined
     const notes = (explanation?.notes ?? []).flatMap((note) => markOf(text, note, 'warning'))
     return mistake === undefined ? notes : [...notes, ...markOf(text, mistake)]

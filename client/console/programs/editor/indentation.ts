@@ -6,9 +6,9 @@ import { INDENT } from '../../../../lang/tools/layout.ts'
 const OPENING = '([{'
 const CLOSING = ')]}'
 
-/** The number of levels by which a line is indented that begins with `begun`, after the lines in `before`. */
+/** Returns the indentation level of a line that starts with `begun` and follows the text `before`. */
 export function levelAfter(before: string, begun: string): number {
-  /** The line of each open bracket. Those of one line indent only once. */
+  /** The line number of each open bracket. Several brackets on one line add only one level. */
   const open: number[] = []
   let line = 0
   let previous = 0

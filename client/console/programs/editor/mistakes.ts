@@ -4,7 +4,10 @@ import { offsetAt } from '../../../../lang/source.ts'
 import { highlight } from '../../../../lang/tools/highlight.ts'
 import type { WrittenError } from '../../language/worker.ts'
 
-/** Where the editor marks an error or a note: the piece of the text at its position, or the last one if the text ends too early. */
+/**
+ * Returns the diagnostic for an error or a note. It covers the token at that position, or the last token if the input
+ * ends unexpectedly.
+ */
 export function markOf(
   text: string,
   { message, position }: WrittenError,
@@ -21,7 +24,7 @@ export function markOf(
   return [{ from, to: Math.max(span?.end ?? offset, from), severity, message: withoutPlace(message) }]
 }
 
-/** The first line of the message. The place that it ends with is the one that is marked. */
+/** Returns the first line of the message without the trailing position, which the editor already marks. */
 export function withoutPlace(message: string): string {
   const [line = ''] = message.split('\n')
   return line.replace(/ \(line \d+, column \d+\)$/, '')
