@@ -120,6 +120,11 @@ export class Decrees {
     if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answered)
   }
 
+  /** Records an answer that a forwarding node gave before the leader did. Later reads must reflect it too. */
+  answeredByFollower(response: Response): void {
+    if (response.type === 'committed') this.#answered = Math.max(this.#answered, response.revision)
+  }
+
   /**
    * Call this when a node receives the request. Returns a function that checks the response, which must depend only on
    * chosen decrees. A read must reflect everything that was answered before it arrived.

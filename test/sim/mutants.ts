@@ -515,12 +515,22 @@ export const MUTANTS: readonly Mutant[] = [
     '      this.#hasSeen = true\n      return entry\n',
     '      return entry\n',
   ),
-  mutant(
-    'a scan does not wait for the slot in flight',
-    'node/exec/layers.ts',
-    'Iterable<Keyed<PatchEntry>> {\n    this.#hasSeen = true\n',
-    'Iterable<Keyed<PatchEntry>> {\n',
-  ),
+  {
+    name: 'a scan does not wait for the slot in flight',
+    changes: [
+      change(
+        'node/exec/layers.ts',
+        'Iterable<Keyed<PatchEntry>> {\n    this.#hasSeen = true\n',
+        'Iterable<Keyed<PatchEntry>> {\n',
+      ),
+      // Skipping a stored key that the slot replaces also makes the scan wait.
+      change(
+        'node/exec/layers.ts',
+        'isReverse, (key) => this.changed(key) !== undefined)',
+        'isReverse, (key) => this.fromTop.some((layer) => layer.entries.has(key)))',
+      ),
+    ],
+  },
   mutant(
     'a read beside the slot in flight reports its revision',
     'node/exec/execute.ts',

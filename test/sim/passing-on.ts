@@ -39,6 +39,7 @@ export function passOn(
   const release = engine.passedOn.expect(request, (response) => {
     isAnswered = true
     witness.saw('answered by a node that does not lead')
+    truth.decrees.answeredByFollower(response)
     world.checkSoon(() => {
       if (isDeepStrictEqual(response, truth.decrees.resultOf(inOwnSession(request).session, request.number))) return
       throw new Failure('invariants', `${name} answered ${request.session}/${request.number} by no chosen decree`)
