@@ -696,14 +696,21 @@ export const MUTANTS: readonly Mutant[] = [
     "if (message.body.type === 'heartbeatAck' && !this.#host.holdsStorage()) continue",
     '',
   ),
-  mutant(
-    'a leader without its storage answers reads',
-    'node/engine/engine.ts',
-    'this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined',
-    'executor.confirmed(notice.round)',
-  ),
+  {
+    name: 'a leader without its storage answers reads',
+    changes: [
+      change(
+        'node/engine/engine.ts',
+        'this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined',
+        'executor.confirmed(notice.round)',
+      ),
+      // Otherwise it hands off before another leader can be elected.
+      change('node/engine/engine.ts', "this.#core?.role === 'leader' && !this.#host.holdsStorage()", 'false'),
+    ],
+  },
   {
     name: 'two nodes of five confirm a read',
+    from: 112,
     changes: [
       change(
         'node/core/core.ts',
