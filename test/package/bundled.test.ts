@@ -19,7 +19,7 @@ async function main() {
   const text = 'put "n" get "n" + 1;'
   console.log((await explain(text)).canWrite, await format(text) === text + '\\n')
   const db = await openLocal()
-  await db.run(${JSON.stringify(differentStatements(80))} + text)
+  await db.run(${JSON.stringify(differentStatements(80))} + text, {}, { noteWarnings: false })
   console.log(await db.get('n'))
   await db.close()
   await openLocal({ directory: process.argv[2] }).catch(({ code, message }) => console.log(code, message))
