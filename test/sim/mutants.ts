@@ -515,22 +515,12 @@ export const MUTANTS: readonly Mutant[] = [
     '      this.#hasSeen = true\n      return entry\n',
     '      return entry\n',
   ),
-  {
-    name: 'a scan does not wait for the slot in flight',
-    changes: [
-      change(
-        'node/exec/layers.ts',
-        'Iterable<Keyed<PatchEntry>> {\n    this.#hasSeen = true\n',
-        'Iterable<Keyed<PatchEntry>> {\n',
-      ),
-      // Skipping a stored key that the slot replaces also makes the scan wait.
-      change(
-        'node/exec/layers.ts',
-        'isReverse, (key) => this.changed(key) !== undefined)',
-        'isReverse, (key) => this.fromTop.some((layer) => layer.entries.has(key)))',
-      ),
-    ],
-  },
+  mutant(
+    'a scan does not wait for the slot in flight',
+    'node/exec/layers.ts',
+    'Iterable<Keyed<PatchEntry>> {\n    this.#hasSeen = true\n',
+    'Iterable<Keyed<PatchEntry>> {\n',
+  ),
   mutant(
     'a read beside the slot in flight reports its revision',
     'node/exec/execute.ts',
@@ -696,18 +686,12 @@ export const MUTANTS: readonly Mutant[] = [
     "if (message.body.type === 'heartbeatAck' && !this.#host.holdsStorage()) continue",
     '',
   ),
-  {
-    name: 'a leader without its storage answers reads',
-    changes: [
-      change(
-        'node/engine/engine.ts',
-        'this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined',
-        'executor.confirmed(notice.round)',
-      ),
-      // Otherwise it hands off before another leader can be elected.
-      change('node/engine/engine.ts', "this.#core?.role === 'leader' && !this.#host.holdsStorage()", 'false'),
-    ],
-  },
+  mutant(
+    'a leader without its storage answers reads',
+    'node/engine/engine.ts',
+    'this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined',
+    'executor.confirmed(notice.round)',
+  ),
   {
     name: 'two nodes of five confirm a read',
     from: 112,
