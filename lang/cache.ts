@@ -111,8 +111,7 @@ export class ProgramCache {
   #learn(key: string, outcome = parseShape({ type: 'parse', shape: key })): KnownShape {
     try {
       const known: KnownShape = { key, shape: shapeOfTree(treeOf(outcome)), lastText: null }
-      // A module keeps its syntax tree as well as its closures.
-      const bytesPerUnit = SHAPE_BYTES_PER_UNIT * (known.shape.entry === undefined ? 1 : 2)
+      const bytesPerUnit = known.shape.entry === undefined ? SHAPE_BYTES_PER_UNIT : MODULE_BYTES_PER_UNIT
       this.#shapes.add(key, known, SHAPE_BYTES + key.length * bytesPerUnit)
       return known
     } catch (error) {
@@ -132,6 +131,11 @@ export class ProgramCache {
     else if (text.length <= 2 * known.key.length + LAST_TEXT_UNITS) known.lastText = text
     return program
   }
+}
+
+/** Estimates the memory of a module's compiled program, including its shape and its text. */
+export function moduleProgramBytes({ shapeKey, text }: Program): number {
+  return SHAPE_BYTES + shapeKey.length * MODULE_BYTES_PER_UNIT + TEXT_BYTES + text.length * TEXT_BYTES_PER_UNIT
 }
 
 interface KnownShape {
@@ -170,6 +174,8 @@ const LAST_TEXT_UNITS = 512
  */
 const SHAPE_BYTES = 2_048
 const SHAPE_BYTES_PER_UNIT = 96
+/** A module keeps its syntax tree as well as its closures. */
+const MODULE_BYTES_PER_UNIT = 2 * SHAPE_BYTES_PER_UNIT
 
 /** Estimated memory of an error, without the shape and the message. */
 const FAULT_BYTES = 256

@@ -1,5 +1,5 @@
 /** The transaction language: compiles texts into programs and runs them. Depends on no other module of Decree. */
-export { type CacheStats, ProgramCache } from './cache.ts'
+export { type CacheStats, moduleProgramBytes, ProgramCache } from './cache.ts'
 export type { Note } from './diagnostics/notes.ts'
 export { LanguageError, type LanguageErrorCode, type LimitDetails } from './errors.ts'
 export { type Limit, limits } from './limits.ts'

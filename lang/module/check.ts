@@ -54,6 +54,14 @@ export function checkModule(module: ModuleNode): readonly CheckedProgram[] {
   return module.programs.map((declaration) => visit(declaration, []))
 }
 
+/** Returns the exported programs. Throws a TokenError if there are too many. */
+export function checkExports(module: ModuleNode, programs: readonly CheckedProgram[]): readonly CheckedProgram[] {
+  const exported = programs.filter(({ declaration }) => declaration.isExported)
+  const { length } = exported
+  if (length > limits.exportsMax) throw exceeded('exportsMax', `exporting ${length} programs`, length, module.at)
+  return exported
+}
+
 /** Returns the program and all that it calls, directly or indirectly, in the order of the text. */
 export function withCallees(program: CheckedProgram): readonly CheckedProgram[] {
   const found = new Set([program])

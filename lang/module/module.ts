@@ -1,4 +1,4 @@
-import type { Block, Declaration, Type } from '../ast.ts'
+import type { Declaration, Type } from '../ast.ts'
 import { bind } from '../compile/bind.ts'
 import { blaming } from '../diagnostics/blame.ts'
 import { type Note, notesOf } from '../diagnostics/notes.ts'
@@ -6,7 +6,8 @@ import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { parseShape, treeOf } from '../parse/parse.ts'
 import { scan } from '../parse/scan.ts'
-import { type CheckedProgram, checkModule, withCallees } from './check.ts'
+import { flatten } from '../walk.ts'
+import { type CheckedProgram, checkExports, checkModule, withCallees } from './check.ts'
 import type { Signature } from './signature.ts'
 import { ModuleSource, type TokenRange } from './source.ts'
 
@@ -39,9 +40,7 @@ export function compileModule(text: string): Module {
     if (tree.type !== 'module') throw new TokenError('syntax_error', 'a module must begin with "module NAME;"', 0)
     const programs = checkModule(tree)
     for (const { facts } of programs) bind(facts, literals)
-    const exported = programs.filter(({ declaration }) => declaration.isExported)
-    const { length } = exported
-    if (length > limits.exportsMax) throw exceeded('exportsMax', `exporting ${length} programs`, length, tree.at)
+    const exported = checkExports(tree, programs)
     return {
       name: tree.name,
       doc: source.docBefore(tree.at),
@@ -78,14 +77,6 @@ function rangeOf({ at, end, isExported }: Declaration, isEntry: boolean): TokenR
 }
 
 function resultOf({ result, body }: Declaration): Type | null {
-  return result ?? (returnsValue(body) ? { kind: 'any' } : null)
-}
-
-function returnsValue(block: Block): boolean {
-  return block.some((statement) => {
-    if (statement.type === 'return') return statement.value !== null
-    if (statement.type === 'for') return returnsValue(statement.body)
-    if (statement.type !== 'if') return false
-    return statement.branches.some(({ body }) => returnsValue(body)) || returnsValue(statement.otherwise)
-  })
+  const returnsValue = flatten(body).some((node) => node.type === 'return' && node.value !== null)
+  return result ?? (returnsValue ? { kind: 'any' } : null)
 }

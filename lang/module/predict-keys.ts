@@ -1,9 +1,10 @@
-import type { Call, Expression, Statement } from '../ast.ts'
+import type { Call } from '../ast.ts'
 import { joinKey, keyPartProblem } from '../key-parts.ts'
 import { keyProblem } from '../keys.ts'
 import { limits } from '../limits.ts'
 import { opened, type Value } from '../value.ts'
 import { isList, isMap } from '../values.ts'
+import { childrenOf, type TreeNode } from '../walk.ts'
 import type { CheckedProgram } from './check.ts'
 
 /** A value that follows from the arguments and literals, or undefined if it is not known. */
@@ -32,7 +33,7 @@ export function predictKeys(program: CheckedProgram, args: readonly Known[], lit
       return stepsLeft > 0 ? joinKey(parts) : undefined
     }
 
-    function visit(node: Statement | Expression): Known {
+    function visit(node: TreeNode): Known {
       if (stepsLeft-- <= 0) return undefined
       switch (node.type) {
         case 'literal':
@@ -66,7 +67,7 @@ export function predictKeys(program: CheckedProgram, args: readonly Known[], lit
           for (const item of isList(list) && node.names.length === 1 ? list : [undefined]) {
             if (stepsLeft-- <= 0) break
             for (const name of node.names) variables.set(name, item)
-            visitChildren(node.type === 'for' ? node.body : [node.condition, node.item])
+            visitAll(node.type === 'for' ? node.body : [node.condition, node.item])
           }
           return undefined
         }
@@ -75,19 +76,15 @@ export function predictKeys(program: CheckedProgram, args: readonly Known[], lit
           return undefined
         default:
           if (node.type === 'put') visit(node.value)
-          return 'key' in node ? use(visit(node.key)) : visitChildren(node)
+          return 'key' in node ? use(visit(node.key)) : visitAll(childrenOf(node))
       }
     }
 
-    function visitChildren(parent: object): undefined {
-      for (const child of Object.values(parent)) {
-        if (typeof child !== 'object' || child === null) continue
-        if ('type' in child) visit(child)
-        else visitChildren(child)
-      }
+    function visitAll(nodes: readonly (TreeNode | null)[]): undefined {
+      for (const node of nodes) if (node !== null) visit(node)
     }
 
-    visitChildren(declaration.body)
+    visitAll(declaration.body)
     return result
   }
 

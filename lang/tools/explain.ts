@@ -3,9 +3,8 @@ import { bind } from '../compile/bind.ts'
 import { check, type Facts } from '../compile/check.ts'
 import { blaming } from '../diagnostics/blame.ts'
 import { type Note, notesOf } from '../diagnostics/notes.ts'
-import { exceeded } from '../errors.ts'
 import { limits } from '../limits.ts'
-import { checkModule, transactionFacts } from '../module/check.ts'
+import { checkExports, checkModule, transactionFacts } from '../module/check.ts'
 import { calledName } from '../module/names.ts'
 import { formatSignature } from '../module/signature.ts'
 import { parseShape, treeOf } from '../parse/parse.ts'
@@ -78,17 +77,18 @@ export function explain(text: string): Explanation {
 function explainModule(tree: ModuleNode, text: string, scanned: Scanned): Explanation {
   const { literals } = scanned
   const checked = checkModule(tree)
-  const exported = checked.filter(({ declaration }) => declaration.isExported)
-  const { length } = exported
-  if (length > limits.exportsMax) throw exceeded('exportsMax', `exporting ${length} programs`, length, tree.at)
-  const transactions = exported.map(transactionFacts)
+  const exported = checkExports(tree, checked).map((program) => ({
+    ...program,
+    transaction: transactionFacts(program),
+  }))
+  const transactions = exported.map(({ transaction }) => transaction)
   for (const facts of transactions) bind(facts, literals)
   const lints = checked.flatMap(({ facts }) => facts.lints)
   const costs = new ModuleCosts(checked, literals)
   const programs = exported.map((program) => ({
     name: program.declaration.name,
     signature: formatSignature(program.declaration),
-    ...behaviourOf([transactionFacts(program)], literals, costs.estimate(program.declaration)),
+    ...behaviourOf([program.transaction], literals, costs.estimate(program.declaration)),
   }))
   return {
     shape: formatShape(tree, text),

@@ -1,4 +1,4 @@
-import { Lru, type ParseJob, type Program } from '../../lang/index.ts'
+import { Lru, moduleProgramBytes, type ParseJob, type Program } from '../../lang/index.ts'
 import type { StoredModule, StoredProgram } from '../../proto/gen/decree/v1/store.ts'
 import { decodeModule, SUMMARY_PREFIX, WHOLE_PREFIX } from '../codec/modules.ts'
 import type { Compiler } from './compiler.ts'
@@ -69,7 +69,7 @@ export class StoredPrograms {
     if ('shape' in program) throw new NotParsed(text, program)
     if ('code' in program) return program
     this.#cache.delete(call.name)
-    this.#cache.add(call.name, { revision, hash, program }, estimateBytes(program))
+    this.#cache.add(call.name, { revision, hash, program }, moduleProgramBytes(program))
     return program
   }
 }
@@ -86,9 +86,4 @@ function deploymentOf({ layers, modules }: State, name: string): Deployment | un
 
 function programIn({ programs }: StoredModule, call: NamedCall): StoredProgram | undefined {
   return programs.find(({ name }) => `${call.module}.${name}` === call.name)
-}
-
-/** The estimates of `ProgramCache` for a shape and a text. */
-function estimateBytes({ shapeKey, text }: Program): number {
-  return 3_072 + 192 * shapeKey.length + 8 * text.length
 }

@@ -1,10 +1,10 @@
 import type { Block, Declaration, Expression, Step } from '../../ast.ts'
 import type { Value } from '../../value.ts'
+import { flatten } from '../../walk.ts'
 import { shown } from '../shown.ts'
 import { keyCodeOf } from './code-of.ts'
 import { type Change, DataFlow, type Use } from './data-flow.ts'
 import type { Context, ModuleScope } from './rule.ts'
-import { flatten } from './walk.ts'
 
 /** Finds changes to a variable whose author expected them to reach the store, or the value that was copied. */
 export function lostChanges(body: Block, { scope, variables, suspect }: Context): void {

@@ -1,6 +1,6 @@
 import type { Assignment, Block, For, Statement } from '../../ast.ts'
+import { childrenOf, type TreeNode } from '../../walk.ts'
 import type { ModuleScope } from './rule.ts'
-import { childrenOf, type TreeNode } from './walk.ts'
 
 /** An assignment that builds on the variable's value, such as `x.a = 1`, `x += 1` or `x = append(x, 1)`. */
 export interface Change {

@@ -1,6 +1,6 @@
 import type { Expression, Literal } from '../../ast.ts'
+import { childrenOf, type TreeNode } from '../../walk.ts'
 import { type Context, calledBuiltin } from './rule.ts'
-import { childrenOf, type TreeNode } from './walk.ts'
 
 /** Finds durations without a unit that were probably meant as seconds. */
 export function durations(node: TreeNode, context: Context): void {

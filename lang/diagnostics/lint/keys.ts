@@ -1,9 +1,9 @@
 import type { Expression, Literal, Put, Scan, Sum } from '../../ast.ts'
 import { builtins } from '../../builtins/index.ts'
+import type { TreeNode } from '../../walk.ts'
 import { shown } from '../shown.ts'
 import { codeOf } from './code-of.ts'
 import type { Context } from './rule.ts'
-import type { TreeNode } from './walk.ts'
 
 /** Finds keys and scans that select something other than intended. */
 export function keys(node: TreeNode, context: Context): void {

@@ -1,4 +1,5 @@
 import type { Block, Expression } from '../../ast.ts'
+import { flatten, type TreeNode } from '../../walk.ts'
 import { lostChanges } from './copies.ts'
 import { durations } from './durations.ts'
 import { keys } from './keys.ts'
@@ -6,7 +7,6 @@ import { operators } from './operators.ts'
 import { placeholders } from './placeholders.ts'
 import type { Check, Context, ModuleScope } from './rule.ts'
 import { statements, unreachable } from './statements.ts'
-import { flatten, type TreeNode } from './walk.ts'
 
 /**
  * Looks for valid code that is probably a mistake. A note prevents a module from being deployed, so a rule must not

@@ -1,9 +1,9 @@
 import type { Comparison, Expression, Logic, Product } from '../../ast.ts'
+import type { TreeNode } from '../../walk.ts'
 import { shown } from '../shown.ts'
 import { codeOf } from './code-of.ts'
 import { type Kind, kindOf } from './kinds.ts'
 import type { Context } from './rule.ts'
-import type { TreeNode } from './walk.ts'
 
 /** Finds mistakes about the precedence of operators and the types of their operands. */
 export function operators(node: TreeNode, context: Context): void {

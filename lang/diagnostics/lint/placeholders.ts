@@ -1,7 +1,7 @@
 import type { Template } from '../../ast.ts'
+import type { TreeNode } from '../../walk.ts'
 import { shown } from '../shown.ts'
 import type { Check, Context } from './rule.ts'
-import type { TreeNode } from './walk.ts'
 
 /** Finds strings that were meant as templates, and templates with JavaScript's `${…}`. */
 export function placeholders(nodes: readonly TreeNode[], { variables, scope }: Context): readonly Check[] {

@@ -1,6 +1,6 @@
 import type { Block } from '../../ast.ts'
+import type { TreeNode } from '../../walk.ts'
 import type { Context } from './rule.ts'
-import type { TreeNode } from './walk.ts'
 
 /** Finds statements that never run, have no effect, or always fail. */
 export function statements(node: TreeNode, context: Context): void {

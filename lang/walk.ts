@@ -1,4 +1,4 @@
-import type { Expression, Statement, Step } from '../../ast.ts'
+import type { Expression, Statement, Step } from './ast.ts'
 
 export type TreeNode = Statement | Expression
 
