@@ -29,9 +29,9 @@ import { addCallCommand } from './modules/call.ts'
 import { addCheckCommand } from './modules/check.ts'
 import { addDeployCommand, addModuleCommands } from './modules/deploy.ts'
 import { addTypesCommand } from './modules/types.ts'
-import { describeAnswer, describeNotes, tellFailure } from './output.ts'
+import { describeNotes, tellFailure } from './output.ts'
 import { parseParameters } from './parameters.ts'
-import { displayOf, prettyAnswer } from './pretty.ts'
+import { formatAnswer } from './pretty.ts'
 import { historyFile } from './repl/history.ts'
 import { repl } from './repl/repl.ts'
 import { checkArgument, parseEncoding, readInput, readText } from './text-input.ts'
@@ -220,9 +220,7 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
     const answer = await withConnection(await connect(willWrite), (session) =>
       session.execute(program, willWrite, { timeoutMs }),
     )
-    const display = displayOf(stdout)
-    const describe = () => (display ? prettyAnswer(answer, text, display) : describeAnswer(answer).join('\n'))
-    stdout.write(`${given.json ? answerJson(answer) : describe()}\n`)
+    stdout.write(`${given.json ? answerJson(answer) : formatAnswer(answer, text, stdout)}\n`)
     // The JSON output already includes the notes.
     if (!given.json) for (const note of describeNotes(notesIn(answer.value), text)) stderr.write(`${note}\n`)
     return answer.$case === 'committed' ? 0 : 1

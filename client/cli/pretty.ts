@@ -4,10 +4,11 @@ import { quoted } from '../../lang/tools/visible.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { countText } from '../admin/words.ts'
 import { formatValue } from '../json/value.ts'
+import { callText } from '../program/named.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { asList, asPairs, isNull, mapValue } from '../wire/parts.ts'
 import type { OutputStream } from './given.ts'
-import { describeAnswer } from './output.ts'
+import { describeAnswer, describeCallResult } from './output.ts'
 import { colouredJson, showsColours } from './repl/colours.ts'
 import { type Display, listTable } from './value-table.ts'
 
@@ -15,6 +16,18 @@ import { type Display, listTable } from './value-table.ts'
 export function displayOf(output: OutputStream): Display | undefined {
   // A terminal that does not know its size reports 0.
   return output.isTTY ? { columns: output.columns || 80, hasColours: showsColours(output) } : undefined
+}
+
+/** Formats the answer of the program `text` for an output. Without a terminal, scripts receive each value on one line. */
+export function formatAnswer(answer: ProgramResult, text: string, output: OutputStream): string {
+  const display = displayOf(output)
+  return display ? prettyAnswer(answer, text, display) : describeAnswer(answer).join('\n')
+}
+
+/** Like `formatAnswer`, for the stored program `name`. */
+export function formatCallAnswer(answer: ProgramResult, name: string, output: OutputStream): string {
+  const display = displayOf(output)
+  return display ? prettyAnswer(answer, callText(name), display) : describeCallResult(answer)
 }
 
 /** Formats one answer for a terminal: the value of the program `text`, or its reads if it does not return a value. */

@@ -10,9 +10,9 @@ import type { Session } from '../../session/session.ts'
 import { encodeValue, type Input } from '../../value.ts'
 import { connecting } from '../connect-aloud.ts'
 import { type Define, type SharedOptions, type Streams, timeoutOf } from '../given.ts'
-import { describeCallResult, describeNotes, tellFailure } from '../output.ts'
+import { describeNotes, tellFailure } from '../output.ts'
 import { parseParameters, split } from '../parameters.ts'
-import { displayOf, prettyAnswer } from '../pretty.ts'
+import { formatCallAnswer } from '../pretty.ts'
 import { UsageError } from '../usage.ts'
 
 /** An argument as the user typed it. */
@@ -35,9 +35,7 @@ export function addCallCommand(define: Define, streams: Streams): void {
       const answer = await withConnection(await connect(false), (session) =>
         callProgram(session, name, args, { timeoutMs }),
       )
-      const display = displayOf(streams.stdout)
-      const describe = () => (display ? prettyAnswer(answer, callText(name), display) : describeCallResult(answer))
-      streams.stdout.write(`${given.json ? answerJson(answer) : describe()}\n`)
+      streams.stdout.write(`${given.json ? answerJson(answer) : formatCallAnswer(answer, name, streams.stdout)}\n`)
       if (!given.json) for (const note of describeNotes(notesIn(answer.value))) streams.stderr.write(`${note}\n`)
       return answer.$case === 'committed' ? 0 : 1
     } catch (error) {

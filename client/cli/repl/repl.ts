@@ -8,7 +8,6 @@ import { accessOf, type Connection, diagnose } from '../../admin/diagnosis.ts'
 import { askForLeader } from '../../admin/leader-client.ts'
 import { DecreeError } from '../../errors.ts'
 import { formatValue } from '../../json/value.ts'
-import { callText } from '../../program/named.ts'
 import { notesIn } from '../../program/notes.ts'
 import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
 import { explain } from '../../program/tools.ts'
@@ -20,9 +19,9 @@ import { statusTable } from '../admin/status-table.ts'
 import { describeExplanation } from '../explain-text.ts'
 import type { OutputStream } from '../given.ts'
 import { callProgram, parseCallArguments } from '../modules/call.ts'
-import { describeAnswer, describeCallResult, describeError, describeNotes } from '../output.ts'
+import { describeError, describeNotes } from '../output.ts'
 import { readValue } from '../parameters.ts'
-import { displayOf, prettyAnswer } from '../pretty.ts'
+import { formatAnswer, formatCallAnswer } from '../pretty.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
 import { splitWords, type TypedCommand, unknownCommand } from './commands.ts'
@@ -192,7 +191,7 @@ class Repl {
         const answer = await this.#execute(text, parametersOf(this.#parameters, text), options)
         this.#know(answer.value.reads.map(({ key }) => key))
         const notes = describeNotes(notesIn(answer.value), text).map(located)
-        return [this.#pretty(answer, text) ?? describeAnswer(answer).join('\n'), ...notes]
+        return [formatAnswer(answer, text, this.#options.output), ...notes]
       },
       (error) => {
         const advice = error.code === 'missing_parameter' ? '\n.param sets one: .param name value' : ''
@@ -206,17 +205,8 @@ class Repl {
     const args = parseCallArguments(words)
     await this.#request(async (options) => {
       const answer = await callProgram(this.#options.session, name, args, options)
-      return [
-        this.#pretty(answer, callText(name)) ?? describeCallResult(answer),
-        ...describeNotes(notesIn(answer.value)),
-      ]
+      return [formatCallAnswer(answer, name, this.#options.output), ...describeNotes(notesIn(answer.value))]
     })
-  }
-
-  /** Undefined without a terminal, so that scripts receive each value on one line. */
-  #pretty(answer: ProgramResult, text: string): string | undefined {
-    const display = displayOf(this.#options.output)
-    return display && prettyAnswer(answer, text, display)
   }
 
   #execute(text: string, parameters: Parameters, options: CallOptions): Promise<ProgramResult> {
