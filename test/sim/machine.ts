@@ -363,7 +363,10 @@ export class Machine {
             act,
           )
         }
-        this.#world.checkSoon(() => check(response))
+        this.#world.checkSoon(() => {
+          shadow.checkResponse(request, response)
+          check(response)
+        })
         respond(response)
       })
     }

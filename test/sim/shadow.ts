@@ -2,6 +2,8 @@ import type { Engine } from '../../node/engine/engine.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
 import type { PeerMessage } from '../../node/peer/index.ts'
 import { TICK_MS } from '../../node/shared/tick.ts'
+import { Failure } from './failure.ts'
+import { canWrite } from './programs.ts'
 import type { Schedule } from './schedule.ts'
 
 /** A process that keeps running after another has taken over its disk. None of its writes become durable. */
@@ -37,6 +39,18 @@ export class Shadow {
     this.engine.submit({ ...request, deadlineMs: Number.POSITIVE_INFINITY }, (response) => {
       if (!this.#isOver) respond(response)
     })
+  }
+
+  /**
+   * Checks the response to a request that arrived after the takeover. The successor may have promised a higher ballot,
+   * so this process must not count itself when it confirms a read. The resulting stale read is too rare to wait for: it
+   * needs an election and a write elsewhere before this process hands off or receives a write.
+   */
+  checkResponse({ kind }: Request, response: Response): void {
+    if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return
+    const members = this.engine.core?.state.config.members.length ?? 0
+    if (this.#peers.size > members / 2) return
+    throw new Failure('invariants', 'a leader without its disk answered a read that no majority had confirmed')
   }
 
   end(): void {
