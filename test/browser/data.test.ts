@@ -43,7 +43,8 @@ describe('the page Data', () => {
     await stage.db.put('shared', 'title\nold')
     const page = await stage.visit('#/data/?key=shared')
     await page.getByRole('textbox', { name: 'Value' }).fill('title\nmine')
-    await stage.db.put('shared', 'title\ntheirs')
+    // Saving keeps their expiry, so it must not appear as a difference.
+    await stage.db.put('shared', 'title\ntheirs', { ttlMs: 3_600_000 })
     await page.getByRole('alert').getByText('changed while you were editing').waitFor()
     const diff = page.getByRole('region', { name: 'Differences' })
     expect(await diff.getByRole('deletion').allTextContents()).toEqual(['theirs'])
