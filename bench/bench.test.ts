@@ -42,7 +42,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     const [machine, workload, , heads, one, eight] = out.split('\n')
     expect(machine).toMatch(/^\d+ cores .* GiB of memory, .* Node \d+\.\d+\.\d+, Decree \d+\.\d+\.\d+(-dev)?$/)
     expect(workload).toMatch(/150 keys of 100 bytes/)
-    const columns = 'system,workload,callers,transactions/s,least to most,p50 ms,p99 ms,p99.9 ms,client µs'
+    const columns = 'system,workload,callers,transactions/s,min to max,p50 ms,p99 ms,p99.9 ms,client µs'
     const more = 'servers µs,all µs,slots/s,batch,steal %,load'
     expect(heads?.trim().split(/ {2,}/)).toEqual(`${columns},${more}`.split(','))
     for (const row of [one, eight]) expect(row?.trim().split(/ {2,}/)).toHaveLength(15)
@@ -86,7 +86,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     const args = ['rmw,read', ...SHORT, '--callers', '4', '--against', before, '--data-dir', data]
     const { status, out } = await start(args).ended
     expect(status).toBe(1)
-    expect(out).toMatch(/^Dearer than before by more than 10 %: rmw, 4 callers: [\d.]+ µs, was 0\.0/m)
+    expect(out).toMatch(/^CPU cost increased by more than 10 %: rmw, 4 callers: [\d.]+ µs, was 0\.0/m)
     expect(out).toMatch(/^read, 4 callers: [\d.]+ µs, was 1000000\.0 \(-\d+ %\)\.$/m)
     expect(out).not.toMatch(/Dearer.* read/)
   })
@@ -154,10 +154,10 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     const { status, out } = await start([...args, '--data-dir', directory]).ended
     expect(out.split('\n').filter((line) => /^ *\d\.\d {2}/.test(line))).toHaveLength(10)
     expect(out).toMatch(
-      /^160 callers, whose calls give up after 1000 ms: \d+ calls\/s were answered, \d+ % of the peak/m,
+      /^160 callers, whose calls time out after 1000 ms: \d+ calls\/s were answered, \d+ % of the peak/m,
     )
     expect(out).toMatch(/^No call failed\.$|^Calls that failed with \w+: \d+\.$/m)
-    const isBad = /^Less than 80 %|^Calls failed without saying|^The leader changed|has grown/m.test(out)
+    const isBad = /^Less than 80 %|^Calls failed with an unknown outcome|^The leader changed|has grown/m.test(out)
     expect(status).toBe(isBad ? 1 : 0)
   })
 
@@ -166,7 +166,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     const { status, out } = await start(args).ended
     expect(status).toBe(0)
     expect(out).toMatch(/^keys +3000$/m)
-    expect(out).toMatch(/^restart of all nodes until one leads, s +\d+\.\d\d$/m)
+    expect(out).toMatch(/^restart of all nodes until a leader is elected, s +\d+\.\d\d$/m)
     expect(out).toMatch(/^decree +rmw +4 /m)
     expect(readdirSync(data)).toEqual([])
   })
@@ -235,25 +235,25 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     [['--callers', '0'], /'--callers <list>' argument '0' is invalid\. use a whole number from 1 to 4096\.$/],
     [['--seconds', 'long'], /'--seconds <seconds>' argument 'long' is invalid/],
     [['--fast'], /unknown option '--fast'/],
-    [['more'], /^There is no workload "more"; choose of rmw, put, .*, or all\.$/],
+    [['more'], /^There is no workload "more"; choose from rmw, put, .*, or all\.$/],
     [['--compare', 'etcd,mongo'], /argument 'etcd,mongo' is invalid\. choose of etcd, redis, postgres, /],
     [['--compare', 'redis', '--keys', '100'], /^With --compare, --keys must be at least twice the callers: 512\.$/],
     [['--soak', '10'], /use a time such as 90s or 10m/],
-    [['--soak', '9s', '--compare', 'etcd'], /^--compare and --soak exclude each other\.$/],
-    [['--soak', '9s', '--load-minutes', '1'], /^--soak and --load-minutes exclude each other\.$/],
+    [['--soak', '9s', '--compare', 'etcd'], /^--compare and --soak cannot be used together\.$/],
+    [['--soak', '9s', '--load-minutes', '1'], /^--soak and --load-minutes cannot be used together\.$/],
     [['--young', '10'], /^--young takes one workload and one number of --callers, /],
-    [['http', '--young', '10'], /^--young and http exclude each other\.$/],
-    [['--watchers', '5'], /^--watchers is of use with watch only\.$/],
+    [['http', '--young', '10'], /^--young and http cannot be used together\.$/],
+    [['--watchers', '5'], /^--watchers can only be used with watch\.$/],
     [['watch', '--compare', 'redis'], /^watch can be compared with etcd only\.$/],
     [['idle', '--compare', 'etcd-clients'], /^idle can be compared with etcd only\.$/],
-    [['rmw', '--rows', '50'], /^There is no workload "rmw"; choose of read, put, update, or all\.$/],
+    [['rmw', '--rows', '50'], /^There is no workload "rmw"; choose from read, put, update, or all\.$/],
     [['--compare', 'strings'], /^--compare strings requires --rows\.$/],
     [['documents', '--value-bytes', '200'], /^--value-bytes does not apply to documents\.$/],
-    [['http', '--rows', '50'], /^--rows and http exclude each other\.$/],
-    [['watch', '--backup'], /^watch and --backup exclude each other\.$/],
-    [['--overload', '--soak', '9s'], /^--soak and --overload exclude each other\.$/],
+    [['http', '--rows', '50'], /^--rows and http cannot be used together\.$/],
+    [['watch', '--backup'], /^watch and --backup cannot be used together\.$/],
+    [['--overload', '--soak', '9s'], /^--soak and --overload cannot be used together\.$/],
     [['--overload', 'rmw', 'put'], /^--overload takes one workload\.$/],
-    [['transfer', '--load-minutes', '1'], /^--load-minutes does not go with transfer\.$/],
+    [['transfer', '--load-minutes', '1'], /^--load-minutes cannot be used with transfer\.$/],
     [['--against', '/absent.json'], /'--against <file>' argument '.*' is invalid\. it cannot be used: ENOENT/],
   ])('refuses %j in one sentence', async (args, message) => {
     const { status, out, err } = await start(args).ended

@@ -97,18 +97,18 @@ export function figuresFindings(
   contestants: readonly Contestant[],
 ): Findings & { readonly figures: readonly Figures[] } {
   const figures = series.map(figuresOf)
-  const notes = ['Microseconds are processor time per transaction: of all load processes, of all servers.']
+  const notes = ['The µs columns show CPU time per transaction, summed over all load processes and over all servers.']
   if (figures.some(({ serversUs }) => serversUs === null)) {
-    notes.push('This machine does not tell the processor time of other processes.')
+    notes.push('This machine does not report the CPU time of other processes.')
   }
   if (figures.some(({ steal }) => steal === null)) {
-    notes.push('This machine does not tell the time that others stole.')
+    notes.push('This machine does not report CPU steal time.')
   }
-  if (isInMemory(tmpdir())) notes.push('The data was on a file system in memory: nothing was durable.')
+  if (isInMemory(tmpdir())) notes.push('The data was on an in-memory file system, so writes were not durable.')
   const most = Math.max(0, ...figures.map(({ others }) => others?.median ?? 0))
   if (most > OTHERS_MAX) {
     const percent = Math.round(most * 100)
-    notes.push(`Other work took up to ${percent} % of the processors: everything would be faster alone.`)
+    notes.push(`Other processes used up to ${percent} % of the CPU; results would be better on an idle machine.`)
   }
   return { figures, tables: [figuresTable(figures)], notes: [...notes, ...failedCalls(contestants)], failures: [] }
 }
@@ -137,7 +137,7 @@ function figuresTable(figures: readonly Figures[]): Table {
     ['workload', ({ workload }) => workload],
     ['callers', ({ callers }) => callers],
     ['transactions/s', (row) => shown(row.transactionsPerSecond, 0)],
-    ...(hasSpread ? [['least to most', (row: Figures) => range(row.transactionsPerSecond, 0)] as const] : []),
+    ...(hasSpread ? [['min to max', (row: Figures) => range(row.transactionsPerSecond, 0)] as const] : []),
     ['p50 ms', (row) => shown(row.p50Ms, 2)],
     ['p99 ms', (row) => shown(row.p99Ms, 2)],
     ['p99.9 ms', (row) => shown(row.p999Ms, 2)],
@@ -160,9 +160,9 @@ export function ratiosTable(ratios: readonly Ratio[]): Table {
     ['workload', ({ workload }) => workload],
     ['callers', ({ callers }) => callers],
     ['transactions/s, times', ({ throughput }) => shown(throughput, 2)],
-    ['least to most', ({ throughput }) => range(throughput, 2)],
+    ['min to max', ({ throughput }) => range(throughput, 2)],
     ['p50, times', ({ p50 }) => shown(p50, 2)],
-    ['p50 least to most', ({ p50 }) => range(p50, 2)],
+    ['p50 min to max', ({ p50 }) => range(p50, 2)],
     ['servers µs, times', ({ serversUs }) => shown(serversUs, 2)],
   ]
   return tableOf(2, columns, ratios)

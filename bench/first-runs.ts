@@ -10,10 +10,10 @@ const TOKENS = [100, 1_000, limits.programTokensMax]
 const TIMEOUT_MS = 60_000
 
 const NOTES = [
-  'import puts records, in statements that differ only in literals. table puts them as one map. rules prices an order, in ' +
+  '`import` writes records with statements that differ only in literals. `table` writes them as one map. `rules` prices an order with ' +
     'statements that all differ.',
-  'Each first run has a new cluster, as soon as it has a leader and one put has opened the session. The second run ' +
-    'follows at once, with the same text. Times are those of the caller, and medians of the rounds.',
+  'Each first run uses a new cluster, as soon as it has a leader and one put has opened the session. The second run ' +
+    'follows immediately, with the same text. Times are measured by the caller, and are medians of the rounds.',
 ]
 
 const CONDITIONS = [
@@ -101,7 +101,7 @@ const COLUMNS: readonly Column<Timed>[] = [
   ['program', ({ name }) => name],
   ['tokens', ({ text }) => scan(text).tokens],
   ['first run, ms', ({ firstMs }) => median(firstMs)],
-  ['least to most', ({ firstMs }) => `${Math.min(...firstMs).toFixed(1)} to ${Math.max(...firstMs).toFixed(1)}`],
+  ['min to max', ({ firstMs }) => `${Math.min(...firstMs).toFixed(1)} to ${Math.max(...firstMs).toFixed(1)}`],
   ['second run, ms', ({ secondMs }) => median(secondMs)],
 ]
 

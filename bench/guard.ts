@@ -18,7 +18,7 @@ export interface Cost {
 export function readCosts(path: string): readonly Cost[] {
   try {
     const report = JSON.parse(readFileSync(path, 'utf8')) as { readonly figures?: readonly Figures[] }
-    if (!Array.isArray(report.figures)) throw new Error('it is no report of this benchmark')
+    if (!Array.isArray(report.figures)) throw new Error('it is not a report from this benchmark')
     return costsOf(report.figures)
   } catch (error) {
     throw new InvalidArgumentError(`it cannot be used: ${error instanceof Error ? error.message : String(error)}.`)

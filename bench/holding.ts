@@ -7,7 +7,7 @@ import type { DecreeSystem } from '../test/harness/systems/decree.ts'
 export interface Holding {
   /** Total size of a node's files. */
   readonly diskBytes: number
-  /** For each node; null: not available. */
+  /** The memory usage of each node, or null where it is unavailable. */
   readonly memory: readonly (Memory | null)[]
 }
 

@@ -11,8 +11,8 @@ import { type Column, type Findings, type Say, tableOf } from './report.ts'
 import type { Stage } from './stage.ts'
 
 const NOTE =
-  'Each system runs alone. % of a core is the mean of its nodes. Memory is that of each node at the end; own: the ' +
-  'resident memory without the pages of files, such as the executable, which processes share.'
+  'Each system runs alone. % of a core is the mean of its nodes. Memory is measured per node at the end; "own" is the ' +
+  'resident memory excluding file-backed pages, such as the executable, which processes share.'
 
 /** Resource usage of a system's idle nodes. Unavailable values are null. */
 interface Rest {
@@ -38,7 +38,7 @@ export async function idle(stage: Stage, options: Options, say: Say): Promise<Fi
 
 /** Measures the idle system, then stops it. Sends no requests, because even a status request causes work. */
 async function rest(name: string, system: System, { warmUp, seconds }: Times, say: Say): Promise<Rest> {
-  say(`without work: ${name}`)
+  say(`idle: ${name}`)
   await pause(warmUp * 1_000)
   const fromMs = performance.now()
   const beforeUs = system.processes().map(processorTimeUs)

@@ -6,7 +6,7 @@ import { type Spread, spreadOf } from '../test/harness/statistics.ts'
 /** A way to obtain a program and run it. */
 interface Case {
   readonly name: string
-  /** `n`: a different number for each call. */
+  /** Performs the operation once. `n` is different for each call. */
   perform(n: number): unknown
 }
 
@@ -57,7 +57,7 @@ export function benchLanguage(): string {
   const ratio = (parse?.median ?? 0) / (together?.median ?? 1)
   return [
     machineLine(),
-    'one program of three statements, processor time of one of each, median of rounds (least to most)',
+    'one program of three statements, CPU time per operation, median of rounds (min to max)',
     '',
     ...figures.map(lineOf),
     '',

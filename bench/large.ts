@@ -35,13 +35,13 @@ export async function large(stage: Stage, options: Options, say: Say): Promise<F
     rows: [
       ['keys', String(keys)],
       ['load, keys/s', (keys / loadSeconds).toFixed(0)],
-      ['disk of a node, MiB', mebibytes(ended.diskBytes)],
-      ['memory of its own of each node after loading, MiB', memory(loaded, 'ownBytes')],
-      ['with the pages of its files, which the machine may take back, MiB', memory(loaded, 'residentBytes')],
-      ['its own after the restart and the runs, MiB', memory(ended, 'ownBytes')],
-      ['with the pages of its files, MiB', memory(ended, 'residentBytes')],
+      ['disk usage per node, MiB', mebibytes(ended.diskBytes)],
+      ['private memory per node after loading, MiB', memory(loaded, 'ownBytes')],
+      ['including reclaimable file-backed pages, MiB', memory(loaded, 'residentBytes')],
+      ['private memory after the restart and the runs, MiB', memory(ended, 'ownBytes')],
+      ['including file-backed pages, MiB', memory(ended, 'residentBytes')],
       ['restart of a follower until it has merged everything, s', followerSeconds.toFixed(2)],
-      ['restart of all nodes until one leads, s', allSeconds.toFixed(2)],
+      ['restart of all nodes until a leader is elected, s', allSeconds.toFixed(2)],
     ],
   }
   const findings = figuresFindings(series, [contestant])

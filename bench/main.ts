@@ -39,7 +39,7 @@ const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Sa
 }
 
 const YOUNG =
-  'The first seconds are measured once, from the first call on. Callers and servers are new processes, which have only ' +
+  'The first seconds are measured once, starting with the first call. Callers and servers are new processes, which have only ' +
   `connected and filled the keys, up to ${KEYS_AT_ONCE} in a call. Callers of etcd have also read the keys' revisions.`
 
 /**
@@ -109,7 +109,7 @@ async function rounds(stage: Stage, options: Options, say: Say): Promise<Finding
     ratios,
     tables: [...findings.tables, ...(ratios.length === 0 ? [] : [ratiosTable(ratios)])],
     notes: [...new Set([...findings.notes, ...remarks, ...stage.absent, ...compared.all])],
-    failures: compared.dearer.map((sentence) => `Dearer than before by more than 10 %: ${sentence}`),
+    failures: compared.dearer.map((sentence) => `CPU cost increased by more than 10 %: ${sentence}`),
   }
 }
 
@@ -123,13 +123,13 @@ function workloadLine(options: Options): string {
       : `${keys} documents of ${rows} rows, ${valueBytes} bytes as JSON`
   switch (mode) {
     case 'queue':
-      return 'The queue of docs/recipes.md: each job is pushed and popped, and 1,000 wait all the time.'
+      return 'The queue of docs/recipes.md: each job is pushed and popped, and the backlog stays at 1,000 jobs.'
     case 'oneShots':
-      return 'Single requests by Execute, each of which leaves a record for ten minutes, on 10,000 keys of 1,000 bytes.'
+      return 'One-shot Execute requests, each of which leaves a record for ten minutes, on 10,000 keys of 1,000 bytes.'
     case 'modules':
       return `Transfers and reads of two of ${keys} accounts, by ${Math.max(...callers)} callers in one process; ${options.rounds} rounds of ${times}`
     case 'idle':
-      return `Three new nodes with default settings, without keys and callers; ${times}`
+      return `Three new nodes with default settings, no keys and no callers; ${times}`
     case 'watch': {
       const loads = `one watcher with 100 writes/s, then ${watchers} watchers with ${Math.max(...callers)} callers`
       return `Watchers of all keys: ${loads}. ${values}; all processes on one machine; ${times}`

@@ -14,9 +14,9 @@ export interface Run {
   readonly p999Ms: number
   /** CPU time per transaction in microseconds, summed over all load processes. */
   readonly clientUs: number | null
-  /** Likewise, summed over all servers. */
+  /** CPU time per transaction in microseconds, summed over all servers. */
   readonly serversUs: number | null
-  /** Likewise, summed over all processes. */
+  /** CPU time per transaction in microseconds, summed over all processes. */
   readonly processorUs: number | null
   readonly slotsPerSecond: number | null
   /** Write transactions per slot. */
@@ -69,7 +69,7 @@ export async function measure(
   const after = await usageOf(system, processorUs)
   await callers.stop()
   const sorted = latenciesMs.sort()
-  if (sorted.length === 0) throw new Error('No call ended while it was measured.')
+  if (sorted.length === 0) throw new Error('No call completed during the measurement.')
   return {
     transactionsPerSecond: sorted.length / ((after.atMs - before.atMs) / 1_000),
     p50Ms: percentile(sorted, 0.5),

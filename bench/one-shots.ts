@@ -59,9 +59,9 @@ export async function oneShots(stage: Stage, options: Options, say: Say): Promis
   const last = await restarted(system, 'restarted')
 
   const failures: string[] = []
-  if (last.diskBytes > 1.1 * first.diskBytes + DISK_BYTES) failures.push('The files of a node have grown.')
+  if (last.diskBytes > 1.1 * first.diskBytes + DISK_BYTES) failures.push('The disk usage of a node has grown.')
   failures.push(...grown(ownBytes(before), ownBytes(after), (bytes) => 0.1 * bytes + MEMORY_BYTES, ''))
-  if ((last.startSeconds ?? 0) > 1.1 * (first.startSeconds ?? 0) + START_SECONDS) failures.push('Starts take longer.')
+  if ((last.startSeconds ?? 0) > 1.1 * (first.startSeconds ?? 0) + START_SECONDS) failures.push('Startup has become slower.')
   return { tables: [tableOf(1, COLUMNS, [before, first, answered, after, last])], notes: [], failures }
 }
 

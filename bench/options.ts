@@ -131,22 +131,22 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
   let names: readonly string[] = []
   const command = new Command('npm run bench --')
     .description(
-      'Measures a fresh cluster of three server processes on this machine: callers that each run one program after the\n' +
-        'other, through the client library, durable on every answer. Each answer is checked, and in the end every key.\n' +
+      'Measures a fresh cluster of three server processes on this machine. Each caller runs programs sequentially\n' +
+        'through the client library, with durable writes. Every response is verified, and so is every key at the end.\n' +
         '`npm run bench -- lang` measures the language alone, and `npm run bench -- codec` the conversion of values;\n' +
-        '`npm run bench -- watch` how changes reach watchers, beside etcd;\n' +
-        '`npm run bench -- documents` reads, writes and updates 500 JSON documents with 64 callers, beside strings and etcd;\n' +
-        '`npm run bench -- http` reads and writes by HTTP, beside the library and an HTTP server that does nothing;\n' +
+        '`npm run bench -- watch` measures how quickly changes reach watchers, compared with etcd;\n' +
+        '`npm run bench -- documents` reads, writes and updates 500 JSON documents with 64 callers, compared with strings and etcd;\n' +
+        '`npm run bench -- http` reads and writes over HTTP, compared with the library and a no-op HTTP server;\n' +
         '`npm run bench -- modules` compares db.run, generated code and calls by name, and handoffs with 0 and 100 modules;\n' +
-        '`npm run bench -- idle` what nodes without work use in 30 s, beside etcd, and the first runs of programs on new nodes.',
+        '`npm run bench -- idle` measures idle resource usage for 30 s, compared with etcd, and the first runs of programs on new nodes.',
     )
     .argument(
       '[workloads...]',
       `of ${WORKLOADS.join(', ')}; or all (default: rmw). With --rows: of ${DOCUMENT_WORKLOADS.join(', ')} (default: all)`,
     )
     .option('--quick', 'short runs: 3 s each after 1 s of warm-up, in one round')
-    .option('--callers <list>', 'how many callers at once (default: 1,16,64,256)', listOf(wholeNumber(1, 4_096)))
-    .option('--rounds <number>', 'all of it so often, in alternation (default: 3)', wholeNumber(1, 100))
+    .option('--callers <list>', 'numbers of concurrent callers (default: 1,16,64,256)', listOf(wholeNumber(1, 4_096)))
+    .option('--rounds <number>', 'number of rounds, in alternating order (default: 3)', wholeNumber(1, 100))
     .option('--load-processes <number>', 'processes that the callers are spread over (default: 1)', wholeNumber(1, 64))
     .option('--keys <number>', 'how many keys the programs choose from (default: 10000)', wholeNumber(2, KEYS_MAX))
     .option('--value-bytes <number>', 'size of each value (default: 100)', wholeNumber(VALUE_BYTES_MIN, 100_000))
@@ -155,40 +155,40 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
       'values are JSON documents with this many rows: 50 rows are 2.4 KB, 500 are 25 KB',
       wholeNumber(1, ROWS_MAX),
     )
-    .option('--warm-up <seconds>', 'unmeasured start of each run (default: 10)', number(0, 3_600))
-    .option('--seconds <seconds>', 'measured part of each run (default: 10)', number(0.1, 3_600))
+    .option('--warm-up <seconds>', 'warm-up time before each run (default: 10)', number(0, 3_600))
+    .option('--seconds <seconds>', 'measurement time of each run (default: 10)', number(0.1, 3_600))
     .option(
       '--young <seconds>',
-      'also a row for the first seconds of the new processes, before any warm-up; for one workload and number of callers',
+      'also measure the first seconds after startup, before any warm-up; requires one workload and one caller count',
       number(0.1, 3_600),
     )
     .option(
       '--compare <list>',
-      `the same on others that are installed, or on Decree with TLS, access tokens, slow disks or Redis, of ${PEERS.join(',')}; in alternation. etcd is asked by one light client; etcd-clients adds the package etcd3, and both clients on Decree. With documents, strings stores them as JSON text, and reads returns the old document from each update`,
+      `also measure other installed systems, or Decree with TLS, access tokens, slow disks or Redis, in alternation; choices: ${PEERS.join(',')}. etcd uses one lightweight client; etcd-clients adds the package etcd3, and both clients on Decree. With documents, strings stores them as JSON text, and reads returns the old document from each update`,
       listOf(oneOf(PEERS)),
     )
     .option(
       '--soak <time>',
-      'such as 10m: four fifths of the peak for so long; fails on errors, growth, slowing down',
+      'run at 80% of peak throughput for this long, such as 10m; fails on errors, memory growth or a slowdown',
       parseSeconds,
     )
     .option(
       '--overload',
-      'twenty times the callers of the peak; fails when less is done, or a call is not told how it ended',
+      'run 20 times as many callers as at the peak; fails if throughput drops or a call has an unknown outcome',
     )
     .option(
       '--load-minutes <minutes>',
-      'a large store: as many of --keys as can be loaded in this time; then a restart, and a run',
+      'load as many of --keys as possible in this time, then restart the nodes and measure',
       number(0.01, 600),
     )
     .option(
       '--queue <jobs>',
-      'pushes and pops so many jobs; fails when one is lost, or files or memory grow',
+      'push and pop this many jobs; fails if a job is lost, or if disk or memory usage grows',
       wholeNumber(10, 100_000_000),
     )
     .option(
       '--one-shots <requests>',
-      'answers so many single requests, and waits ten minutes; fails when files, memory or the time of a start have grown',
+      'send this many one-shot requests and wait ten minutes; fails if disk usage, memory usage or startup time grows',
       wholeNumber(10, 100_000_000),
     )
     .option('--watchers <number>', `for watch (default: ${DEFAULTS.watchers})`, wholeNumber(1, 1_000))
@@ -197,12 +197,12 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
       "for watch: connections that Decree's watchers are spread over (default: 1)",
       wholeNumber(1, 1_000),
     )
-    .option('--replace', 'a node loses its disk and is replaced, under load; fails when callers wait twice as long')
-    .option('--backup', 'a backup is made under load, and restored; fails when callers wait twice as long')
-    .option('--against <file>', 'a .json of --output: fails if a transaction costs 10 % more than then', readCosts)
+    .option('--replace', 'replace a node that has lost its disk, under load; fails if p99 latency doubles')
+    .option('--backup', 'make a backup under load, and restore it; fails if p99 latency doubles')
+    .option('--against <file>', 'a baseline .json file from --output; fails if a transaction costs 10 % more', readCosts)
     .option(
       '--data-dir <path>',
-      'below which the data goes for as long as this takes (default: with temporary files)',
+      'parent directory for the data during the run (default: the temporary directory)',
       parseDirectory,
     )
     .option('--json', 'print JSON instead of tables')
@@ -216,7 +216,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
   const named = NAMED.filter((name) => names.length === 1 && names[0] === name)
   const selected = [...named, ...MODES.filter((mode) => given[mode] !== undefined)]
   const [mode = 'rounds', other] = selected
-  if (other !== undefined) throw new UsageError(`${shown(mode)} and ${shown(other)} exclude each other.`)
+  if (other !== undefined) throw new UsageError(`${shown(mode)} and ${shown(other)} cannot be used together.`)
   const options: Options = {
     ...DEFAULTS,
     ...DEFAULTS_OF[mode],
@@ -252,7 +252,7 @@ function workloadsNamed(given: readonly string[], known: readonly Workload[]): r
   return names.map((name) => {
     const found = known.find((one) => one === name)
     if (found !== undefined) return found
-    throw new UsageError(`There is no workload ${JSON.stringify(name)}; choose of ${known.join(', ')}, or all.`)
+    throw new UsageError(`There is no workload ${JSON.stringify(name)}; choose from ${known.join(', ')}, or all.`)
   })
 }
 
@@ -262,27 +262,27 @@ function contradiction(options: Options, { watchers, watchConnections, valueByte
   const hasRounds = mode === 'rounds' || mode === 'documents'
   const isBesideEtcd = mode === 'watch' || mode === 'idle'
   if (isBesideEtcd && compare.some((peer) => peer !== 'etcd')) return `${mode} can be compared with etcd only.`
-  if (mode !== 'watch' && watchers !== undefined) return '--watchers is of use with watch only.'
-  if (mode !== 'watch' && watchConnections !== undefined) return '--watch-connections is of use with watch only.'
-  if (rows !== undefined && !hasRounds && mode !== 'watch') return `--rows and ${shown(mode)} exclude each other.`
+  if (mode !== 'watch' && watchers !== undefined) return '--watchers can only be used with watch.'
+  if (mode !== 'watch' && watchConnections !== undefined) return '--watch-connections can only be used with watch.'
+  if (rows !== undefined && !hasRounds && mode !== 'watch') return `--rows and ${shown(mode)} cannot be used together.`
   if (rows !== undefined && valueBytes !== undefined) return '--value-bytes does not apply to documents.'
   const documentPeer = compare.find((peer) => peer === 'strings' || peer === 'reads')
   if (rows === undefined && documentPeer !== undefined) return `--compare ${documentPeer} requires --rows.`
   if (!hasRounds && !isBesideEtcd && compare.length > 0) {
-    return `--compare and ${shown(mode)} exclude each other.`
+    return `--compare and ${shown(mode)} cannot be used together.`
   }
-  if (!hasRounds && against !== undefined) return `--against and ${shown(mode)} exclude each other.`
-  if (!hasRounds && young !== undefined) return `--young and ${shown(mode)} exclude each other.`
+  if (!hasRounds && against !== undefined) return `--against and ${shown(mode)} cannot be used together.`
+  if (!hasRounds && young !== undefined) return `--young and ${shown(mode)} cannot be used together.`
   if (young !== undefined && workloads.length * callers.length > 1) {
-    return '--young takes one workload and one number of --callers, because processes are young only once.'
+    return '--young takes one workload and one number of --callers, because the processes start only once.'
   }
   if ((mode === 'soak' || mode === 'overload') && workloads.length > 1) return `${shown(mode)} takes one workload.`
   const special = workloads.find((name) => name === 'transfer' || name === 'append-hot')
-  if (mode === 'loadMinutes' && special !== undefined) return `--load-minutes does not go with ${special}.`
+  if (mode === 'loadMinutes' && special !== undefined) return `--load-minutes cannot be used with ${special}.`
   const least = 2 * Math.max(...callers)
   if (mode !== 'idle' && compare.length > 0 && keys < least)
     return `With --compare, --keys must be at least twice the callers: ${least}.`
   const costs = against?.filter((row) => workloads.includes(row.workload) && callers.includes(row.callers))
-  if (costs?.length === 0) return 'The file of --against has no row of these workloads and callers.'
+  if (costs?.length === 0) return 'The --against file has no results for these workloads and callers.'
   return null
 }

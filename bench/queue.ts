@@ -52,7 +52,7 @@ export async function queue(stage: Stage, { callers, queue: jobs = 0 }: Options,
       if (next >= until) return false
       await push(db, WAITING + next++)
       const { value } = await db.run(POP, { queue: 'jobs' }, { timeoutMs: TIMEOUT_MS })
-      if (typeof value !== 'number' || popped[value] !== 0) throw new Error(`a job came twice, or none: ${value}`)
+      if (typeof value !== 'number' || popped[value] !== 0) throw new Error(`a pop returned a duplicate job or no job: ${value}`)
       popped[value] = 1
       return true
     })
@@ -62,15 +62,15 @@ export async function queue(stage: Stage, { callers, queue: jobs = 0 }: Options,
     say(`${until} jobs, ${perSecond.toFixed(0)}/s`)
   }
   const left = popped.reduce((sum, isPopped) => sum + (isPopped === 0 ? 1 : 0), 0)
-  if (left !== WAITING) throw new Error(`${left} jobs were not popped, and ${WAITING} wait`)
+  if (left !== WAITING) throw new Error(`${left} jobs were not popped; expected ${WAITING}`)
   return { tables: [tableOf(0, columnsOf(periods), periods)], notes: [], failures: judge(periods) }
 }
 
 /** Returns one message per failed check. */
 function judge(periods: readonly Period[]): readonly string[] {
   const [first, last] = [periods[1], periods.at(-1)]
-  if (first === undefined || last === undefined) return ['It was too short to judge.']
-  const files = last.diskBytes > 2 * first.diskBytes + DISK_BYTES ? ['The files of a node have grown.'] : []
+  if (first === undefined || last === undefined) return ['The run was too short to evaluate.']
+  const files = last.diskBytes > 2 * first.diskBytes + DISK_BYTES ? ['The disk usage of a node has grown.'] : []
   return [...files, ...grown(ownBytes(first), ownBytes(last), memoryGrowth, '')]
 }
 

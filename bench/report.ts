@@ -23,7 +23,7 @@ export interface Subject {
   readonly callers: number
 }
 
-/** Medians over the rounds, with their spread. Null: not available. */
+/** The median and range of each measurement over the rounds. Unavailable measurements are null. */
 export type Figures = Subject & {
   readonly [Measure in keyof Run]: null extends Run[Measure] ? Spread | null : Spread
 } & { readonly rounds: number }
@@ -38,7 +38,7 @@ export interface Ratio {
   readonly throughput: Spread
   /** Decree's p50, divided by the other's. */
   readonly p50: Spread
-  /** The CPU time of Decree's servers per transaction, divided by the other's. Null: not available. */
+  /** The CPU time of Decree's servers per transaction, divided by that of the other system. Null if unavailable. */
   readonly serversUs: Spread | null
 }
 

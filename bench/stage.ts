@@ -12,8 +12,8 @@ import type { System, WatchableSystem } from '../test/harness/systems/system.ts'
 import { type Measured, measure, type Run, type Times } from './measure.ts'
 import type { Options, Peer } from './options.ts'
 
-const OWN_KEYS = 'Each caller has keys of its own: no two of them ever meet.'
-const HOW = `Writes are a comparison of revisions and a put in one round trip. ${OWN_KEYS} So no comparison fails.`
+const OWN_KEYS = 'Each caller uses separate keys, so callers never conflict.'
+const HOW = `A write compares the revision and puts the value in one round trip. ${OWN_KEYS} No comparison fails.`
 const NO_PROGRAMS: readonly Workload[] = ['rmw', 'put', 'read', 'transfer', 'mixed']
 const ETCD_WORKLOADS: readonly Workload[] = [...NO_PROGRAMS, 'update']
 const ALL: readonly Workload[] = [...WORKLOADS, 'update']
@@ -30,7 +30,7 @@ const UPDATES = {
 const WAYS = {
   tls: 'all connections use TLS.',
   tokens: 'callers have an access token for all keys.',
-  redis: 'each node has its data in a Redis of its own, which syncs every write.',
+  redis: 'each node stores its data in a dedicated Redis, which syncs every write.',
   'slow-disk': 'each sync takes 3 ms longer.',
 }
 
@@ -74,7 +74,7 @@ export class Stage {
 
   /** Starts callers for a Decree cluster, by default a new one. */
   async decree(system?: DecreeSystem, keys?: Partial<KeyOptions>): Promise<Contestant<DecreeSystem>> {
-    const remarks = ['Decree by its public library.', ...this.#updateRemarks('decree')]
+    const remarks = ['Decree is accessed through its public client library.', ...this.#updateRemarks('decree')]
     const entry = { name: 'decree', driver: 'decree', workloads: ALL, remarks } as const
     return this.#enter({ ...entry, system: system ?? (await this.system()) }, keys)
   }
@@ -117,7 +117,7 @@ export class Stage {
     const system = await this.etcdSystem()
     if (system === null) return null
     const light =
-      'etcd (light) is etcd by a light gRPC client of ours, over four connections to the leader, in place of one in Go.'
+      'etcd (light) uses our lightweight gRPC client instead of a Go client, with four connections to the leader.'
     return this.#enter({
       name: 'etcd (light)',
       system,
@@ -171,7 +171,7 @@ export class Stage {
     if (light === null) return []
     const entry = { workloads: ETCD_WORKLOADS, remarks: [] }
     const remarks = [
-      `etcd3 is etcd by the package etcd3, asking the leader. ${HOW}`,
+      `etcd3 uses the etcd3 package, connected to the leader. ${HOW}`,
       "Those of Decree ask one of its nodes, by etcd's protocol.",
     ]
     const system = await this.system('etcd')
@@ -190,13 +190,13 @@ export class Stage {
       return []
     }
     const start = (hasReplica: boolean) => this.#keep(startRedis(version, hasReplica), (system) => system.stop())
-    const alone = `redis is a single Redis by the package @redis/client, over one connection: its data is lost with its machine. ${OWN_KEYS}`
+    const alone = `redis is a single Redis server, accessed through @redis/client over one connection. If its machine is lost, so is the data. ${OWN_KEYS}`
     // With several connections, the order of the responses is not the order of the transactions.
     const workloads: readonly Workload[] =
       this.#options.loadProcesses === 1 ? [...NO_PROGRAMS, 'append-hot'] : NO_PROGRAMS
     const waits =
       'redis + WAIT 1 has a replica, which each write waits for; that is not consensus: a fail-over may lose what was ' +
-      'acknowledged, and readers may see what is lost later. A connection for each caller.'
+      'acknowledged, and readers may see writes that are later lost. Each caller has one connection.'
     const entry = { name: 'redis + WAIT 1', driver: 'redis-wait', workloads: NO_PROGRAMS, remarks: [waits] } as const
     return [
       await this.#enter({ name: 'redis', system: await start(false), driver: 'redis', workloads, remarks: [alone] }),
@@ -208,8 +208,8 @@ export class Stage {
     const system = await this.#database()
     if (system === null) return []
     const how =
-      'postgres is PostgreSQL by the package pg, one statement for each transaction, a connection for each caller. It has ' +
-      `one standby, and nobody who would promote it; what it had to give up was tried again. ${OWN_KEYS}`
+      'postgres is PostgreSQL accessed through the pg package, with one statement per transaction and one connection per caller. It has ' +
+      `one standby and no automatic failover; aborted transactions were retried. ${OWN_KEYS}`
     const entry = { name: 'postgres', driver: 'postgres', workloads: NO_PROGRAMS, remarks: [how] } as const
     return [await this.#enter({ ...entry, system })]
   }
@@ -222,7 +222,7 @@ export class Stage {
     const starting = Promise.resolve(startGateways(addresses, database, database.url))
     const system = await this.#keep(starting, (started) => started.stop())
     const name = count === 1 ? 'decree + postgres' : `decree + postgres, ${count} servers`
-    const remarks = [`${name}: by Decree's public library; callers use the gateways in turn, on the same keys.`]
+    const remarks = [`${name}: accessed through Decree's public client library; callers use the gateways in turn, on the same keys.`]
     // With two gateways, the callers cannot observe the global transaction order.
     const workloads = count === 1 ? ALL : NO_PROGRAMS
     const connections = addresses.map((address) => [address])

@@ -37,7 +37,7 @@ describe('a soak', () => {
   })
 
   test('fails when there is too little of it to judge', () => {
-    expect(judgeSoak([FINE], NONE)).toEqual(['It was too short to judge.'])
+    expect(judgeSoak([FINE], NONE)).toEqual(['The run was too short to evaluate.'])
   })
 })
 
@@ -56,8 +56,8 @@ describe('an overload', () => {
   test('passes when enough is answered and the others are told so', () => {
     expect(judgeOverload(GOOD)).toEqual([])
     expect(overloadNotes(GOOD)).toEqual([
-      '5120 callers, whose calls give up after 1000 ms: 8000 calls/s were answered, 80 % of the peak of 10000/s.',
-      'Those took 250 ms in the median, and 601 ms at the 99th percentile.',
+      '5120 callers, whose calls time out after 1000 ms: 8000 calls/s were answered, 80 % of the peak of 10000/s.',
+      'Their latency was 250 ms at the median and 601 ms at the 99th percentile.',
       'Calls that failed with overloaded: 7.',
     ])
     expect(overloadNotes({ ...GOOD, failures: new Map() })).toContain('No call failed.')
@@ -71,7 +71,7 @@ describe('an overload', () => {
 
   test('fails on any call that was not told whether it had its effect', () => {
     expect(judgeOverload({ ...GOOD, doubts: 1 })).toEqual([
-      'Calls failed without saying whether they had their effect: 1.',
+      'Calls failed with an unknown outcome: 1.',
     ])
   })
 
@@ -86,8 +86,8 @@ describe('an overload', () => {
     })
     expect(judgeOverload(last([148 * MIB, 460 * MIB, 90 * MIB]))).toEqual([])
     expect(judgeOverload(last([149 * MIB, 461 * MIB, 90 * MIB]))).toEqual([
-      'Node 1 has grown from 100 to 149 MiB, from half to half.',
-      'Node 2 has grown from 400 to 461 MiB, from half to half.',
+      'Node 1 has grown from 100 to 149 MiB between the first and the second half.',
+      'Node 2 has grown from 400 to 461 MiB between the first and the second half.',
     ])
     expect(judgeOverload(last([null, null, null]))).toEqual([])
   })
@@ -98,7 +98,7 @@ describe('other work', () => {
     expect(judgeDisturbance(FINE, { ...FINE, p99Ms: 8 }, NONE)).toEqual([])
     expect(judgeDisturbance(FINE, { ...FINE, p99Ms: 8.1 }, new Map([['timeout', 2]]))).toEqual([
       'Calls failed with timeout: 2.',
-      'p99 was 4.00 ms before, and 8.10 ms meanwhile.',
+      'p99 was 4.00 ms before, and 8.10 ms during the operation.',
     ])
     expect(judgeDisturbance(FINE, { ...FINE, p99Ms: Number.NaN }, NONE)).toHaveLength(1)
   })

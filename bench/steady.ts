@@ -53,7 +53,7 @@ export interface Period {
   readonly p50Ms: number
   readonly p99Ms: number
   readonly maxMs: number
-  /** Median memory of each node in bytes; null: not available. */
+  /** The median memory usage of each node in bytes, or null where it is unavailable. */
   readonly resident: readonly (number | null)[]
 }
 
@@ -74,7 +74,7 @@ export async function soak(stage: Stage, options: Options, say: Say): Promise<Fi
   }
   await finish(side, say)
   const notes = [
-    `Callers went at ${rate.toFixed(0)}/s of a peak of ${peak.toFixed(0)}/s. A latency counts from when the call was due.`,
+    `Callers ran at ${rate.toFixed(0)}/s of a peak of ${peak.toFixed(0)}/s. Latency is measured from the scheduled start of each call.`,
   ]
   return { tables: [periodsTable(periods)], notes, failures: judgeSoak(periods, side.callers.failures) }
 }
@@ -84,7 +84,7 @@ export function judgeSoak(periods: readonly Period[], failed: ReadonlyMap<string
   const wrong = [...failed].map(([code, count]) => `Calls failed with ${code}: ${count}.`)
   const [, second] = periods
   const last = periods.at(-1)
-  if (second === undefined || last === undefined) return [...wrong, 'It was too short to judge.']
+  if (second === undefined || last === undefined) return [...wrong, 'The run was too short to evaluate.']
   wrong.push(...grown(second.resident, last.resident, soakGrowth, ' since the second period'))
   // Written as a negation, so that it also fails if there were no calls and p99 is NaN.
   if (!(last.p99Ms <= second.p99Ms * SOAK_SLOWER_MAX)) {
@@ -153,18 +153,18 @@ export function judgeOverload(done: Overload): readonly string[] {
   if (!(goodput(periods) >= peakPerSecond * GOODPUT_MIN)) {
     wrong.push(`Less than ${GOODPUT_MIN * 100} % of the peak was answered: ${shareOf(done)}.`)
   }
-  if (doubts > 0) wrong.push(`Calls failed without saying whether they had their effect: ${doubts}.`)
+  if (doubts > 0) wrong.push(`Calls failed with an unknown outcome: ${doubts}.`)
   if (leaderChanged) wrong.push('The leader changed.')
   const half = Math.floor(periods.length / 2)
   const [was = [], is = []] = [periods.slice(0, half), periods.slice(half)].map(most)
-  return [...wrong, ...grown(was, is, overloadGrowth, ', from half to half')]
+  return [...wrong, ...grown(was, is, overloadGrowth, ' between the first and the second half')]
 }
 
 export function overloadNotes(done: Overload): readonly string[] {
   const { callers, p50Ms, p99Ms, periods, failures } = done
   const notes = [
-    `${callers} callers, whose calls give up after ${OVERLOAD_MS_MAX} ms: ${goodput(periods).toFixed(0)} calls/s were answered, ${shareOf(done)}.`,
-    `Those took ${p50Ms.toFixed(0)} ms in the median, and ${p99Ms.toFixed(0)} ms at the 99th percentile.`,
+    `${callers} callers, whose calls time out after ${OVERLOAD_MS_MAX} ms: ${goodput(periods).toFixed(0)} calls/s were answered, ${shareOf(done)}.`,
+    `Their latency was ${p50Ms.toFixed(0)} ms at the median and ${p99Ms.toFixed(0)} ms at the 99th percentile.`,
   ]
   for (const [code, count] of failures) notes.push(`Calls that failed with ${code}: ${count}.`)
   if (failures.size === 0) notes.push('No call failed.')
@@ -190,7 +190,7 @@ export async function backup(stage: Stage, options: Options, say: Say): Promise<
   await runClient(system, ['restore', file])
   const seconds = ((performance.now() - startedMs) / 1_000).toFixed(1)
   const size = sizeText(statSync(file).size)
-  const note = `The backup has ${size}. Its restore into a new cluster took ${seconds} s.`
+  const note = `The backup is ${size}. Restoring it into a new cluster took ${seconds} s.`
   return { ...findings, notes: [...findings.notes, note] }
 }
 
@@ -217,7 +217,7 @@ async function disturb(
   await finish(side, say)
   return {
     tables: [periodsTable([before, during, after], ['before', when, 'after'])],
-    notes: [`Callers went at ${rate.toFixed(0)}/s. A latency counts from when the call was due.`],
+    notes: [`Callers ran at ${rate.toFixed(0)}/s. Latency is measured from the scheduled start of each call.`],
     failures: judgeDisturbance(before, during, side.callers.failures),
   }
 }
@@ -227,7 +227,7 @@ export function judgeDisturbance(before: Period, during: Period, failed: Readonl
   const wrong = [...failed].map(([code, count]) => `Calls failed with ${code}: ${count}.`)
   // Written as a negation, so that it also fails if there were no calls and p99 is NaN.
   if (!(during.p99Ms <= before.p99Ms * DISTURBED_SLOWER_MAX)) {
-    wrong.push(`p99 was ${before.p99Ms.toFixed(2)} ms before, and ${during.p99Ms.toFixed(2)} ms meanwhile.`)
+    wrong.push(`p99 was ${before.p99Ms.toFixed(2)} ms before, and ${during.p99Ms.toFixed(2)} ms during the operation.`)
   }
   return wrong
 }

@@ -30,7 +30,7 @@ export type TokenSource = () => string | Promise<string>
 export async function tokenFrom(source: TokenSource): Promise<string> {
   const token: unknown = await source()
   if (typeof token === 'string') return token.trim()
-  throw invalid('the function token must return the access token, a text')
+  throw invalid('the token function must return the access token as a string')
 }
 
 const NAMES: TlsNames = { ca: 'tls.ca', cert: 'tls.cert', key: 'tls.key' }
@@ -41,7 +41,7 @@ const NAMES: TlsNames = { ca: 'tls.ca', cert: 'tls.cert', key: 'tls.key' }
  */
 export function credentialsOf({ tls, token }: AccessOptions, names: TlsNames = NAMES): ChannelCredentials {
   if (token !== undefined && (typeof token !== 'string' || !/^[\x21-\x7e]+$/.test(token))) {
-    throw invalid('token must be a text of printable characters, without spaces')
+    throw invalid('token must be a string of printable characters without spaces')
   }
   if (tls === undefined) return credentialsFor({ tls: null, token: token ?? null })
   checkSources(tls, names)
@@ -55,11 +55,11 @@ export function credentialsOf({ tls, token }: AccessOptions, names: TlsNames = N
   return credentialsFor({ tls: context, token: token ?? null })
 }
 
-/** For callers without type checking. */
+/** Validates the TLS options at run time, for callers that do not use TypeScript. */
 function checkSources(tls: unknown, names: TlsNames): void {
   const { ca, cert, key } = checkObject(tls, 'tls')
   if (ca === undefined) {
-    throw invalid(`${names.ca} is missing: the certificates of the authorities that servers may have theirs from`)
+    throw invalid(`${names.ca} is missing: specify the CA certificates used to verify servers`)
   }
   for (const [name, source] of Object.entries({ ca, cert, key })) {
     if (source === undefined || typeof source === 'string' || source instanceof Uint8Array) continue

@@ -1,7 +1,7 @@
 import { parseAddresses as parse } from '../proto/transport/address.ts'
 import { DecreeError } from './errors.ts'
 
-// Checks for callers without type checking. Each throws `invalid_argument`.
+// Run-time argument validation for callers that do not use TypeScript. Each check throws `invalid_argument`.
 
 /** Option names familiar from other libraries, each paired with Decree's equivalent. */
 const MISTAKEN = [
@@ -58,7 +58,7 @@ export function parseAddresses(texts: readonly string[]): readonly string[] {
     const message = error instanceof Error ? error.message : String(error)
     throw new DecreeError('invalid_argument', message, { cause: error })
   }
-  throw new DecreeError('invalid_argument', 'no server is named')
+  throw new DecreeError('invalid_argument', 'no server address was specified')
 }
 
 /** Throws unless the value is an object other than an array. */

@@ -23,7 +23,7 @@ export async function withCallerStack<T>(call: Promise<T>): Promise<T> {
 export async function addCallerStack(error: unknown): Promise<unknown> {
   if (!(error instanceof DecreeError) || completed.has(error)) return error
   completed.add(error)
-  // An async function that returns a promise starts to listen to it one microtask later.
+  // Wait one microtask, because an async function that returns a promise subscribes to it only then.
   await undefined
   if (error.retryable) {
     // Under overload, thousands of calls fail together. Replacing the trace is much cheaper than formatting and extending it.

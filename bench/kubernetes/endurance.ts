@@ -14,7 +14,7 @@ import type { Outcome, StartCluster } from './outcome.ts'
 export interface EnduranceOptions {
   readonly store: StoreOptions['store']
   readonly minutes: number
-  /** Half of them are configmaps, and half are events. */
+  /** The number of objects: half configmaps and half events. */
   readonly objects: number
   /** Maximum changes per second across all writers. */
   readonly rate: number
@@ -73,11 +73,11 @@ const COLUMNS: readonly Column<Minute>[] = [
   ['fault', (minute) => minute.fault],
   ['writes', (minute) => minute.writes],
   ['retries', (minute) => minute.retries],
-  ['calm lists from cache', (minute) => minute.cached],
+  ['fault-free lists from cache', (minute) => minute.cached],
   ['calm fallbacks', (minute) => minute.calmFallbacks],
   ['other fallbacks', (minute) => minute.faultFallbacks],
   ['410s', (minute) => minute.expirations],
-  ['MiB of the nodes', (minute) => minute.memoryMiB.join(' / ')],
+  ['MiB per node', (minute) => minute.memoryMiB.join(' / ')],
 ]
 
 /** Runs writers, watchers and controllers against two API servers while nodes fail, and checks what they have seen. */
@@ -135,7 +135,7 @@ export async function endure(options: EnduranceOptions, start: StartCluster, say
     ],
     parts: [tableOf(2, COLUMNS, rows)],
     notes: [
-      `Each minute has ${CALM_MS / 1_000} calm seconds, followed by the fault. A single node stays killed or cut off for ${FAULT_MS / 1_000} s.`,
+      `Each minute has ${CALM_MS / 1_000} fault-free seconds, followed by the fault. A single node stays killed or cut off for ${FAULT_MS / 1_000} s.`,
       'Memory is measured before the fault, and excludes mapped files. A killed node starts with a new process.',
       `Consistent lists that fell back to the store outside the faults: ${total(rows, (row) => row.calmFallbacks)}.`,
       ...(problems.length > 0
@@ -219,7 +219,7 @@ async function verify(
     report('objects that differ from the acknowledged writes', differences(truth, items.filter(isCounted)))
     const stale = () => differences(truth, mirror.objects.values())
     await waitFor('a watcher', () => stale().length === 0, CONVERGE_MS_MAX).catch(() =>
-      report('objects that a watcher has wrong', stale()),
+      report('objects that are stale in a watcher', stale()),
     )
     report(
       'versions that a watcher has missed',

@@ -69,17 +69,17 @@ function say(line: string): void {
 async function parseJob(): Promise<Job> {
   let job: Job | undefined
   const program = new Command('npm run kubernetes --').description(
-    'Runs kube-apiserver on loopback addresses. The programs come from the directory KUBERNETES_BIN or from PATH. Otherwise micromamba installs them.',
+    'Runs kube-apiserver on loopback addresses. The executables come from the directory KUBERNETES_BIN or from PATH. Otherwise micromamba installs them.',
   )
   program
     .command('speed')
     .description('measures requests to kube-apiserver on Decree and on etcd in turn')
     .option('--workloads <list>', 'what to measure', listOf(oneOf(WORKLOAD_NAMES)), WORKLOAD_NAMES)
-    .option('--seconds <seconds>', 'of each measurement', number(0.1, 60), 5)
-    .option('--warm-up <seconds>', 'before each measurement', number(0, 60), 2)
-    .option('--rounds <count>', 'of all measurements', wholeNumber(1, 10), 3)
-    .option('--callers <count>', 'that create or update objects concurrently', wholeNumber(1, 256), 16)
-    .option('--objects <count>', 'in each list', wholeNumber(1, 50_000), 2_000)
+    .option('--seconds <seconds>', 'duration of each measurement', number(0.1, 60), 5)
+    .option('--warm-up <seconds>', 'warm-up before each measurement', number(0, 60), 2)
+    .option('--rounds <count>', 'number of rounds', wholeNumber(1, 10), 3)
+    .option('--callers <count>', 'number of callers that create or update objects concurrently', wholeNumber(1, 256), 16)
+    .option('--objects <count>', 'number of objects in each list', wholeNumber(1, 50_000), 2_000)
     .action((options: SpeedOptions & Files) => {
       job = { ...options, run: (start, stop) => compareSpeed(options, start, stop, say) }
     })
@@ -87,9 +87,9 @@ async function parseJob(): Promise<Job> {
     .command('endurance')
     .description('checks writes, watches and controllers on two API servers while nodes are killed and cut off')
     .option('--store <name>', STORES.join(' or '), oneOf(STORES), 'decree')
-    .option('--minutes <count>', 'of load, with one fault in each', wholeNumber(1, 600), 15)
-    .option('--objects <count>', 'half of them configmaps, and half events', wholeNumber(16, 200_000), 20_000)
-    .option('--rate <count>', 'the most changes per second', wholeNumber(1, 10_000), 100)
+    .option('--minutes <count>', 'duration of the load, with one fault per minute', wholeNumber(1, 600), 15)
+    .option('--objects <count>', 'number of objects: half configmaps, half events', wholeNumber(16, 200_000), 20_000)
+    .option('--rate <count>', 'maximum changes per second', wholeNumber(1, 10_000), 100)
     .option('--faults <list>', `in turn, of ${FAULT_NAMES.join(',')}`, listOf(oneOf(FAULT_NAMES)), [
       'kill',
       'partition',
@@ -100,7 +100,7 @@ async function parseJob(): Promise<Job> {
   for (const command of program.commands) {
     command
       .option('--output <name>', 'also writes the report to <name>.md', parseOutput)
-      .option('--logs <directory>', 'saves the output of all processes there', parseDirectory)
+      .option('--logs <directory>', 'saves the output of all processes in this directory', parseDirectory)
   }
   await parseArguments(program, args)
   return job ?? program.help({ error: true })

@@ -207,7 +207,7 @@ function tablesOf(rows: readonly Row[]): Outcome['parts'] {
     ['store', (row) => row.store],
     ['callers', (row) => row.operations.length],
     ['operations/s', (row) => median(of(row, 'perSecond'), 1)],
-    ['least to most', (row) => range(of(row, 'perSecond'), 1)],
+    ['min to max', (row) => range(of(row, 'perSecond'), 1)],
     ['p50 ms', (row) => median(of(row, 'p50'), 2)],
     ['p99 ms', (row) => median(of(row, 'p99'), 2)],
     ['store µs', (row) => median(of(row, 'storeUs'), 0)],
@@ -216,7 +216,7 @@ function tablesOf(rows: readonly Row[]): Outcome['parts'] {
   const ratios: readonly Column<Row>[] = [
     workload,
     ['operations/s, times', (row) => median(times(row, 'perSecond'), 2)],
-    ['least to most', (row) => range(times(row, 'perSecond'), 2)],
+    ['min to max', (row) => range(times(row, 'perSecond'), 2)],
     ['p50, times', (row) => median(times(row, 'p50'), 2)],
   ]
   const decree = rows.filter(({ store }) => store === 'decree')

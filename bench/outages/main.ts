@@ -113,7 +113,7 @@ async function rolling(stop: AbortSignal, rounds: number): Promise<number> {
 async function members(stop: AbortSignal): Promise<number> {
   const result = await runMembers(options.server, stop, (step) => say(lineOfStep(step)))
   const facts = factsWith('loopback')
-  tell({ title: 'Changes of the members', facts, parts: [tableOfMembers(result)], notes: sentencesOfMembers(result) })
+  tell({ title: 'Membership changes', facts, parts: [tableOfMembers(result)], notes: sentencesOfMembers(result) })
   return areWithinBounds(result) ? 0 : 1
 }
 
@@ -199,14 +199,14 @@ function say(line: string): void {
 async function parseOptions(args: readonly string[]): Promise<Options> {
   const command = new Command('npm run perseus --')
     .description(
-      'Takes away each of three server processes in turn, by every kind of fault, and brings it back, while callers\n' +
-        'increment counters in closed loops: one tied to each node, and one that knows all of them. Tells how long they waited.',
+      'Injects every kind of fault into each of three server processes in turn, and repairs it, while callers\n' +
+        'increment counters in closed loops: one pinned to each node, and one that uses all nodes. Reports how long they waited.',
     )
-    .option('--tries <count>', 'of each fault, on a leader and on a follower', count, 3)
+    .option('--tries <count>', 'trials of each fault, on a leader and on a follower', count, 3)
     .option('--faults <list>', `which, of ${NAMES.join(',')}`, listOf(oneOf(NAMES)), NAMES)
     .option(
       '--roles <list>',
-      'whose node is taken away: leader,follower',
+      'role of the failing node: leader,follower',
       listOf(oneOf(['leader', 'follower'] as const)),
       ['leader', 'follower'],
     )
@@ -216,31 +216,31 @@ async function parseOptions(args: readonly string[]): Promise<Options> {
       listOf(oneOf(['one', 'two'] as const)),
       ['one', 'two'],
     )
-    .addOption(new Option('--compare <system>', 'the same on this one, if it is installed').choices(['etcd']))
+    .addOption(new Option('--compare <system>', 'also measure this system, if it is installed').choices(['etcd']))
     .addOption(
-      new Option('--rolling [rounds]', 'restarts all nodes in turn, in good order, under load, in place of all this')
+      new Option('--rolling [rounds]', 'performs a graceful rolling restart under load, instead of injecting faults')
         .argParser(count)
         .preset('3'),
     )
     .addOption(
       new Option(
         '--members',
-        'grows a cluster from one node to five, shrinks it to three and replaces its first nodes, under load, in place\n' +
-          'of all this; checkers judge the calls',
+        'grows a cluster from one node to five, shrinks it to three and replaces its first nodes, under load, instead\n' +
+          'of injecting faults; checkers verify the calls',
       ).conflicts('rolling'),
     )
     .addOption(
       new Option(
         '--watchers <count>',
-        'kills nodes and starts them again while so many watchers copy what writers change, in place of all this; fails\n' +
+        'kills and restarts nodes while this many watchers copy changes, instead of the usual trials; fails\n' +
           'when a copy differs from the store',
       )
         .argParser(count)
         .conflicts(['rolling', 'members']),
     )
-    .option('--seconds <seconds>', 'for how long, with --watchers', count, 60)
-    .option('--compare-tries <count>', 'on the other system; as many as --tries unless given', count)
-    .option('--server <options>', 'further options of every server, separated by spaces', (text) => text.split(' '), [])
+    .option('--seconds <seconds>', 'duration of the --watchers run', count, 60)
+    .option('--compare-tries <count>', 'trials on the other system (default: --tries)', count)
+    .option('--server <options>', 'additional server options, separated by spaces', (text) => text.split(' '), [])
     .option('--output <name>', 'also writes the report to <name>.md', parseOutput)
     .allowExcessArguments(false)
     .action(() => {})

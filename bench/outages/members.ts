@@ -33,7 +33,7 @@ export const PAUSE_MS_MAX = 250
 /** Size of the cluster before nodes are removed, and at the end. */
 const LARGEST = 5
 const SMALLEST = 3
-/** The first nodes, none of which is left at the end. */
+/** The number of initial nodes. All of them have been removed or replaced by the end. */
 const FOUNDERS = 3
 /** Enough for `LARGEST` nodes and a replacement of each founder. */
 const NODES = LARGEST + FOUNDERS
@@ -68,12 +68,12 @@ export interface Changes {
 /**
  * Grows a cluster from one node to five, removes the leader and another node, and replaces the remaining founders.
  * Callers configured with only the first node's address run throughout, and the checkers verify their calls at the end.
- * `tell` is called after each change. Aborting `stop` cancels the run with an error.
+ * `onProgress` is called after each change. Aborting `stop` cancels the run with an error.
  */
 export async function runMembers(
   options: readonly string[],
   stop: AbortSignal,
-  tell: (step: Step) => void,
+  onProgress: (step: Step) => void,
 ): Promise<Changes> {
   const [first = '', ...others] = await freeAddresses(NODES)
   const directory = mkdtempSync(join(tmpdir(), 'decree-members-'))
@@ -107,7 +107,7 @@ export async function runMembers(
       machineMs: longestOf(waits, pause),
     }
     steps.push(step)
-    tell(step)
+    onProgress(step)
   }
   const live = async (): Promise<void> => {
     cluster.start(first)

@@ -40,7 +40,7 @@ describe('npm run perseus', { timeout: 300_000 }, () => {
     expect(status).toBe(0)
     expect(out).toMatch(/^kill -9 +the leader +1( +\d+){6}$/m)
     expect(out).toMatch(/^isolated from its peers +the leader +lost +1( +\d+){4} +500 +\d of 1/m)
-    expect(out).toContain('Every counter holds what its caller was told.')
+    expect(out).toContain('Every counter matches the responses that its caller received.')
     expect(readFileSync(`${output}.md`, 'utf8')).toMatch(
       /^# Perseus\n\n- Machine: .*\| kill -9 \| the leader \| lost \|/s,
     )

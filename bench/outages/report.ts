@@ -46,13 +46,13 @@ function shownWaits({ libraryMs, machineMs }: Measured): string {
 const SPREAD_TITLE = 'The longest wait of the caller that knows all addresses, ms:'
 
 const NOTES: readonly string[] = [
-  `Times of the first table are medians in ms, rounded to ${RESOLUTION_MS}; a caller that is answered every ${SERVED_MS_MAX} ms is served.`,
-  'Downtime: none of the three tied callers was answered. Partial downtime: one of them was served.',
-  'Disturbance: until the callers tied to the other two nodes were served for good. Recovery: from the return until all three were.',
-  'The row "nothing happens" is what the machine, and the planned hand-over of the lead, do to callers by themselves.',
-  'Machine: the longest wait, in the same spans, of a caller of a process that syncs a small write and sends back what it got, no more. What is within it, or within the row "nothing happens", is not the fault\'s doing.',
-  'A caller of Decree tied to one node names that one only; the library follows redirects, so that it outlives its node.',
-  'A caller of etcd uses its HTTP gateway through fetch, gives a request up after 300 ms and asks again; that which knows all addresses asks the next one then.',
+  `Times in the first table are medians in ms, rounded to ${RESOLUTION_MS}; a caller counts as served if it receives a response at least every ${SERVED_MS_MAX} ms.`,
+  'Downtime: none of the three pinned callers received a response. Partial downtime: one of them was served.',
+  'Disturbance: time until the callers pinned to the other two nodes were served continuously. Recovery: time from the return of the node until all three were served.',
+  'The row "nothing happens" is the baseline: delays caused by the machine and by scheduled leader handoffs.',
+  'Machine: the longest wait, in the same periods, for an echo server that only syncs a small write. Waits up to this value or up to the baseline are not caused by the fault.',
+  'A pinned Decree caller is configured with only one address; the library follows redirects, so the caller survives the loss of that node.',
+  'An etcd caller uses the HTTP gateway through fetch and retries after 300 ms; the caller that knows all addresses retries on the next node.',
 ]
 
 export function pageOf(facts: readonly string[], passes: readonly Pass[], notes: readonly string[]): Page {
@@ -64,7 +64,7 @@ export function pageOf(facts: readonly string[], passes: readonly Pass[], notes:
     parts: passes.flatMap((pass) => {
       const { system, calls, skipped } = pass
       const headline = `${system}: read and write back in ${calls === 'one' ? 'one program' : 'two calls'}`
-      const end = [...skipped, 'Every counter holds what its caller was told.'].map((sentence) => `- ${sentence}`)
+      const end = [...skipped, 'Every counter matches the responses that its caller received.'].map((sentence) => `- ${sentence}`)
       return [`## ${headline}`, medianTable(pass), SPREAD_TITLE, spreadOf(pass), end.join('\n')]
     }),
     notes: [...NOTES, ...notes],

@@ -48,14 +48,14 @@ export interface Rolling {
 
 /**
  * Restarts all nodes one at a time under load, `rounds` times. The leader goes next unless it has already been
- * restarted in this round, so that most stopped nodes are leaders. `tell` is called after each restart. Throws an Error
+ * restarted in this round, so that most stopped nodes are leaders. `onProgress` is called after each restart. Throws an Error
  * if a counter is wrong.
  */
 export async function runRolling(
   nodes: Nodes,
   network: Network,
   rounds: number,
-  tell: (restart: Restart) => void,
+  onProgress: (restart: Restart) => void,
 ): Promise<Rolling> {
   for (const address of nodes.addresses) nodes.start(address)
   await nodes.settled()
@@ -92,7 +92,7 @@ export async function runRolling(
         const { restart, calls: made } = await restartOne(nodes, callers, node)
         restarts.push(restart)
         calls += made
-        tell(restart)
+        onProgress(restart)
       }
     }
     const perSecond = perSecondSince(fromMs, calls)
@@ -163,7 +163,7 @@ export function lineOfRestart(restart: Restart): string {
   const { nodeNumber, wasLeader, calmMs, stopMs, startMs, goneAfterMs, caughtUpAfterMs } = restart
   const what = `node ${nodeNumber}${wasLeader ? ', which led,' : ''}`
   const longest = `longest call ${ms(calmMs)} before, ${ms(stopMs)} as it stopped, ${ms(startMs)} as it returned`
-  return `${what} restarted: ${longest}; gone after ${ms(goneAfterMs)}, caught up after ${ms(caughtUpAfterMs)}`
+  return `${what} restarted: ${longest}; exited after ${ms(goneAfterMs)}, caught up after ${ms(caughtUpAfterMs)}`
 }
 
 /** Rows without measurements are left out. */
@@ -175,8 +175,8 @@ export function tableOfRolling({ restarts }: Rolling): Table {
     ['the leader stops', stopsOf(true), ROLLING_MS_MAX],
     ['a follower stops', stopsOf(false), ROLLING_MS_MAX],
     ['it returns', restarts.map(({ startMs }) => startMs), ROLLING_MS_MAX],
-    ['from SIGTERM until it is gone', restarts.map(({ goneAfterMs }) => goneAfterMs), null],
-    ['from its start until it has caught up', restarts.map(({ caughtUpAfterMs }) => caughtUpAfterMs), null],
+    ['from SIGTERM to exit', restarts.map(({ goneAfterMs }) => goneAfterMs), null],
+    ['from start until caught up', restarts.map(({ caughtUpAfterMs }) => caughtUpAfterMs), null],
   ]
   return {
     labels: 2,

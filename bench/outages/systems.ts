@@ -44,7 +44,7 @@ export function decreeOn(network: Network, options: readonly string[], ownDisks:
     nodes: nodes.addresses,
     processes: nodes,
     cannot: new Map(
-      ownDisks ? [] : [['fillDisk', 'A disk that can be filled takes root, who may mount one in memory.']],
+      ownDisks ? [] : [['fillDisk', 'The full-disk fault requires root, to mount an in-memory file system.']],
     ),
     start: (node) => {
       nodes.start(node)
@@ -60,16 +60,19 @@ export function decreeOn(network: Network, options: readonly string[], ownDisks:
   }
 }
 
-/** etcd with default settings. `partitions`: whether the network cuts connections to any port, as network namespaces do. */
+/**
+ * Runs etcd with default settings. `partitions` is true if the network can block connections to any port, as network
+ * namespaces can.
+ */
 export function etcdOn(version: string, network: Network, partitions: boolean): System {
-  // A proxy listens at the address of the network itself.
+  // Use the addresses behind the proxies, because the proxies occupy the network's public addresses.
   const addresses = network.addresses.map((address) => network.launch(address).options[1] ?? address)
   const partyOf = (node: string) => network.addresses[addresses.indexOf(node)] ?? ''
   const nodes = new EtcdNodes(addresses, (node) => network.launch(partyOf(node)).prefix)
   const cannot = new Map<Ability, string>([
-    ['fillDisk', 'etcd takes its room on the disk in advance, so that filling the disk does nothing for long.'],
+    ['fillDisk', 'etcd preallocates disk space, so a full disk has no effect for a long time.'],
   ])
-  if (!partitions) cannot.set('cut', 'Our proxies are not made for etcd; network namespaces (as root) are.')
+  if (!partitions) cannot.set('cut', 'The proxies do not support etcd; partitioning it requires network namespaces (as root).')
   return {
     title: `etcd ${version}`,
     driver: 'etcd-http',

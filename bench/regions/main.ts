@@ -132,26 +132,26 @@ async function placeLeader(nodes: Nodes, wanted: string): Promise<void> {
     await nodes.shutDown(leader)
     nodes.start(leader)
   }
-  throw new Error(`after ${HAND_OVERS_MAX} hand-overs ${wanted} does not lead`)
+  throw new Error(`${wanted} is not the leader after ${HAND_OVERS_MAX} handoffs`)
 }
 
 /** Throws `UsageError` for invalid arguments and for `--help`. */
 async function parseOptions(args: readonly string[]): Promise<Options> {
   const command = new Command('npm run wan --')
     .description(
-      'Three servers and a caller beside each, as far apart as the regions of the CASPaxos paper: how long an increment\n' +
-        'takes in each region. It is one program; each caller has a key of its own.',
+      'Simulates the three regions of the CASPaxos paper, with a server and a caller in each, and measures how long an increment\n' +
+        'takes in each region. An increment is one program, and each caller uses a separate key.',
     )
     .option(
       '--leader <where>',
-      `where the leader is: each (in each region in turn), nearest (as the servers decide by themselves), or of ${NAMES.join(', ')}`,
+      `where the leader is: each (in each region in turn), nearest (chosen by the servers), or any of ${NAMES.join(', ')}`,
       parsePlacements,
       REGIONS.map((_, n) => n),
     )
-    .option('--alone', 'callers of one region at a time, not all together')
-    .option('--direct', 'callers go to the leader themselves, not through the node beside them')
-    .option('--warm-up <seconds>', 'unmeasured start of each run', number(0.1, 3_600), 3)
-    .option('--seconds <seconds>', 'measured part of each run', number(0.1, 3_600), 20)
+    .option('--alone', 'run the callers of one region at a time')
+    .option('--direct', 'callers connect directly to the leader instead of their local node')
+    .option('--warm-up <seconds>', 'warm-up time before each run', number(0.1, 3_600), 3)
+    .option('--seconds <seconds>', 'measurement time of each run', number(0.1, 3_600), 20)
     .option('--output <file>', 'also write the results to this file, as Markdown', parseOutput)
     .allowExcessArguments(false)
     .action(() => {})
@@ -164,5 +164,5 @@ function parsePlacements(text: string): readonly Placement[] {
   if (text === 'each') return REGIONS.map((_, n) => n)
   const found = NAMES.indexOf(text)
   if (found >= 0) return [found]
-  throw new InvalidArgumentError(`choose of each, nearest, ${NAMES.join(', ')}.`)
+  throw new InvalidArgumentError(`choose from each, nearest, ${NAMES.join(', ')}.`)
 }

@@ -37,9 +37,9 @@ const COLUMNS: readonly Column<Row>[] = [
 ]
 
 const NOTES = [
-  'Figures of Gryadka, etcd and MongoDB are those of the CASPaxos paper (Rystsov, 2018), for a read and a write; ours is one program.',
-  'Delays are made by proxies in front of each node, half a round trip each way; disk and processor are those of one machine.',
-  'Callers and servers first run near to each other for some seconds, as hot as what has run for long.',
+  'Figures for Gryadka, etcd and MongoDB are from the CASPaxos paper (Rystsov, 2018), for a read and a write; Decree does both in one program.',
+  'Delays are injected by proxies in front of each node, half a round trip each way; all nodes share the disk and CPU of one machine.',
+  'Callers and servers first warm up for a few seconds without injected delays.',
 ]
 
 export function pageOf(command: string, distances: Distances, runs: readonly Run[]): Page {
@@ -50,7 +50,7 @@ export function pageOf(command: string, distances: Distances, runs: readonly Run
     title: 'Wide area',
     facts: [`Machine: ${machineLine()}`, `Command: \`${command}\``],
     parts: [tableOf(2, COLUMNS, rows)],
-    notes: [...NOTES, echoes(distances), 'Every counter holds what its callers were told.'],
+    notes: [...NOTES, echoes(distances), 'Every counter matches the responses that its callers received.'],
   }
 }
 
@@ -61,5 +61,5 @@ function echoes({ ownMs, roundTripsMs, besideMs }: Distances): string {
   })
   const own = ownMs.map((ms) => ms.toFixed(1)).join(', ')
   const beside = `within a region ${besideMs.toFixed(1)}`
-  return `An echo over these proxies takes, ms: ${pairs.join(', ')}, ${beside}; of the delays ${own} are taken off, which proxies and processes take themselves.`
+  return `Round-trip times through the proxies, in ms: ${pairs.join(', ')}, ${beside}; the overhead of proxies and processes (${own}) is subtracted from the injected delays.`
 }

@@ -35,7 +35,7 @@ describe('npm run wan', { timeout: 120_000 }, () => {
     expect(far).toBeGreaterThan(169 + 21.8)
     expect(near).toBeLessThan(nearer)
     expect(nearer).toBeLessThan(far)
-    expect(out).toContain('Every counter holds what its callers were told.')
+    expect(out).toContain('Every counter matches the responses that its callers received.')
   })
 
   test('lets the servers move their leader to where callers reach it soonest', async () => {
@@ -44,11 +44,11 @@ describe('npm run wan', { timeout: 120_000 }, () => {
     expect(status).toBe(0)
     expect(out).toMatch(/^(West US 2|West Central US) \(chosen\) /m)
     expect(out).not.toContain('Southeast Asia (chosen)')
-    expect(out).toContain('Every counter holds what its callers were told.')
+    expect(out).toContain('Every counter matches the responses that its callers received.')
   })
 
   test.each([
-    [['--leader', 'Mars'], /choose of each, nearest, West US 2, West Central US, Southeast Asia\./],
+    [['--leader', 'Mars'], /choose from each, nearest, West US 2, West Central US, Southeast Asia\./],
     [['--seconds', '0'], /use a number from 0\.1 to 3600\./],
   ])('refuses %j in one sentence', async (args, message) => {
     const { status, out, err } = await wan(args)

@@ -9,5 +9,5 @@ test('every watcher has the entries of the store after nodes were killed', { tim
   expect(watched.writes).toBeGreaterThan(0)
   expect(watched.batches.ordinary).toBeGreaterThan(watched.writes)
   expect(tableOfWatched(watched).rows).toContainEqual(['watchers', '100'])
-  expect(sentencesOfWatched(watched)).toEqual(['In the end, every watcher had the entries of the store.'])
+  expect(sentencesOfWatched(watched)).toEqual(['At the end, the copy of every watcher matched the store.'])
 })

@@ -65,9 +65,9 @@ interface Watched {
 
 /**
  * Kills and restarts nodes one at a time while writers change keys and watchers follow them. At the end, each watcher's
- * copy must match the store. `tell` is called after each kill. Aborting `stop` cancels the run with an error.
+ * copy must match the store. `onProgress` is called after each kill. Aborting `stop` cancels the run with an error.
  */
-export async function runWatchers(plan: Plan, stop: AbortSignal, tell: (line: string) => void): Promise<Watched> {
+export async function runWatchers(plan: Plan, stop: AbortSignal, onProgress: (line: string) => void): Promise<Watched> {
   const cluster = await ProcessCluster.start(3, plan.server)
   const open: Database[] = []
   try {
@@ -76,7 +76,7 @@ export async function runWatchers(plan: Plan, stop: AbortSignal, tell: (line: st
       const servers = cluster.addresses.map((_, place) => cluster.addresses[(n + place) % 3] ?? '')
       open.push(await connect({ servers, timeoutMs: CALL_MS_MAX }))
     }
-    return await run(plan, cluster, open, stop, tell)
+    return await run(plan, cluster, open, stop, onProgress)
   } finally {
     await Promise.all(open.map((db) => db.close()))
     await cluster.stop()
@@ -88,7 +88,7 @@ async function run(
   cluster: ProcessCluster,
   open: readonly Database[],
   stop: AbortSignal,
-  tell: (line: string) => void,
+  onProgress: (line: string) => void,
 ): Promise<Watched> {
   const random = new Random(1)
   const databaseOf = (n: number): Database => open[n % open.length] as Database
@@ -113,7 +113,7 @@ async function run(
 
   let isOver = false
   const writing = write(databaseOf, random, () => isOver)
-  const kills = await during(killInTurn(cluster, seconds, random.stream('kills'), tell))
+  const kills = await during(killInTurn(cluster, seconds, random.stream('kills'), onProgress))
   isOver = true
   const { writes, pauseMs, failures } = await during(writing)
   const problems = [...failures]
@@ -168,7 +168,7 @@ async function killInTurn(
   cluster: ProcessCluster,
   seconds: number,
   random: Random,
-  tell: (line: string) => void,
+  onProgress: (line: string) => void,
 ): Promise<number> {
   const endMs = performance.now() + seconds * 1_000
   let kills = 0
@@ -179,7 +179,7 @@ async function killInTurn(
     const node = kills % 2 === 0 ? leader : random.pick(followers)
     await cluster.kill(node)
     kills += 1
-    tell(`killed node ${cluster.addresses.indexOf(node) + 1}${node === leader ? ', which led' : ''}`)
+    onProgress(`killed node ${cluster.addresses.indexOf(node) + 1}${node === leader ? ', which led' : ''}`)
     await sleep(DOWN_MS)
     cluster.start(node)
     const isBack = () => statusOf(node, false).then(({ leader: known }) => known !== '')
@@ -237,6 +237,6 @@ export function tableOfWatched(watched: Watched): Table {
 
 /** Returns notes that supplement the table. */
 export function sentencesOfWatched({ problems }: Watched): readonly string[] {
-  if (problems.length === 0) return ['In the end, every watcher had the entries of the store.']
+  if (problems.length === 0) return ['At the end, the copy of every watcher matched the store.']
   return [`Problems: ${problems.length}.`, ...problems.slice(0, 20)]
 }

@@ -13,7 +13,7 @@ const CALLS = [1, 1_000]
 const LOOKS = 20
 const LOOK_MS = 500
 
-/** Memory of a node in bytes; null: not available. */
+/** A node's memory usage in bytes. Unavailable values are null. */
 interface WatchMemory {
   readonly watches: number
   readonly calls: number
@@ -89,7 +89,7 @@ export function watchMemoryTable(measured: readonly WatchMemory[]): Table {
       ['calls', ({ calls }) => calls],
       ['memory before, MiB', ({ beforeBytes }) => shown(beforeBytes)],
       ['with them, MiB', ({ duringBytes }) => shown(duringBytes)],
-      ['bytes for each', each],
+      ['bytes per watch', each],
     ],
     measured,
   )

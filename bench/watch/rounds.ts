@@ -15,10 +15,10 @@ import type { Contestant, Stage } from '../stage.ts'
 import { measureWatchMemory, watchMemoryTable } from './memory.ts'
 
 const NOTES = [
-  'A latency lasts until the slowest watcher has the change: since the writer has sent it, or since the writer has its response. The ' +
-    'watchers can be first: then the latter is below 0.',
-  'changes/s are those of all watchers together. Merged: the share of batches without the changes that others replaced.',
-  'All watchers are in one process, and those of a connection share a stream: with Decree from a follower, which the library ' +
+  'Latency is the time until the slowest watcher receives a change, measured from the write request or from its response. The ' +
+    'latter is negative if the watchers receive the change before the writer receives the response.',
+  'changes/s is the total over all watchers. Merged is the fraction of batches that omit superseded changes.',
+  'All watchers are in one process, and watchers on the same connection share a stream: with Decree from a follower, which the library ' +
     'prefers; with etcd from the leader, which is faster than a follower.',
 ]
 
@@ -173,7 +173,7 @@ export function watchTable(series: readonly WatchSeries[]): Table {
     ['watchers', ({ watchers }) => watchers],
     median('writes/s', 0, (run) => run.writesPerSecond),
     median('changes/s', 0, (run) => run.changesPerSecond),
-    ['least to most', range],
+    ['min to max', range],
     median('merged %', 1, (run) => run.merged * 100),
     median('since sent p50 ms', 2, (run) => run.sinceSent.p50Ms),
     median('p99 ms', 2, (run) => run.sinceSent.p99Ms),

@@ -33,7 +33,7 @@ test('a copy follows changes, deletions and resets, and counts the batches', () 
 test('a part of a transaction, and a transaction that comes late or twice, are problems', () => {
   const before = batch(4, { a: -1, b: 1 })
   expect(copyOf(before, batch(5, { a: -2 })).problems).toEqual([
-    'The batch of revision 5 has a part of a transaction: the numbers add up to -1.',
+    'The batch of revision 5 contains a partial transaction: the numbers add up to -1.',
   ])
   expect(copyOf(before, before).problems).toEqual(['The batch of revision 4 is not one new transaction, with 4 known.'])
   expect(copyOf(before, batch(3, {}, { merged: true })).problems).toEqual(['The batch of revision 3 came after 4.'])

@@ -46,7 +46,7 @@ export class Copy {
       else this.entries.set(key, entry)
     }
     this.revision = revision
-    if (this.#sum !== 0) this.#wrong(revision, `has a part of a transaction: the numbers add up to ${this.#sum}`)
+    if (this.#sum !== 0) this.#wrong(revision, `contains a partial transaction: the numbers add up to ${this.#sum}`)
   }
 
   /** Describes the first difference from the store's entries, or returns null if they match. */

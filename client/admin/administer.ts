@@ -80,7 +80,10 @@ export interface BackupOptions extends RestoreOptions {
  * The error's `outcome` indicates whether the change may have been applied anyway.
  */
 export interface Admin {
-  /** Describes the cluster and each node. Nodes that do not respond within `timeoutMs` (default 2,000) are shown as such. */
+  /**
+   * Describes the cluster and each node. Nodes that do not respond within `timeoutMs` (default 2,000) are reported as
+   * unreachable.
+   */
   status(options?: StatusOptions): Promise<ClusterStatus>
   /** Diagnoses problems and suggests remedies. `timeoutMs` works as in `status`. */
   doctor(options?: DoctorOptions): Promise<Examination>
@@ -146,7 +149,7 @@ export interface AdminTokens {
 export function administer(): Admin
 export function administer(options: AdminOptions | AdminOptions['servers'] | Omit<AdminOptions, 'servers'>): Admin
 export function administer(...args: readonly Given<AdminOptions>[]): Admin {
-  const { servers, tls, token } = withServers<AdminOptions>(args, 'what administer is given')
+  const { servers, tls, token } = withServers<AdminOptions>(args, 'the argument of administer')
   const addresses = parseAddresses(checkServers(servers))
   const credentials = credentialsOf({ tls, token: typeof token === 'function' ? undefined : token })
   const call = <T>(given: CallOptions | undefined, act: (access: ClusterAccess) => Promise<T>) =>
@@ -194,8 +197,8 @@ export function administer(...args: readonly Given<AdminOptions>[]): Admin {
 
 /** Normalizes a node address to `host:port`. Throws `invalid_argument`. */
 export function nodeAddress(text: string): string {
-  if (typeof text !== 'string') throw invalid(`the address of a node must be text, not ${shownArgument(text)}`)
+  if (typeof text !== 'string') throw invalid(`a node address must be a string, not ${shownArgument(text)}`)
   const [address = '', ...more] = parseAddresses([text])
   if (more.length === 0) return address
-  throw invalid(`One node is expected, not ${JSON.stringify(text)}.`)
+  throw invalid(`Expected a single node address, not ${JSON.stringify(text)}.`)
 }

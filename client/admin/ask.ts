@@ -5,7 +5,7 @@ import { OWN_CONNECTION_OPTIONS } from '../limits.ts'
 import { plainTrouble } from '../session/network-trouble.ts'
 import { unary } from '../session/unary.ts'
 
-/** How operators reach a cluster. */
+/** The addresses and credentials with which admin operations connect to a cluster. */
 export interface ClusterAccess {
   /** `host:port` of the seed nodes, from which the remaining nodes are discovered. */
   readonly servers: readonly string[]
@@ -56,7 +56,10 @@ interface RequestOptions extends AskOptions {
 const ANSWER_MS = 2_000
 const HASH_MS = 60_000
 
-/** Requests the status of the known servers, and of all members and new nodes that they name. The result is sorted by address. */
+/**
+ * Requests the status of the seed nodes, and of all members and joining nodes that they report. The result is sorted by
+ * address.
+ */
 export async function askStatus(
   access: ClusterAccess,
   { hash = false, load = false, timeoutMs }: RequestOptions = {},
@@ -119,7 +122,7 @@ export async function askOne(
   return askBy(client, address, options, signal).finally(() => client.close())
 }
 
-/** Like `askOne`, but reuses a connection. */
+/** Like `fetchNodeStatus`, but reuses a connection. */
 export async function askBy(
   client: StoreClient,
   address: string,
@@ -151,7 +154,7 @@ export function absenceText({ why, isRefusal = false }: NoStatus): string {
   return `${isRefusal ? 'refused' : 'unreachable'}: ${why}`
 }
 
-/** The machine-readable counterpart of `absenceText`. */
+/** The machine-readable counterpart of `formatAbsentNode`. */
 export function absenceOf({ address, reached, why }: NoStatus): AbsentNode {
   return { address, reached, why }
 }
@@ -161,7 +164,7 @@ export function explain({ code, details }: ServiceError, timeoutMs: number): str
     case codes.DEADLINE_EXCEEDED:
       return `no answer within ${timeoutMs} ms`
     case codes.UNIMPLEMENTED:
-      return 'what listens there is no Decree node of this version'
+      return 'the server at this address is not a compatible Decree node'
     default:
       return plainTrouble(details)
   }

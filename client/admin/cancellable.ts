@@ -3,7 +3,7 @@ import { withCallerStack } from '../caller-stack.ts'
 import { DecreeError } from '../errors.ts'
 import type { CallOptions } from '../session/call.ts'
 
-/** Calls `act`, whose requests end when the signal fires. Rejects with `cancelled` then. */
+/** Calls `act` with the caller's abort signal. If the signal interrupts `act`, rejects with the code `cancelled`. */
 export async function cancellable<T>(
   options: CallOptions | undefined = {},
   act: (signal: AbortSignal | undefined) => Promise<T>,
@@ -17,7 +17,7 @@ export async function cancellable<T>(
     return await withCallerStack(act(signal))
   } catch (error) {
     if (signal?.aborted && !(error instanceof DecreeError && error.code === 'cancelled')) {
-      // Requests that are interrupted end with a DecreeError.
+      // A DecreeError indicates an interrupted request, which may have taken effect.
       throw cancelled(error instanceof DecreeError ? 'unknown' : 'none')
     }
     throw error

@@ -29,7 +29,7 @@ export async function diagnose(thrown: unknown, connection: Connection): Promise
   if (isHealthy || !servers.some(({ reached }) => reached)) return error
   const { outcome, requestId } = error
   const request = requestId === undefined ? '' : ` (request ${requestId})`
-  const effect = outcome === 'none' ? 'it had no effect' : `it may have had its effect${request}`
+  const effect = outcome === 'none' ? 'it had no effect' : `it may have taken effect${request}`
   return new DecreeError(error.code, `${summary}; ${effect}`, { outcome, requestId, cause: error })
 }
 

@@ -5,7 +5,7 @@ export interface ReportedEvent {
   readonly type: string
   readonly address: string | null
   readonly startMs: number
-  /** Null while the event lasts. */
+  /** The end time, or null if the event is ongoing. */
   readonly endMs: number | null
   /** The nodes that observed it. In a network partition, each side reports the other as unreachable. */
   readonly reportedBy: readonly string[]

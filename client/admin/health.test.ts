@@ -35,7 +35,7 @@ it('a leader of which the other nodes hear nothing does not lead', () => {
 
 it('a new node says for whom it waits, and one that has lost its data where its cluster is', () => {
   const alone = { cluster: '', members: [], peers: [] }
-  expect(judge(healthy({ [A]: alone, [B]: DOWN, [C]: DOWN })).summary).toMatch(/they wait for 10.0.0.2\S+ and 10.0.0.3/)
+  expect(judge(healthy({ [A]: alone, [B]: DOWN, [C]: DOWN })).summary).toMatch(/they are waiting for 10.0.0.2\S+ and 10.0.0.3/)
   const members = [A, B, C].map((address) => ({ id: idOf(address), address }))
   expect(judge(healthy({ [A]: { ...alone, members }, [B]: AWAY, [C]: AWAY }))).toMatchObject({
     standstill: 'no-answer',

@@ -51,18 +51,18 @@ export function judge(servers: readonly ServerStatus[]): Health {
   const isRefused = servers.some((server) => !server.reached && server.isRefusal)
   if (answers.length === 0) {
     return isRefused
-      ? unhealthy('no node can be asked: a token or a certificate is wrong', 'no-access')
+      ? unhealthy('no node can be queried: a token or a certificate is wrong', 'no-access')
       : unhealthy('no node can be reached', 'no-answer')
   }
   if (clusters.size > 1) {
-    const summary = `these are nodes of ${clusters.size} clusters, which know nothing of each other`
+    const summary = `these nodes belong to ${clusters.size} separate clusters`
     return unhealthy(summary, 'several-clusters')
   }
   if (formed.length === 0) {
     const empty = listText(answers.map(({ address }) => address))
-    // Only members have the tokens.
+    // Only members store tokens, so an empty node responds even if the members reject the caller.
     if (isRefused) {
-      const why = 'and the other nodes cannot be asked: a token or a certificate is wrong'
+      const why = 'and the other nodes cannot be queried: a token or a certificate is wrong'
       return unhealthy(`${empty} ${answers.length === 1 ? 'has' : 'have'} no data, ${why}`, 'no-access')
     }
     const met = answers.find((node) => node.members.length > 0)?.members ?? []
@@ -75,7 +75,7 @@ export function judge(servers: readonly ServerStatus[]): Health {
     }
     const missing = servers.flatMap((server) => (server.reached ? [] : [server.address]))
     const awaited = missing.length === 0 ? 'the others' : listText(missing)
-    return unhealthy(`these nodes have not formed a cluster yet: they wait for ${awaited}`, 'no-cluster')
+    return unhealthy(`these nodes have not formed a cluster yet: they are waiting for ${awaited}`, 'no-cluster')
   }
   const count = `${up} of ${members.length} nodes ${up === 1 ? 'is' : 'are'} up`
   if (2 * up <= members.length) {
@@ -87,21 +87,21 @@ export function judge(servers: readonly ServerStatus[]): Health {
           'no-majority',
         )
   }
-  if (leader === undefined) return unhealthy(`${count}, and none leads`, 'no-leader')
+  if (leader === undefined) return unhealthy(`${count}, but there is no leader`, 'no-leader')
   const addresses = listText(unseen.map(({ address }) => address).sort())
   const hidden = unseen.length === 0 ? '' : ` (${addresses} cannot be reached from here)`
   const lead = `${count}, ${leader.address} leads${hidden}`
   switch (states) {
     case 'differ':
-      return unhealthy(`${lead}, and nodes at the same slot hold different states, which is a fault of Decree`)
+      return unhealthy(`${lead}, and nodes at the same slot hold different states, which indicates a bug in Decree`)
     case 'incomplete': {
       const nodes = unhashed.length === 1 ? 'node' : 'nodes'
-      return unhealthy(`${lead}; ${unhashed.length} ${nodes} did not give a hash: ${unhashed.join(', ')}`)
+      return unhealthy(`${lead}; ${unhashed.length} ${nodes} did not return a hash: ${unhashed.join(', ')}`)
     }
     case 'agree':
       return healthy(`${lead}, all that ${unseen.length === 0 ? 'are up' : 'respond'} hold the same state`)
     case 'incomparable':
-      return healthy(`${lead}; their states are of different slots: ask when all is quiet`)
+      return healthy(`${lead}; their states are at different slots: retry when the cluster is idle`)
     case 'not asked':
       return healthy(lead)
   }

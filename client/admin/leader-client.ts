@@ -16,7 +16,9 @@ export const REFUSALS_MS_MAX = 10_000
 /** Pause between two requests, in ms. */
 const POLL_MS = 100
 
-/** Like `askStatus`, but retries briefly if the only problem is a missing leader, or if a node has just exited. */
+/**
+ * Like `fetchClusterStatus`, but retries briefly if the only problem is a missing leader, or if a node has just exited.
+ */
 export async function askForLeader(
   access: ClusterAccess,
   options: AskOptions = {},
@@ -67,7 +69,7 @@ export class Refusal extends DecreeError {
 /** Fields common to all admin responses: the current leader, and why the request was not executed. */
 type Response = Pick<ChangeMembersResponse, 'leader' | 'why' | 'temporary'>
 
-/** Why a request was not carried out, as far as is known. */
+/** A failed attempt. `isTemporary` is true if a retry may succeed. */
 export interface Failure {
   readonly error: DecreeError
   readonly isTemporary: boolean

@@ -93,19 +93,22 @@ function learningText(newcomer: ServerStatus | undefined, leader: StatusResponse
     return `unreachable: ${newcomer?.why ?? 'another node answers there'}`
   const { complete, held } = newcomer.status
   const entries = leader.held?.entries ?? 0
-  // Until the snapshot is complete, the node has no slot.
+  // The node reports slot 0 until it has received the whole snapshot.
   if (complete > 0 || entries === 0) return `${Math.max(0, leader.complete - complete)} slots behind`
   const share = Math.min(99, Math.floor((100 * (held?.entries ?? 0)) / entries))
   return `${share} % of ${entries.toLocaleString('en-US')} entries received`
 }
 
-/** How many of these members can fail before the cluster stops. Negative: it has stopped. */
+/**
+ * Returns how many more members can fail before the cluster loses its majority. The result is negative if the majority
+ * is already lost.
+ */
 export function spares(servers: readonly ServerStatus[], members: readonly MemberStatus[]): number {
   const up = members.filter((member) => isUp(servers, member)).length
   return up - (Math.floor(members.length / 2) + 1)
 }
 
-/** `tolerates 1 failure` */
+/** Describes the fault tolerance, such as `tolerates 1 failure`. */
 export function toleranceText(spare: number): string {
   return `tolerates ${spare <= 0 ? 'no failure' : `${spare} failure${spare === 1 ? '' : 's'}`}`
 }

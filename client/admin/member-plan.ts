@@ -30,10 +30,10 @@ interface Plan {
   readonly warning: string | null
 }
 
-/** A new node may have been started a moment ago, on a busy machine. */
+/** Timeout for reaching a new node. It is generous because the node may still be starting on a busy machine. */
 const NEW_NODE_MS = 10_000
 
-/** Resolves the nodes that a requested change affects. `leader` is the leader's status. Throws a `Refusal`. */
+/** Resolves the nodes that a requested change affects. `leader` is the leader's status. Throws an `AdminRejection`. */
 export async function plan(
   access: ClusterAccess,
   wish: Wish,
@@ -43,7 +43,7 @@ export async function plan(
   if (wish.type === 'remove') return planRemoval(wish.address, servers, leader)
   const newcomer = await findNewcomer(access, wish, leader)
   const { id, address } = newcomer
-  const base = { warning: null, already: `${address} is a member already, as node ${id}` }
+  const base = { warning: null, already: `${address} is already a member, as node ${id}` }
   if (wish.type === 'add') {
     const request = { add: newcomer, replaces: '', remove: '' }
     return { ...base, request, target: { comes: id, goes: [] }, done: `${address} is a member now` }
@@ -60,7 +60,7 @@ function planRemoval(address: string, servers: readonly ServerStatus[], { member
   const base = { request, already: `${address} is not a member`, warning: null }
   const joining = change?.add?.address === address ? change.add : undefined
   if (joining !== undefined) {
-    return { ...base, target: { comes: null, goes: [joining.id] }, done: `${address} is not being added any more` }
+    return { ...base, target: { comes: null, goes: [joining.id] }, done: `${address} is no longer being added` }
   }
   const leaving = members.find((member) => member.address === address)
   if (leaving === undefined) return { ...base, target: null, done: base.already }
@@ -105,5 +105,5 @@ async function findNewcomer(
   const remedy = `Stop it, delete its data directory, and start it again: ${start}.`
   if (node.status.cluster === cluster) throw new Refusal(`${address} was removed from this cluster. ${remedy}`)
   const others = node.status.members.map((member) => member.address).sort()
-  throw new Refusal(`${address} belongs to another cluster, of ${others.join(', ')}. ${remedy}`)
+  throw new Refusal(`${address} belongs to another cluster, with the members ${others.join(', ')}. ${remedy}`)
 }

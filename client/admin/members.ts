@@ -14,7 +14,7 @@ export interface MembersChange {
   readonly summary: string
   /** `host:port` of the members, sorted. */
   readonly members: readonly string[]
-  /** How many of them can fail before the cluster stops. */
+  /** How many members can fail before the cluster stops. */
   readonly tolerates: number
 }
 
@@ -76,7 +76,7 @@ export async function changeMembers(
     }
   }
   await ask(route.address)
-  // The leader knows that nothing is left to be done.
+  // Without a target, the leader's acceptance confirms that no change was needed.
   if (target === null) return resultOf(already, servers)
 
   let askedAtMs = performance.now()
@@ -108,7 +108,7 @@ export async function changeMembers(
     const isLate = performance.now() - progressedAtMs > timeoutMs
     if (isLate || signal?.aborted) {
       const why = isLate ? `no progress for ${timeoutMs / 1_000} s` : 'the call was cancelled'
-      throw new DecreeError(isLate ? 'timeout' : 'cancelled', `${why}: ${text}. The change goes on`, {
+      throw new DecreeError(isLate ? 'timeout' : 'cancelled', `${why}: ${text}. The change is still in progress`, {
         outcome: 'unknown',
       })
     }
@@ -149,7 +149,7 @@ function progressOf(
   if (leader === undefined) return { text: `waiting for a leader: ${judge(servers).summary}`, mark: '' }
   const { change, membersVersion, membersSettled } = leader
   const list = `${membersVersion} ${membersSettled}`
-  if (change === undefined) return { text: 'the new list of members takes effect', mark: list }
+  if (change === undefined) return { text: 'waiting for the new membership to take effect', mark: list }
   if (change.add === undefined) return { text: changeText(change), mark: list }
   const newcomer = nodeOf(servers, change.add)
   const { complete = 0, held } = newcomer?.reached ? newcomer.status : {}

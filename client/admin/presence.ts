@@ -35,10 +35,10 @@ export function isHeard(servers: readonly ServerStatus[], member: MemberStatus):
 
 /** Time in ms since any node last received a message from this member, or null if unknown. */
 export function silenceOf(servers: readonly ServerStatus[], { address }: MemberStatus): number | null {
-  const told = servers.flatMap((server) => {
+  const reports = servers.flatMap((server) => {
     const isMember = server.reached && server.status.cluster !== ''
     return isMember ? server.status.peers.filter((peer) => peer.address === address) : []
   })
-  const known = told.flatMap(({ silentMs }) => silentMs ?? [])
+  const known = reports.flatMap(({ silentMs }) => silentMs ?? [])
   return known.length === 0 ? null : Math.min(...known)
 }

@@ -17,11 +17,11 @@ test('a healthy cluster bears the loss of any member, and of one that is down', 
 test.each([
   ['another is down', { [B]: DOWN }, `without ${A}, the cluster would have no majority: ${B} cannot be reached`],
   ['another is behind', { [B]: { complete: 10 } }, `would have no majority: ${B} must catch up first`],
-  ['the others are cut off', { [B]: { peers: silent(C) }, [C]: { peers: silent(B) } }, 'do not all hear each other'],
+  ['the others are cut off', { [B]: { peers: silent(C) }, [C]: { peers: silent(B) } }, 'cannot all reach each other'],
   [
     'there is no majority',
     { [B]: DOWN, [C]: { ...DOWN, isStopped: true }, [A]: { role: 'follower', peers: silent(B, C) } },
-    'the cluster does not work now: 1 of 3',
+    'the cluster is currently unavailable: 1 of 3',
   ],
   ['a node is being added', { [A]: added(1_000), [D]: {} }, `${D} is being added; wait`],
 ])('it does not if %s', (_, changes, why) => {
@@ -30,5 +30,5 @@ test.each([
 
 test('the only member cannot be spared, and a stranger is no member', () => {
   expect(troubleOf(A, {}, [A])).toBe(`${A} is the only member`)
-  expect(() => troubleOf(D)).toThrow(`${D} is no member; the members are ${A}, ${B}, and ${C}`)
+  expect(() => troubleOf(D)).toThrow(`${D} is not a member; the members are ${A}, ${B}, and ${C}`)
 })

@@ -33,11 +33,11 @@ export async function readyToStop(
 export function lossTrouble(view: View, address: string): string | null {
   const { servers, before } = view
   const { isHealthy, summary } = judge(servers)
-  if (!isHealthy) return `the cluster does not work now: ${summary}`
+  if (!isHealthy) return `the cluster is currently unavailable: ${summary}`
   const members = membersOf(view)
   const addresses = members.map((member) => member.address).sort()
   if (!addresses.includes(address)) {
-    throw invalid(`${address} is no member; the members are ${listText(addresses)}`)
+    throw invalid(`${address} is not a member; the members are ${listText(addresses)}`)
   }
   const change = changeOf(servers)
   if (change !== undefined) return `${changeText(change)}; wait until that is complete`
@@ -54,6 +54,6 @@ export function lossTrouble(view: View, address: string): string | null {
     ...(away.length === 0 ? [] : [`${listText(away)} cannot be reached`]),
     ...(behind.length === 0 ? [] : [`${listText(behind)} must catch up first`]),
   ]
-  const reason = reasons.length === 0 ? 'the others do not all hear each other' : reasons.join(', and ')
+  const reason = reasons.length === 0 ? 'the other nodes cannot all reach each other' : reasons.join(', and ')
   return `without ${address}, the cluster would have no majority: ${reason}`
 }

@@ -24,7 +24,7 @@ it('says for each pair of nodes what differs, and what a node cannot read', () =
   expect(hasFaults(servers)).toBe(true)
   expect(remarks(servers)).toEqual([
     'a:1 and b:1 hold different data: the key "k \\"1\\"" and 1 more',
-    'a:1 cannot read the session s7, and no other node could replace that',
+    'a:1 cannot read the session s7, and no other node could supply a copy',
     'b:1 and c:1 hold different data: the session s8',
   ])
 })

@@ -21,7 +21,7 @@ export function faultRemarks(node: StatusResponse): readonly { readonly other: s
     const what = recordsText(faults.filter((fault) => fault.other === other))
     const text =
       other === ''
-        ? `${address} cannot read ${what}, and no other node could replace that`
+        ? `${address} cannot read ${what}, and no other node could supply a copy`
         : `${address} and ${other} hold different data: ${what}`
     return { other, text }
   })
@@ -54,12 +54,12 @@ export function delayRemark(held: HeldStatus, delay: DelayStatus | undefined): s
       const since = sinceMs === undefined ? '' : ` since ${secondText(sinceMs)}`
       const minutes = Math.max(1, Math.ceil((leftMs ?? 0) / 60_000))
       const until = leftMs === undefined ? 'until it is back' : `for another ${countText(minutes, 'minute')} at most`
-      return `${address} has been away${since}: ${what} ${are} kept for it ${until}`
+      return `${address} has been unreachable${since}: ${what} ${are} kept for it ${until}`
     }
     case 'behind':
       return `${address} is ${slots ? `${countText(slots, 'slot')} ` : ''}behind: ${what} ${are} kept until it has caught up`
     default:
-      return `${address} runs older software: ${what} ${are} kept until it is updated`
+      return `${address} runs an older release: ${what} ${are} kept until it is upgraded`
   }
 }
 
@@ -70,8 +70,8 @@ export function deletedFilesFault(
   const deleted = server.reached ? server.status.process?.deletedFiles : undefined
   if (deleted === undefined) return []
   const { timeMs, saved: isSaved, why } = deleted
-  const what = `someone deleted the data files of ${server.address} at ${secondText(timeMs)} while it ran`
-  const now = isSaved ? 'it has written them anew' : 'they are not there again yet'
+  const what = `someone deleted the data files of ${server.address} at ${secondText(timeMs)} while it was running`
+  const now = isSaved ? 'it has rewritten them' : 'they have not been rewritten yet'
   return [{ text: `${what}, and ${now}${why === '' ? '' : ` (${why.replace(/\.$/, '')})`}`, isSaved }]
 }
 

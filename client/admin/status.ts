@@ -34,7 +34,7 @@ export interface NodeStatus extends Pick<OwnStatus, Told> {
   readonly reached: true
   /** Empty if the node has no id yet. */
   readonly id: string
-  /** Id of the leader, as far as this node knows; empty: none. */
+  /** The id of the leader according to this node, or empty if it knows of no leader. */
   readonly leader: string
   /** The number of slots that the node is behind. */
   readonly lag: number
@@ -44,7 +44,7 @@ export interface NodeStatus extends Pick<OwnStatus, Told> {
   readonly held: OwnStatus['held'] | null
   /** When the node's data was last compared with its peers', in ms since 1970. Null before the first comparison. */
   readonly comparedMs: number | null
-  /** With `hash`: the SHA-256 of its data, in hexadecimal, and the slot to which it belongs. */
+  /** The hexadecimal SHA-256 of the node's data, and the slot at which it was computed. Requires the `hash` option. */
   readonly state: { readonly hash: string; readonly slot: number } | null
   /** Why the node returned no hash. */
   readonly unhashed?: string
@@ -94,14 +94,14 @@ function describe(server: ServerStatus & { readonly reached: true }, highest: nu
   }
 }
 
-/** Null for an older node, which does not report it. */
+/** Converts the storage statistics. Returns null for an older node that does not report them. */
 function heldOf(held: HeldStatus | undefined): NodeStatus['held'] {
   if (held === undefined) return null
   const { delay, ...rest } = held
-  const told = { ...rest, warning: held.warning === '' ? null : held.warning }
-  if (delay === undefined) return { ...told, delay: null }
+  const stats = { ...rest, warning: held.warning === '' ? null : held.warning }
+  if (delay === undefined) return { ...stats, delay: null }
   const { address, why, slots = null, sinceMs = null, leftMs = null } = delay
-  return { ...told, delay: { address, why, slots, sinceMs, leftMs } }
+  return { ...stats, delay: { address, why, slots, sinceMs, leftMs } }
 }
 
 export function faultsOf({ faults }: StatusResponse): NodeStatus['faults'] {

@@ -11,7 +11,7 @@ export interface Token {
   readonly name: string
   /** The key prefixes that the holder may read. An empty string matches all keys. */
   readonly read: readonly string[]
-  /** Likewise for writing. */
+  /** The key prefixes that the holder may write. An empty string matches all keys. */
   readonly write: readonly string[]
   /** The stored programs that the holder may call, such as `bank.transfer` or `bank.*`. */
   readonly call: readonly string[]

@@ -2,7 +2,7 @@ import { getSystemErrorMap } from 'node:util'
 
 const LIST = new Intl.ListFormat('en', { type: 'conjunction' })
 
-/** `a, b, and c` */
+/** Formats a list as `a, b, and c`. */
 export function listText(words: readonly string[]): string {
   return LIST.format(words)
 }
@@ -15,18 +15,18 @@ const UNITS = [
   ['second', 1_000],
 ] as const
 
-/** `12 minutes`. Rounds down. */
+/** Formats a duration such as `12 minutes`, rounding down. */
 export function durationText(ms: number): string {
   const [unit, size] = UNITS.find(([, each]) => ms >= 2 * each) ?? ['second', 1_000]
   return new Intl.NumberFormat('en', { style: 'unit', unit, unitDisplay: 'long' }).format(Math.floor(ms / size))
 }
 
-/** `1,234 slots`, `1 slot` */
+/** Formats a count with its noun, such as `1,234 slots` or `1 slot`. */
 export function countText(count: number, noun: string, nouns = `${noun}s`): string {
   return `${count.toLocaleString('en-US')} ${count === 1 ? noun : nouns}`
 }
 
-/** `1,234 entries`, `1 entry` */
+/** Formats a number of entries, such as `1,234 entries` or `1 entry`. */
 export function entriesText(count: number): string {
   return countText(count, 'entry', 'entries')
 }

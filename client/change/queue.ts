@@ -38,7 +38,7 @@ interface PendingChange {
 
 /** The value that a call's function has returned. */
 interface ComputedValue {
-  readonly wish: PendingChange
+  readonly call: PendingChange
   readonly value: WireValue
 }
 
@@ -71,7 +71,8 @@ export class Changes {
     const known = this.#queues.get(key)
     if (known !== undefined) return known.add(next, options)
     const queue = new ChangeQueue(this.#ask, encodeValue(key, '$key'), () => {
-      // A late function may have revived an empty queue. By then another queue may hold the key.
+      // A slow callback may have reactivated this queue after it was removed. By now, the map may hold a newer queue
+      // for the key.
       if (this.#queues.get(key) === queue) this.#queues.delete(key)
     })
     this.#queues.set(key, queue)
@@ -97,7 +98,7 @@ class ChangeQueue {
   readonly #ask: Ask
   readonly #key: WireValue
   readonly #onEmpty: () => void
-  /** The waiting calls. The value cancels the call's deadline timer. */
+  /** Maps each waiting call to a function that cancels its deadline timer. */
   readonly #waiting = new Map<PendingChange, () => void>()
   #isBusy = false
   /** Consecutive rounds that failed because of a concurrent write. */
@@ -119,11 +120,11 @@ class ChangeQueue {
     })
   }
 
-  #enqueue(wish: PendingChange): void {
-    const release = wish.deadline.onEnd((error) => {
-      this.#leave(wish).reject(error.code === 'timeout' && wish.conflicts > 0 ? beaten(wish) : error)
+  #enqueue(call: PendingChange): void {
+    const release = call.deadline.onEnd((error) => {
+      this.#leave(call).reject(error.code === 'timeout' && call.conflicts > 0 ? beaten(call) : error)
     })
-    this.#waiting.set(wish, release)
+    this.#waiting.set(call, release)
     if (!this.#isBusy) this.#work()
   }
 
@@ -134,8 +135,8 @@ class ChangeQueue {
       const [next] = this.#waiting.keys()
       if (next === undefined || this.#conflicts === 0) continue
       await pause(next.deadline.restMs(this.#conflicts, this.#answerMs))
-      for (const wish of this.#waiting.keys()) {
-        if (wish.conflicts > 0 && !wish.deadline.hasTime()) this.#leave(wish).reject(beaten(wish))
+      for (const call of this.#waiting.keys()) {
+        if (call.conflicts > 0 && !call.deadline.hasTime()) this.#leave(call).reject(beaten(call))
       }
     }
     this.#isBusy = false
@@ -147,26 +148,26 @@ class ChangeQueue {
     const [first] = this.#waiting.keys()
     return [...this.#waiting.keys()]
       .filter(({ deadline }) => first?.deadline.isNear(deadline))
-      .map((wish) => this.#leave(wish))
+      .map((call) => this.#leave(call))
   }
 
-  #leave(wish: PendingChange): PendingChange {
-    this.#waiting.get(wish)?.()
-    this.#waiting.delete(wish)
-    return wish
+  #leave(call: PendingChange): PendingChange {
+    this.#waiting.get(call)?.()
+    this.#waiting.delete(call)
+    return call
   }
 
-  async #round(wishes: readonly PendingChange[]): Promise<void> {
+  async #round(calls: readonly PendingChange[]): Promise<void> {
     let state: State
     try {
-      const { value = NULL_VALUE, revision } = await readKey(this.#requestOf(wishes), this.#key)
+      const { value = NULL_VALUE, revision } = await readKey(this.#requestOf(calls), this.#key)
       state = { value, revision }
     } catch (error) {
-      for (const { reject } of wishes) reject(copyError(DecreeError.from(error)))
+      for (const { reject } of calls) reject(copyError(DecreeError.from(error)))
       return
     }
-    const { made, late, left } = await applyInTurn(wishes, state.value)
-    for (const wish of left) this.#enqueue(wish)
+    const { made, late, left } = await applyInTurn(calls, state.value)
+    for (const call of left) this.#enqueue(call)
     const written = await this.#write(made, state)
     if (late !== undefined) this.#finish(late, written)
   }
@@ -187,17 +188,17 @@ class ChangeQueue {
       const error = DecreeError.from(thrown)
       const others = made.slice(0, -1)
       // An owner of many keys cannot be deleted and recreated in one transaction, so retry the call in a separate one.
-      if (error.code === 'limit_exceeded' && recreates(made, state.revision)) this.#enqueue(last.wish)
-      else last.wish.reject(error)
-      // Only the last value is at fault, so the values before it are written.
+      if (error.code === 'limit_exceeded' && recreates(made, state.revision)) this.#enqueue(last.call)
+      else last.call.reject(error)
+      // Only the last value caused the error, so retry the write without it.
       if (isAboutTheProgram(error.code) && error.outcome === 'none') return this.#write(others, state)
-      for (const { wish } of others) wish.reject(copyError(error))
+      for (const { call } of others) call.reject(copyError(error))
       return null
     }
   }
 
   #commit(made: readonly ComputedValue[], seen: bigint, value: WireValue): Promise<ProgramResult> {
-    const request = this.#requestOf(made.map(({ wish }) => wish))
+    const request = this.#requestOf(made.map(({ call }) => call))
     const ttl = lastTtl(made, seen > 0n)
     const start = recreates(made, seen) ? CHECK_AND_DELETE : CHECK
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
@@ -212,16 +213,16 @@ class ChangeQueue {
 
   #succeed(made: readonly ComputedValue[], state: State): State {
     this.#conflicts = 0
-    for (const { wish, value } of made) wish.resolve(decodeValue(value))
+    for (const { call, value } of made) call.resolve(decodeValue(value))
     return state
   }
 
   /** Requeues the calls for the next round after a write conflict. */
   #beAgain(made: readonly ComputedValue[]): null {
     this.#conflicts += 1
-    for (const { wish } of made) {
-      wish.conflicts += 1
-      this.#enqueue(wish)
+    for (const { call } of made) {
+      call.conflicts += 1
+      this.#enqueue(call)
     }
     return null
   }
@@ -251,15 +252,15 @@ class ChangeQueue {
  * the same key. Each conflict of a call doubles the time that its function gets. The batch also ends after a large
  * value: if that value exceeds a limit, only the last call fails.
  */
-async function applyInTurn(wishes: readonly PendingChange[], value: WireValue): Promise<Applied> {
+async function applyInTurn(calls: readonly PendingChange[], value: WireValue): Promise<Applied> {
   const made: ComputedValue[] = []
-  for (const [index, wish] of wishes.entries()) {
-    const making = make(wish, made.at(-1)?.value ?? value)
-    const soon = await within(LIMITS.changeWaitMs * 2 ** Math.min(wish.conflicts, 5), making)
-    if (soon === LATE) return { made, late: making, left: wishes.slice(index + 1) }
+  for (const [index, call] of calls.entries()) {
+    const making = make(call, made.at(-1)?.value ?? value)
+    const soon = await within(LIMITS.changeWaitMs * 2 ** Math.min(call.conflicts, 5), making)
+    if (soon === LATE) return { made, late: making, left: calls.slice(index + 1) }
     if (soon === null) continue
     made.push(soon)
-    if (valueBytes(soon.value) > LIMITS.changeBytesShared) return { made, left: wishes.slice(index + 1) }
+    if (valueBytes(soon.value) > LIMITS.changeBytesShared) return { made, left: calls.slice(index + 1) }
   }
   return { made, left: [] }
 }
@@ -268,12 +269,12 @@ async function applyInTurn(wishes: readonly PendingChange[], value: WireValue): 
  * Returns null if the function threw, returned an invalid value or timed out. The caller's promise has then already
  * been rejected.
  */
-async function make(wish: PendingChange, before: WireValue): Promise<ComputedValue | null> {
+async function make(call: PendingChange, before: WireValue): Promise<ComputedValue | null> {
   try {
-    const given = await wish.deadline.wait(() => wish.next(decodeValue(before)))
-    return { wish, value: encodeInPlaceOf(before, given, 'the new value') }
+    const given = await call.deadline.wait(() => call.next(decodeValue(before)))
+    return { call, value: encodeInPlaceOf(before, given, 'the new value') }
   } catch (error) {
-    wish.reject(error)
+    call.reject(error)
     return null
   }
 }
@@ -289,7 +290,7 @@ function recreates(made: readonly ComputedValue[], revision: bigint): boolean {
  */
 function lastTtl(made: readonly ComputedValue[], exists: boolean): Ttl {
   const none: Ttl = exists ? undefined : null
-  return made.reduce<Ttl>((last, { wish, value }) => nextTtl(last, value, wish.ttlMs), none)
+  return made.reduce<Ttl>((last, { call, value }) => nextTtl(last, value, call.ttlMs), none)
 }
 
 function beaten({ conflicts, deadline }: PendingChange): DecreeError {

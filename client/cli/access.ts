@@ -11,7 +11,7 @@ export async function readCredentials(given: SharedOptions): Promise<ChannelCred
   const { ca = variable('ca'), cert = variable('cert'), key = variable('key') } = given
   if (ca === undefined && (cert ?? key) !== undefined) {
     throw new UsageError(
-      '--cert and --key need --ca, the certificates of the authorities that servers have theirs from.',
+      '--cert and --key need --ca, the CA certificates used to verify servers.',
     )
   }
   const token = given.askToken ? await askToken(given) : tokenOf(given)
@@ -30,7 +30,7 @@ function nameOf(file: 'ca' | 'cert' | 'key', given: SharedOptions): string {
 }
 
 async function askToken({ tokenFile }: SharedOptions): Promise<string> {
-  if (tokenFile !== undefined) throw new UsageError('--token-file and --ask-token exclude each other.')
+  if (tokenFile !== undefined) throw new UsageError('--token-file and --ask-token cannot be used together.')
   const { default: readlineSync } = await import('readline-sync')
   return readlineSync.question('Access token: ', { hideEchoBack: true, mask: '' })
 }

@@ -158,18 +158,18 @@ describe('client', () => {
 
   test.each([
     [['--frobnicate'], /unknown option '--frobnicate'/],
-    [['del', 'greeting'], /"del" is no command; did you mean -e 'delete "key";'/],
+    [['del', 'greeting'], /"del" is not a command; did you mean -e 'delete "key";'/],
     [['--server-ip', '127.0.0.1', 'SET', 'a', 'b'], /did you mean put/],
-    [['frobnicate'], /"frobnicate" is no command \(there is: .*status.*\)/],
-    [['--server-ip', '127.0.0.1', 'statsu'], /"statsu" is no command; did you mean status\?/],
-    [['--server-ip', '127.0.0.1', '127.0.0.2', 'frobnicate', '--json'], /"frobnicate" is no command/],
+    [['frobnicate'], /"frobnicate" is not a command \(available commands: .*status.*\)/],
+    [['--server-ip', '127.0.0.1', 'statsu'], /"statsu" is not a command; did you mean status\?/],
+    [['--server-ip', '127.0.0.1', '127.0.0.2', 'frobnicate', '--json'], /"frobnicate" is not a command/],
     [['scan', '--server-ip', '127.0.0.1', 'user:1', 'user:2'], /too many arguments/],
     [['status', 'more'], /too many arguments/],
     [['--param', 'v=1e400', '-e', ''], /--param v: 1e400 is beyond the range of floats/],
     [['--param', 'v=[{"a":-1e400}]', '-e', ''], /--param v: -1e400 is beyond/],
     [['--param', 'v=9223372036854775808', '-e', ''], /--param v: \$v is 9223372036854775808, which does not fit/],
     [['--server-ip', 'http://x', '-e', ''], /--server-ip: .*no node address/],
-    [['-e', '', '--file', 'x'], /exclude each other/],
+    [['-e', '', '--file', 'x'], /cannot be used together/],
     [['--file', '/nowhere/at/all'], /cannot be read/],
     [['--param', 'nothing', '-e', ''], /--param takes name=value/],
     [['--param', 'a=1', '--param', 'a=2', '-e', ''], /same name twice/],
@@ -210,7 +210,7 @@ describe('the environment', () => {
       /DECREE_SERVER_PI in the environment is unknown; did you mean DECREE_SERVER_IP\?/,
     ],
     ['DECREE_SERVER_IP', 'http://x', /^DECREE_SERVER_IP: .*no node address/],
-    ['DECREE_SERVER_IP', ',', /^DECREE_SERVER_IP names no server/],
+    ['DECREE_SERVER_IP', ',', /^DECREE_SERVER_IP contains no server address/],
     ['DECREE_TIMEOUT', 'soon', /^DECREE_TIMEOUT takes a time/],
   ])('with %s=%s is wrong usage, in one line', async (name, value, message) => {
     vi.stubEnv(name, value)
@@ -341,7 +341,7 @@ describe('client status', () => {
     const { leader, follower } = await cluster()
     Object.assign(follower.status!, { clockAheadMs: 3_600_400 })
     const { stdout } = await run(['status', '--server-ip', leader.address])
-    expect(stdout).toContain(`the clock of ${follower.address} is 3,600.4 s ahead of most members'; set it right\n`)
+    expect(stdout).toContain(`the clock of ${follower.address} is 3,600.4 s ahead of most members'; correct the clock\n`)
     const asked = await run(['status', '--json', '--server-ip', leader.address])
     const { nodes } = JSON.parse(asked.stdout) as { nodes: unknown[] }
     expect(nodes).toContainEqual(expect.objectContaining({ address: follower.address, clockAheadMs: 3_600_400 }))
@@ -364,15 +364,15 @@ describe('client status', () => {
   test.each([
     [
       { why: 'away', slots: 900, sinceMs: Date.UTC(2026, 0, 2, 10, 11, 12, 345), leftMs: 42.5 * 60_000 },
-      'has been away since 2026-01-02T10:11:12Z: 12,345 tombstones are kept for it for another 43 minutes at most',
+      'has been unreachable since 2026-01-02T10:11:12Z: 12,345 tombstones are kept for it for another 43 minutes at most',
     ],
     [
       { why: 'away', sinceMs: 0 },
-      'has been away since 1970-01-01T00:00:00Z: 12,345 tombstones are kept for it until it is back',
+      'has been unreachable since 1970-01-01T00:00:00Z: 12,345 tombstones are kept for it until it is back',
     ],
     [{ why: 'behind', slots: 1_234 }, 'is 1,234 slots behind: 12,345 tombstones are kept until it has caught up'],
     [{ why: 'behind', slots: 0 }, 'is behind: 12,345 tombstones are kept until it has caught up'],
-    [{ why: 'outdated', slots: 0 }, 'runs older software: 12,345 tombstones are kept until it is updated'],
+    [{ why: 'outdated', slots: 0 }, 'runs an older release: 12,345 tombstones are kept until it is upgraded'],
   ])('says in a sentence who delays the collection of tombstones: %j', async (delay, sentence) => {
     const { leader, gone } = await cluster()
     Object.assign(leader.status!.held!, { delay: { address: gone, ...delay } })
@@ -436,12 +436,12 @@ describe('client status', () => {
     follower.canHash = false
     const one = await ask()
     expect(one).toMatchObject({ status: 1, healthy: false, states: 'incomplete' })
-    expect(one.summary).toContain(`1 node did not give a hash: ${follower.address} (the data cannot be read)`)
+    expect(one.summary).toContain(`1 node did not return a hash: ${follower.address} (the data cannot be read)`)
     expect(one.nodes).toContainEqual(expect.objectContaining({ state: null, unhashed: 'the data cannot be read' }))
     leader.canHash = false
     const both = await ask()
     expect(both).toMatchObject({ status: 1, states: 'incomplete' })
-    expect(both.summary).toContain('2 nodes did not give a hash: ')
+    expect(both.summary).toContain('2 nodes did not return a hash: ')
   })
 
   test('a node that is asked by another name is listed once, by its own', async () => {
@@ -464,7 +464,7 @@ describe('client status', () => {
     Object.assign(leader.status!, { role: 'follower' })
     expect(await ask()).toMatchObject({
       status: 1,
-      stdout: expect.stringMatching(/2 of 3 nodes are up, and none leads/),
+      stdout: expect.stringMatching(/2 of 3 nodes are up, but there is no leader/),
     })
     Object.assign(follower.status!, { cluster: 'd' })
     expect(await ask()).toMatchObject({ status: 1, stdout: expect.stringMatching(/nodes of 2 clusters/) })
@@ -483,7 +483,7 @@ describe('client status', () => {
     const ask = (program: string) => run(['--server-ip', leader.address, '--timeout', '300ms', '-e', program])
     const why = 'error: 1 of 3 nodes is up: no majority, so nothing can be run'
     expect(await ask('get "a";')).toMatchObject({ status: 1, stderr: `${why}; it had no effect\n` })
-    expect((await ask('put "a" 1;')).stderr).toContain(`${why}; it may have had its effect (request 7/`)
+    expect((await ask('put "a" 1;')).stderr).toContain(`${why}; it may have taken effect (request 7/`)
   })
 
   test('waits out a hand-over', async () => {
@@ -509,7 +509,7 @@ describe('client status', () => {
     const why = (address: string) => stdout.split('\n').find((line) => line.includes(address))
     expect(why(strange!)).toContain('unreachable: what listens there is no Decree node')
     expect(why(mute!)).toContain('unreachable: no answer within 500 ms')
-    expect(why(other.address)).toContain('unreachable: what listens there is no Decree node of this version')
+    expect(why(other.address)).toContain('unreachable: the server at this address is not a compatible Decree node')
     expect(stdout).toContain('no node can be reached')
   })
 })

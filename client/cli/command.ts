@@ -69,41 +69,41 @@ export async function clientCommand(args: readonly string[], streams: Streams): 
 function defineClient(streams: Streams, exit: (status: number) => void): Command {
   const collect = (text: string, before: readonly string[] = []) => [...before, text]
   const command = new Command('decree-client')
-    .description('Runs programs on a Decree cluster: typed at a prompt, or given by -e, --file or standard input.')
+    .description('Runs programs on a Decree cluster: interactively, or from -e, --file or standard input.')
     .usage('[options] [command]')
     .argument('[words...]')
     .option(
       '--server-ip <addresses>',
-      `servers to start from: ip or ip:port, separated by commas (default: ${VARIABLES.serverIp}, or 127.0.0.1:50051)`,
+      `servers to connect to: ip or ip:port, separated by commas (default: ${VARIABLES.serverIp}, or 127.0.0.1:50051)`,
       collect,
     )
     .option('-e, --execute <program>', 'run this program')
     .option('--file <path>', 'run the program in this file (-: standard input)')
-    .option('--encoding <name>', 'of the file or standard input, such as windows-1252 (default: utf-8)', parseEncoding)
+    .option('--encoding <name>', 'encoding of the file or standard input, such as windows-1252 (default: utf-8)', parseEncoding)
     .option(
       '--param <name=value>',
-      'a parameter: JSON if it parses, else a string; @FILE: what is in the file; repeatable',
+      'a parameter: JSON if it parses, else a string; @FILE reads a file; repeatable',
       collect,
     )
-    .option('--text <name=value>', 'a parameter that is a string, whatever it looks like; repeatable', collect)
-    .option('--json', 'one line of JSON, for machines')
+    .option('--text <name=value>', 'a parameter that is always a string; repeatable', collect)
+    .option('--json', 'print the result as one line of JSON')
     .option(
       '--timeout <time>',
       `how long each program may take, such as 250ms or 5s (default: ${VARIABLES.timeout}, or 5s)`,
     )
-    .option('--verbose', 'say when a server redirects or cannot be reached')
+    .option('--verbose', 'report when a server redirects or cannot be reached')
     .option(
       '--ca <file>',
       `connect over TLS; servers' certificates must be from these authorities (default: ${VARIABLES.ca})`,
     )
     .option('--cert <file>', `this client's certificate for TLS (default: ${VARIABLES.cert})`)
-    .option('--key <file>', `its private key (default: ${VARIABLES.key})`)
+    .option('--key <file>', `this client's private key (default: ${VARIABLES.key})`)
     .option(
       '--token-file <file>',
-      `what is in this file is the access token (default: the token in ${VARIABLES.token})`,
+      `read the access token from this file (default: the token in ${VARIABLES.token})`,
     )
-    .option('--ask-token', 'ask for the access token, without showing it')
-    .option('--repl', 'read line by line, with prompts, also where standard input is no terminal')
+    .option('--ask-token', 'prompt for the access token without echoing it')
+    .option('--repl', 'read line by line, with prompts, even if standard input is not a terminal')
     .version(VERSION, '--version', 'print the version of this client')
     .hook('preAction', async (program, action) => {
       const given = program.opts<SharedOptions>()
@@ -135,17 +135,17 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
   addDeployCommand(define, streams)
   addModuleCommands(group('modules', 'lists, shows and removes stored modules'), streams)
   addCallCommand(defining(command, 'execute', 'file', 'repl'), streams)
-  const explain = 'tells what a program (-e, --file or standard input) would read, write and cost; runs nothing'
+  const explain = 'shows what a program (-e, --file or standard input) would read, write and cost, without running it'
   defineTool('explain', explain, async (given) =>
     explainCommand(await programText(given, streams.stdin), given.json ?? false, streams),
   )
-  const format = 'prints a program (of a file, -e or standard input) as it is best read; runs nothing'
+  const format = 'formats a program (from a file, -e or standard input) without running it'
   defineTool<FormatGiven>('format [files...]', format, async (given, files) => {
-    if (given.file !== undefined) throw new UsageError('--file is not for format, which runs nothing.')
+    if (given.file !== undefined) throw new UsageError('--file cannot be used with format.')
     return formatCommand(files, given, streams)
   })
-    .option('--check', 'only name the files that are not formatted, and fail if there are any')
-    .option('--write', 'set the files so')
+    .option('--check', 'only list the files that are not formatted, and fail if there are any')
+    .option('--write', 'format the files in place')
   addCheckCommand(define, streams)
   addTypesCommand(define, streams)
 
@@ -157,11 +157,11 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
     streams.stdout.write(`${given.json ? JSON.stringify(found) : statusTable(servers, given.verbose)}\n`)
     return found.healthy ? 0 : 1
   })
-    .option('--hash', 'also compare the states of the nodes, each of which reads all its data for it')
+    .option('--hash', 'also compare the data of the nodes (each node reads all of its data)')
     .option('--verbose', 'also show ballots, slots, tombstones, sessions and the program cache')
   addTopCommand(defineWithoutText, streams)
   addDoctorCommands(define, streams)
-  define('handoff', 'transfers the leadership to a member, or to any other one', async (given, [address]) => {
+  define('handoff', 'transfers leadership to the given member, or to any other member', async (given, [address]) => {
     const to = address === undefined ? undefined : addressOf(address, 'handoff')
     const beganMs = performance.now()
     const result = await handOff(clusterOf(given), to, timeoutOf(given))
@@ -169,7 +169,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
     const { from, leader } = result
     const act = async () => {
       if ('error' in result) throw result.error
-      const text = `${leader} leads ${from === leader ? 'already' : `now, ${from} has handed over in ${tookMs} ms`}`
+      const text = `${leader} is ${from === leader ? 'already the leader' : `now the leader; the handoff from ${from} took ${tookMs} ms`}`
       return { text, fields: { from, leader, why: null } }
     }
     return tellDone(given, streams, act, ({ message }) =>
@@ -180,7 +180,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
   addTokenCommands(group('token', 'adds, lists and revokes access tokens'), streams)
   addBackupCommands(define, streams)
   addCopyCommand(defining(command, ...WITH_TEXT, 'serverIp'), streams)
-  const cert = 'makes a small CA in the current directory, and certificates for nodes and clients'
+  const cert = 'creates a simple CA in the current directory, and certificates for nodes and clients'
   addCertificateCommands(group('cert', cert, 'encoding'), streams)
 
   command.commandsGroup('Other commands:')
@@ -200,9 +200,9 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
   const connect = connecting(given, streams)
   const isProgram = given.execute !== undefined || given.file !== undefined
   const isTyped = !isProgram && (given.repl === true || stdin.isTTY === true)
-  if (isProgram && given.repl) throw new UsageError('--repl and a program (-e, --file) exclude each other.')
+  if (isProgram && given.repl) throw new UsageError('--repl and a program (-e, --file) cannot be used together.')
   if (isTyped && (given.json || given.encoding !== undefined)) {
-    throw new UsageError('--json and --encoding need a program: give it by -e, --file or standard input.')
+    throw new UsageError('--json and --encoding need a program: pass it with -e, --file or standard input.')
   }
   const text = isTyped ? undefined : await programText(given, stdin)
   const terminal = stdin.isTTY === true && stdout.isTTY === true
@@ -230,7 +230,7 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
 }
 
 async function programText({ execute: program, file, encoding }: SharedOptions, stdin: Readable): Promise<string> {
-  if (program !== undefined && file !== undefined) throw new UsageError('-e and --file exclude each other.')
+  if (program !== undefined && file !== undefined) throw new UsageError('-e and --file cannot be used together.')
   if (program !== undefined) return checkArgument(program, '-e')
   return file === undefined || file === '-' ? readInput(stdin, encoding) : readText(file, encoding).text
 }
@@ -252,9 +252,9 @@ const EQUIVALENTS: ReadonlyMap<string, string> = new Map([
 function notACommand(word: string, { commands }: Command): string {
   const names = commands.map((each) => each.name())
   const meant = EQUIVALENTS.get(word.toLowerCase()) ?? nearestName(word, names)
-  if (meant !== undefined) return `${JSON.stringify(word)} is no command; did you mean ${meant}?`
-  const ways = 'programs are given by -e, --file or standard input, several servers with commas between them'
-  return `${JSON.stringify(word)} is no command (there is: ${names.join(', ')}); ${ways}.`
+  if (meant !== undefined) return `${JSON.stringify(word)} is not a command; did you mean ${meant}?`
+  const ways = 'pass programs with -e, --file or standard input, and separate servers with commas'
+  return `${JSON.stringify(word)} is not a command (available commands: ${names.join(', ')}); ${ways}.`
 }
 
 /**

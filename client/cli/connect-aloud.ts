@@ -9,7 +9,7 @@ const OTHERS_MS = 100
 /** How long to wait for any response before notifying the user. */
 const SILENCE_MS = 1_000
 
-/** Connects to the cluster of a command. `willWrite`: see `connectSession`. */
+/** Connects to the cluster that a command targets. See `connectSession` for `willWrite`. */
 export type Connect = (willWrite: boolean) => Promise<Connection>
 
 /**
@@ -24,26 +24,26 @@ export function connecting(given: SharedOptions, { stderr }: Streams): Connect {
   const { servers, credentials } = clusterOf(given)
   const timeoutMs = timeoutOf(given) ?? LIMITS.timeoutMs
   return async (willWrite) => {
-    const troubles = new Set<string>()
-    const tell = () => {
+    const failures = new Set<string>()
+    const reportDelay = () => {
       // With a short timeout, the error itself arrives soon enough.
       if (isQuiet || timeoutMs <= SILENCE_MS) return
-      const why = troubles.size === 0 ? `no answer yet from ${servers.join(', ')}` : [...troubles].join('; ')
+      const why = failures.size === 0 ? `no answer yet from ${servers.join(', ')}` : [...failures].join('; ')
       say(`${why}; trying for ${timeoutMs / 1_000} s`)
     }
     let isTrying = true
-    let timer = setTimeout(tell, SILENCE_MS)
-    const hear = (what: string) => {
+    let timer = setTimeout(reportDelay, SILENCE_MS)
+    const onNotice = (what: string) => {
       note?.(what)
       if (!isTrying) return
-      if (troubles.size === 0) {
+      if (failures.size === 0) {
         clearTimeout(timer)
-        timer = setTimeout(tell, OTHERS_MS)
+        timer = setTimeout(reportDelay, OTHERS_MS)
       }
-      troubles.add(what)
+      failures.add(what)
     }
     try {
-      const session = await connectSession({ servers, timeoutMs }, hear, dialGrpc(credentials), willWrite)
+      const session = await connectSession({ servers, timeoutMs }, onNotice, dialGrpc(credentials), willWrite)
       return { session, credentials }
     } finally {
       isTrying = false

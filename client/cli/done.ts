@@ -78,7 +78,7 @@ export async function confirm(
   { stdin, stderr }: Streams,
 ): Promise<true> {
   if (isQuiet || stdin.isTTY !== true) {
-    throw invalid(`${warning} To ${act} all the same, add --yes.`)
+    throw invalid(`${warning} To ${act} anyway, add --yes.`)
   }
   stderr.write(`${warning} ${act.charAt(0).toUpperCase()}${act.slice(1)}? [y/N] `)
   const lines = createInterface({ input: stdin })

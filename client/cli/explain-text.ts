@@ -50,7 +50,7 @@ function behaviourRows({ canWrite, reads, scans, writes, parameters, variables, 
 function keysText({ keys, parameters, computed }: KeySet, end = ''): string {
   const shown = [...keys.map((key) => quoted(key)), ...parameters.map((name) => `$${name}`)]
   const all = shown.map((key) => key + end)
-  return [...all, ...(computed ? ['computed ones, known when it runs'] : [])].join(', ')
+  return [...all, ...(computed ? ['keys computed at run time'] : [])].join(', ')
 }
 
 function costText({ least, most, max, dependsOn }: Explanation['cost']): string {
@@ -61,8 +61,8 @@ function costText({ least, most, max, dependsOn }: Explanation['cost']): string 
 }
 
 const REASONS: Readonly<Record<CostReason, string>> = {
-  loop: 'loops cost by their rounds',
-  scan: 'scans by their entries',
+  loop: 'loops cost per iteration',
+  scan: 'scans cost per entry',
   values: 'values of hundreds of bytes cost more',
 }
 

@@ -48,9 +48,9 @@ export function refuse(command: string, given: SharedOptions, names: readonly (k
   if (['call', 'get', 'put', 'scan'].includes(command)) {
     throw new UsageError(`--${name} cannot be combined with ${command}.`)
   }
-  if (name === 'execute' || name === 'file') throw new UsageError(`${command} runs no program.`)
-  if (name === 'serverIp') throw new UsageError(`--server-ip is not for ${command}; its arguments name the clusters.`)
-  throw new UsageError(`--${name} is not for ${command}, which runs nothing.`)
+  if (name === 'execute' || name === 'file') throw new UsageError(`${command} does not run a program.`)
+  if (name === 'serverIp') throw new UsageError(`--server-ip cannot be used with ${command}; its arguments name the clusters.`)
+  throw new UsageError(`--${name} cannot be used with ${command}.`)
 }
 
 /** Adds a command to its group. `run` receives the options and the arguments, and returns the exit status. */
@@ -92,7 +92,7 @@ export function clusterOf({ serverIp, credentials = PLAIN_CREDENTIALS }: SharedO
   const from = serverIp === undefined ? VARIABLES.serverIp : '--server-ip'
   const servers = addressesIn(serverIp ?? [serversInEnvironment()], from)
   if (servers.length > 0) return { servers, credentials }
-  throw new UsageError(`${from} names no server.`)
+  throw new UsageError(`${from} contains no server address.`)
 }
 
 /** `--timeout` or the environment variable, in milliseconds; undefined if neither is set. */
@@ -102,8 +102,8 @@ export function timeoutOf(given: SharedOptions): number | undefined {
 }
 
 /**
- * Reads only `--timeout`, for long-running commands. The environment variable is meant for programs, which are much
- * faster.
+ * Parses `--timeout` for long-running commands. Ignores the timeout environment variable, which is meant for single
+ * programs and would be too short.
  */
 export function patienceOf({ timeout }: SharedOptions): number | undefined {
   return timeout === undefined ? undefined : parseTimeout(timeout, '--timeout')

@@ -65,7 +65,7 @@ function examplesOf(command: Command): readonly string[] {
   return EXAMPLES[name]?.map((args) => clientLine([], `${name} ${args}`.trim())) ?? command.commands.flatMap(examplesOf)
 }
 
-/** The options of the whole program that have an effect on a command, unless the command redefines them. */
+/** Returns the global options that apply to a command, except those that the command redefines. */
 function globalOptionsOf(command: Command): Option[] {
   const program = command.parent?.parent ?? command.parent
   const own = command.options.map(({ long }) => long)

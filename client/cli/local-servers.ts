@@ -21,7 +21,7 @@ const LOG_BYTES_MAX = 10 * 1024 * 1024
 export interface LocalServer {
   /** `host:port` */
   readonly address: string
-  /** The data directory; null: in memory. */
+  /** The data directory, or null to keep the data in memory. */
   readonly dataDirectory: string | null
   /** `host:port` to serve HTTP on, or null to disable HTTP. */
   readonly http: string | null
@@ -76,12 +76,12 @@ export class LocalServers {
       closeSync(log.descriptor)
       this.#logStarts.set(address, log.bytes)
     }
-    const hear = (chunk: Buffer) => {
+    const onOutput = (chunk: Buffer) => {
       const words = (this.#lastWords.get(address) ?? '') + chunk.toString()
       this.#lastWords.set(address, words.split('\n').slice(-LAST_LINES).join('\n'))
     }
-    child.stdout?.on('data', hear)
-    child.stderr?.on('data', hear)
+    child.stdout?.on('data', onOutput)
+    child.stderr?.on('data', onOutput)
     // Ignore errors from writing to a server that has just exited.
     child.stdin?.on('error', () => {})
     child.on('error', (error) => this.#ended(server, error.message))

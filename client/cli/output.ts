@@ -13,7 +13,7 @@ export function describeAnswer(answer: ProgramResult): readonly string[] {
   const after = (name: string) => name + formatValue(value, 'spaced')
   const result = `result: ${formatEntries(reads, 'spaced')}`
   if (answer.$case === 'aborted') return [result, after('aborted: ')]
-  if (!answer.value.complete) return ['committed; its result came too late to be still held']
+  if (!answer.value.complete) return ['committed; the result is no longer available']
   return isNull(value) ? [result] : [result, after('value: ')]
 }
 

@@ -52,7 +52,7 @@ export function readValue(name: string, written: string, { from, asString, encod
     if (!(error instanceof SyntaxError)) throw error
     // A JSON file with a syntax error would otherwise be stored as a string, without any notice.
     if (file?.endsWith('.json')) {
-      throw new UsageError(`${from} ${shown(name)}: ${file} is no JSON: ${error.message.replace(/\s+/g, ' ')}.`)
+      throw new UsageError(`${from} ${shown(name)}: ${file} is not valid JSON: ${error.message.replace(/\s+/g, ' ')}.`)
     }
     return text
   }

@@ -12,13 +12,16 @@ import { describeAnswer, describeCallResult } from './output.ts'
 import { colouredJson, showsColours } from './repl/colours.ts'
 import { type Display, listTable } from './value-table.ts'
 
-/** Undefined if the output is not a terminal. */
+/** Returns the terminal's width and colour support, or undefined if the output is not a terminal. */
 export function displayOf(output: OutputStream): Display | undefined {
   // A terminal that does not know its size reports 0.
   return output.isTTY ? { columns: output.columns || 80, hasColours: showsColours(output) } : undefined
 }
 
-/** Formats the answer of the program `text` for an output. Without a terminal, scripts receive each value on one line. */
+/**
+ * Formats the result of the program `text`. If `output` is not a terminal, each value is printed on one line, for
+ * scripts.
+ */
 export function formatAnswer(answer: ProgramResult, text: string, output: OutputStream): string {
   const display = displayOf(output)
   return display ? prettyAnswer(answer, text, display) : describeAnswer(answer).join('\n')
@@ -60,14 +63,18 @@ function returnsValue(text: string): boolean {
 
 const INDENT = '  '
 
-/** A list or map that does not fit into a line gets a line per element. `used` columns of the first line are taken. */
+/**
+ * Formats a value, with one line per element if a list or map is too wide. `used` is the number of columns already
+ * occupied on the first line.
+ */
 function indented(value: WireValue | undefined, columns: number, used: number): string {
   const flat = formatValue(value, 'spaced')
   if (flat.length <= columns - used) return flat
   const element = (item: WireValue, label = '') => label + indented(item, columns - INDENT.length, label.length + 1)
   const items = asList(value)?.map((item) => element(item))
   if (items !== undefined) return group('[]', items)
-  // Bytes, and a map that looks like them, are one long string.
+  // Keep bytes on one line, because they are printed as one long string. The same applies to a map whose first key is
+  // `$bytes`.
   const pairs = asPairs(value)
   if (pairs === undefined || pairs[0]?.key === '$bytes') return flat
   const fields = pairs.map((pair) => element(pair.value, `${quoted(pair.key)}: `))

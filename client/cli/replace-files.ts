@@ -50,7 +50,7 @@ function writePartial(partial: string, { content, mode }: NewFile, place: string
   const earlier = statSync(place, { throwIfNoEntry: false })
   const fd = openSync(partial, 'wx', mode)
   try {
-    // A server that does not run as root must be able to read the key that root renews.
+    // Preserve the file's owner, so that an unprivileged server can still read a key that root has renewed.
     if (earlier !== undefined && process.getuid?.() === 0) fchownSync(fd, earlier.uid, earlier.gid)
     if (earlier !== undefined && mode === undefined) fchmodSync(fd, earlier.mode)
     writeFileSync(fd, content)

@@ -18,7 +18,7 @@ export function table(columns: readonly string[], rows: readonly Row[]): readonl
   })
 }
 
-/** `2026-12-21 03:00` in UTC. */
+/** Formats a time in UTC, such as `2026-12-21 03:00`. */
 export function timeText(time: Date): string {
   return time.toISOString().slice(0, 16).replace('T', ' ')
 }

@@ -29,7 +29,7 @@ test('a program is read in the encoding that its mark or --encoding names, or re
   expect(await sent([], Buffer.from(`\ufeff${program}`, 'utf16le'))).toBe(program)
   expect(await sent(['--encoding', 'cp1252'], Buffer.from(program, 'latin1'))).toBe(program)
   await expect(runHere([], Buffer.from(program, 'latin1'))).rejects.toThrow(
-    'standard input is not UTF-8 (line 1, column 14); save it as UTF-8, or name its encoding, as in --encoding ',
+    'standard input is not UTF-8 (line 1, column 14); save it as UTF-8, or specify its encoding, as in --encoding ',
   )
 })
 
@@ -62,7 +62,7 @@ test('a parameter can be what is in a file, or text that is not looked at', asyn
     ['g', '@nobody'],
   ])
   const wrong = runHere(['--param', `a=@${file('a.json', '{"a": 1,}')}`, '-e', ''])
-  await expect(wrong).rejects.toThrow(/^--param a: .*a\.json is no JSON: /)
+  await expect(wrong).rejects.toThrow(/^--param a: .*a\.json is not valid JSON: /)
 })
 
 test.each([

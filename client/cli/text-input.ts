@@ -38,7 +38,7 @@ export function parseEncoding(name: string): string {
  */
 export function checkArgument(text: string, from: string): string {
   if (!text.includes('\ufffd')) return text
-  const remedy = 'use a terminal in UTF-8, or a file and --encoding; if U+FFFD is meant, write \\ufffd'
+  const remedy = 'use a UTF-8 terminal, or a file with --encoding; if U+FFFD is meant, write \\ufffd'
   throw new UsageError(`${from} has characters that are not UTF-8; ${remedy}.`)
 }
 
@@ -48,7 +48,7 @@ export function decoding<T>(name: string, act: () => T): T {
     return act()
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error)
-    const remedy = 'save it as UTF-8, or name its encoding, as in --encoding windows-1252'
+    const remedy = 'save it as UTF-8, or specify its encoding, as in --encoding windows-1252'
     throw new UsageError(`${name} ${reason}; ${remedy}.`)
   }
 }

@@ -37,7 +37,7 @@ describe('client explain', () => {
     expect(status).toBe(0)
     expect(stdout.split('\n').map((line) => line.replace(/ {2,}/g, ' '))).toEqual([
       'kind: can write',
-      'reads: $k, computed ones, known when it runs',
+      'reads: $k, keys computed at run time',
       'scans: "s/"…',
       'writes: "a"',
       'parameters: $k (a key)',
@@ -150,16 +150,16 @@ describe('client format', () => {
   })
 
   test.each([
-    [['format', '--check', '--write', 'a'], /exclude each other/],
+    [['format', '--check', '--write', 'a'], /cannot be used together/],
     [['format', '--write'], /--write needs files/],
     [['format', 'a', 'b'], /several files need/],
-    [['format', '-e', '', 'a'], /exclude each other/],
-    [['format', '--file', 'a'], /--file is not for format/],
-    [['format', '--param', 'a=1'], /--param is not for format/],
+    [['format', '-e', '', 'a'], /cannot be used together/],
+    [['format', '--file', 'a'], /--file cannot be used with format/],
+    [['format', '--param', 'a=1'], /--param cannot be used with format/],
     [['format', '/nowhere/at/all'], /cannot be read/],
-    [['explain', '--repl'], /--repl is not for explain/],
+    [['explain', '--repl'], /--repl cannot be used with explain/],
     [['explain', 'get'], /too many arguments/],
-    [['explain', '-e', '', '--file', 'x'], /exclude each other/],
+    [['explain', '-e', '', '--file', 'x'], /cannot be used together/],
   ])('%j is wrong usage, in one line', async (args, message) => {
     const error = await run(args).catch((thrown: unknown) => thrown)
     expect(error).toBeInstanceOf(UsageError)

@@ -47,9 +47,9 @@ export async function formatCommand(
   { stdin, stdout, stderr }: Streams,
 ): Promise<0 | 1> {
   const { check, write, json, encoding, execute } = given
-  if (check && write) throw new UsageError('--check and --write exclude each other.')
+  if (check && write) throw new UsageError('--check and --write cannot be used together.')
   if (write && files.length === 0) throw new UsageError('--write needs files.')
-  if (execute !== undefined && files.length > 0) throw new UsageError('-e and files exclude each other.')
+  if (execute !== undefined && files.length > 0) throw new UsageError('-e and files cannot be used together.')
   if (files.length > 1 && !check && !write) throw new UsageError('several files need --check or --write.')
   const programs: readonly NamedProgram[] =
     files.length > 0

@@ -66,7 +66,7 @@ export async function saveBackup(
     return summaryOf(await writeWholeFile(to, (file) => writeBackup(pieces, file, onProgress), guard))
   } catch (error) {
     if (error instanceof DecreeError) throw error
-    const why = `${to} cannot be written: ${systemReason(error)}; choose another place, or make room there`
+    const why = `${to} cannot be written: ${systemReason(error)}; choose another location or free up disk space`
     throw new DecreeError('invalid_argument', why, { cause: error })
   }
 }
@@ -89,7 +89,7 @@ export async function restoreInto(
   )
 }
 
-/** See `restoreBackup`. `isPostgres`: whether the target keeps its data in PostgreSQL. */
+/** Restores a backup file with `restoreBackup`. `isPostgres` is true if the target stores its data in PostgreSQL. */
 export async function restoreFile(
   path: string,
   send: SendPiece,

@@ -4,8 +4,8 @@ import { MARKED_MS } from '../../../proto/wire/entries-format.ts'
 import type { BackupFile } from './reader.ts'
 
 /**
- * The entries of a backup whose keys start with `prefix`. The file is not read beyond them. The cluster's own records are
- * left out.
+ * Yields the backup's entries whose keys start with `prefix`, excluding the cluster's internal records. Stops reading
+ * after the last match.
  */
 export async function* entriesOf(
   backup: Pick<BackupFile, 'read'>,
@@ -53,7 +53,7 @@ export async function* liveEntriesOf(
   let marked: Set<string> | undefined
   for await (const page of entriesOf(backup, prefix)) {
     if (marked === undefined && page.some(({ owner }) => owner !== '')) {
-      // An owner can be anywhere in the backup.
+      // An owner can be outside the prefix, so the whole backup must be scanned.
       marked = new Set()
       for await (const found of backup.read()) {
         for (const { key, expiresMs } of found) if (expiresMs === MARKED_MS) marked.add(key)

@@ -179,17 +179,17 @@ describe('a backup file', () => {
       [HEAD.replace('"format":1', '"format":6')],
       'is a backup in format 6, which this version cannot',
     ],
-    ['other lines', ['{"key":"a"}'], 'is no backup'],
-    ['no JSON', [HEAD, 'a,b'], 'line 2 is no entry'],
-    ['a key twice', [HEAD, A, A], 'line 3 has a key that does not follow the one before it'],
+    ['other lines', ['{"key":"a"}'], 'is not a backup'],
+    ['no JSON', [HEAD, 'a,b'], 'line 2 is not a valid entry'],
+    ['a key twice', [HEAD, A, A], 'line 3 has a key that is out of order'],
     ['an empty key', [HEAD, A.replace('"a"', '""')], 'line 2 has a key that must not be empty'],
     ['no value', [HEAD, A.replace('"value":1,', '')], 'line 2 has no value'],
     ['a wrong version', [HEAD, A.replace('"version":0', '"version":-1')], 'line 2 has no version'],
     ['a wrong revision', [HEAD, A.replace('"revision":3', '"revision":3.5')], 'line 2 has no revision'],
-    ['a lone surrogate', [HEAD, A.replace('1,', '"\\ud800",')], 'line 2 is wrong: its value is a string with a lone'],
+    ['a lone surrogate', [HEAD, A.replace('1,', '"\\ud800",')], 'line 2 is invalid: its value is a string with a lone'],
     ['something behind its end', [HEAD, '{"entries":0,"sha256":""}', A], 'line 3 follows the end'],
     ['too few entries', [HEAD, '{"entries":1,"sha256":""}'], 'it has 0 of 1 entries'],
-    ['a wrong checksum', [HEAD, '{"entries":0,"sha256":""}'], 'its checksum is wrong'],
+    ['a wrong checksum', [HEAD, '{"entries":0,"sha256":""}'], 'its checksum does not match'],
   ])('with %s is refused', async (_, lines, why) => {
     forge(lines, !lines.some((line) => line.startsWith('{"entries"')))
     await expect(openBackup(file)).rejects.toThrow(why)
@@ -200,7 +200,7 @@ describe('a backup file', () => {
     ['zeros', gzipSync(Buffer.alloc(20 * 2 ** 20))],
   ])('that is something else (%s) is refused', async (_, bytes) => {
     writeFileSync(file, bytes)
-    await expect(openBackup(file)).rejects.toThrow(`${file} is no backup; name a file that`)
+    await expect(openBackup(file)).rejects.toThrow(`${file} is not a backup; specify a file written by`)
   })
 
   test('that does not exist or is a directory is refused', async () => {
@@ -244,7 +244,7 @@ describe('a whole file', () => {
     await writeWholeFile(link, (to) => end(to, 'new'))
     expect(readFileSync(file, 'utf8')).toBe('new')
     for (const place of ['/dev/null', directory]) {
-      await expect(writeWholeFile(place, async () => {})).rejects.toThrow(/it is (a directory|no ordinary file)/)
+      await expect(writeWholeFile(place, async () => {})).rejects.toThrow(/it is (a directory|not a regular file)/)
     }
   })
 })

@@ -93,7 +93,7 @@ export function parseEntry(line: string, before: string): PatchEntry {
   const { key, value, version, revision, expires = 0n, created = 0n, owner = '' } = parsedEntry(line)
   const problem = typeof key === 'string' ? problemOf(key) : 'is missing'
   if (typeof key !== 'string' || problem !== undefined) throw new LineError(`has a key that ${problem}`)
-  if (compareKeys(before, key) >= 0) throw new LineError(`has a key that does not follow the one before it`)
+  if (compareKeys(before, key) >= 0) throw new LineError(`has a key that is out of order`)
   if (typeof owner !== 'string') throw new LineError('has no valid key in "owner"')
   if (value === undefined || value === null) throw new LineError('has no value')
   return {
@@ -126,7 +126,7 @@ function parsedEntry(line: string): Readonly<Record<string, unknown>> {
   } catch {
     // The details of the JSON error would not help the user.
   }
-  throw new LineError('is no entry')
+  throw new LineError('is not a valid entry')
 }
 
 function parsedObject(line: string): Readonly<Record<string, unknown>> | null {

@@ -12,7 +12,7 @@ type Summary = Pick<Backup, 'cluster' | 'entries'>
  * it can.
  */
 function describeLoss(earlier: Summary, later: Summary): string | undefined {
-  if (later.cluster !== earlier.cluster) return 'is of another cluster'
+  if (later.cluster !== earlier.cluster) return 'is from a different cluster'
   return 2 * later.entries < earlier.entries ? 'has fewer than half as many entries' : undefined
 }
 

@@ -58,7 +58,7 @@ async function* read(path: string, file: FileHandle): AsyncGenerator<readonly Pa
     const entries: PatchEntry[] = []
     for (const bytes of chunk) {
       lines += 1
-      if (trailer !== undefined) throw damaged(path, `line ${lines} follows the end`)
+      if (trailer !== undefined) throw damaged(path, `line ${lines} follows the end marker`)
       const line = bytes.toString()
       if (head === undefined) head = headOf(path, line)
       else trailer = parseTrailer(line) ?? undefined
@@ -74,7 +74,7 @@ async function* read(path: string, file: FileHandle): AsyncGenerator<readonly Pa
   }
   if (head === undefined || trailer === undefined) throw unusable(path, CUT_OFF)
   if (trailer.entries !== count) throw damaged(path, `it has ${count} of ${trailer.entries} entries`)
-  if (trailer.sha256 !== hash.digest('hex')) throw damaged(path, 'its checksum is wrong')
+  if (trailer.sha256 !== hash.digest('hex')) throw damaged(path, 'its checksum does not match')
   return { head, trailer }
 }
 
@@ -90,7 +90,7 @@ function entryOf(path: string, line: string, number: number, before: string): Pa
     return parseEntry(line, before)
   } catch (error) {
     if (error instanceof LineError || error instanceof DecreeError) {
-      throw damaged(path, `line ${number} ${error instanceof LineError ? error.message : `is wrong: ${error.message}`}`)
+      throw damaged(path, `line ${number} ${error instanceof LineError ? error.message : `is invalid: ${error.message}`}`)
     }
     throw error
   }
@@ -144,8 +144,8 @@ function troubleOf(path: string, error: unknown): DecreeError {
   return unusable(path, `cannot be read: ${systemReason(error)}`)
 }
 
-const FOREIGN = 'is no backup; name a file that `client backup` has written'
-const CUT_OFF = 'is incomplete: its end is missing; copy it again, or use another backup'
+const FOREIGN = 'is not a backup; specify a file written by `client backup`'
+const CUT_OFF = 'is incomplete: the file is truncated; copy it again, or use another backup'
 
 function damaged(path: string, why: string): DecreeError {
   return unusable(path, `is damaged: ${why}; copy it again, or use another backup`)

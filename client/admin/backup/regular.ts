@@ -15,7 +15,7 @@ const AGAIN_MS = 60_000
 interface RegularOptions extends Pick<SavingOptions, 'guard'> {
   /** The time between two backups, in ms. */
   readonly everyMs: number
-  /** How many of the latest backups are kept. See `outdated` for the older ones. */
+  /** The number of recent backups to keep. `outdatedBackups` decides which older backups are kept as well. */
   readonly keep: number
 }
 
@@ -41,9 +41,9 @@ export async function* backUpRegularly(
   removePartial(directory)
   const losses = new LossDetector(directory)
   let latestMs = backupTimes(directory).find((ms) => !isInFuture(ms, Date.now())) ?? Number.NEGATIVE_INFINITY
-  let trouble = ''
+  let lastError = ''
   for (;;) {
-    // The clock may have been set back.
+    // Wait at most one interval, because the clock may have been set back.
     await pause(Math.min(everyMs, Math.max(0, latestMs + everyMs - Date.now())))
     const beganMs = Date.now()
     try {
@@ -63,11 +63,11 @@ export async function* backUpRegularly(
       const old = await losses.replaceable(times, outdated(times, keep, beganMs, made.time.getTime()))
       tidy(directory, old, beganMs, everyMs)
       yield { ...made, file, deleted: old.length, warning }
-      trouble = ''
+      lastError = ''
     } catch (error) {
       if (!(error instanceof DecreeError)) throw error
-      if (error.message !== trouble) yield error
-      trouble = error.message
+      if (error.message !== lastError) yield error
+      lastError = error.message
       await pause(Math.min(everyMs, AGAIN_MS))
     }
   }

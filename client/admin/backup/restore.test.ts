@@ -8,7 +8,7 @@ import { repeatRestore, restoreBackup } from './restore.ts'
 /** More entries than fit in one request. */
 const MANY = 1_500
 const NO_TOKEN = 'a:1: This cluster can only be used with an access token.'
-const HINT = /^.* If it needed none before, the backup has probably been restored, .* to make sure\.$/
+const HINT = /^.* If no token was required before, the backup has probably been restored, .* to make sure\.$/
 
 const refusal = (message: string, outcome: Outcome) => new DecreeError('not_allowed', message, { outcome })
 

@@ -60,7 +60,7 @@ export async function restoreBackup(
       throw isLast && hasTokens ? perhapsDone(error, restored) : error
     })
     if (now < restored) {
-      throw invalid('another command has begun the restore anew; repeat this one')
+      throw invalid('another command has restarted the restore; run this command again')
     }
     // When resuming, the cluster may already have some of these entries.
     next = next.slice(now - restored)
@@ -73,7 +73,7 @@ export async function restoreBackup(
   for await (const entries of backup.read()) {
     for (const entry of entries) {
       read += 1
-      // The cluster's own records are the access tokens and the modules.
+      // Internal records (keys that start with U+0000) hold either access tokens or modules.
       hasTokens ||= entry.key.startsWith('\0') && !isModuleKey(entry.key)
       if (read <= restored) continue
       next.push(shiftedEntry(entry, aheadMs))
@@ -93,7 +93,7 @@ export async function restoreBackup(
 function perhapsDone(error: unknown, restored: number): unknown {
   const isDenied = error instanceof DecreeError && error.code === 'not_allowed'
   if (!isDenied || (restored === 0 && error.outcome === 'none')) return error
-  const guess = 'If it needed none before, the backup has probably been restored, and its access tokens apply'
+  const guess = 'If no token was required before, the backup has probably been restored, and its access tokens apply'
   const message = `${error.message} ${guess}: repeat the command with one of them to make sure.`
   return new DecreeError(error.code, message, { outcome: 'unknown', cause: error })
 }

@@ -24,7 +24,10 @@ const STATUS = 'decree-backup.prom'
 
 export interface Series {
   readonly directory: string
-  /** When the latest backup was made, in ms since 1970; null: there is none. Backups dated in the future do not count. */
+  /**
+   * The time of the latest backup in ms since 1970, or null if there is no backup. Backups dated in the future are
+   * ignored.
+   */
   readonly latestMs: number | null
   /** The number of backups that are dated in the future. */
   readonly future: number
@@ -32,7 +35,7 @@ export interface Series {
   readonly everyMs: number | null
 }
 
-/** `decree-20261221T030000Z.gz` */
+/** Returns the file name for a backup taken at `ms`, such as `decree-20261221T030000Z.gz`. */
 export function backupName(ms: number): string {
   return `decree-${new Date(ms).toISOString().replace(/[-:]|\.\d+/g, '')}.gz`
 }
@@ -48,7 +51,7 @@ export function backupTimes(directory: string): readonly number[] {
   return times.sort((a, b) => b - a)
 }
 
-/** Whether a backup was named by a clock that was ahead. Its true age is unknown. */
+/** Whether a backup's timestamp is in the future. The writer's clock was ahead, so the backup's true age is unknown. */
 export function isInFuture(ms: number, nowMs: number): boolean {
   return ms > nowMs + CLOCK_TOLERANCE_MS
 }
@@ -58,9 +61,10 @@ export function removePartial(directory: string): void {
 }
 
 /**
- * The backups that are due for deletion: all but the `keep` latest ones, those that `THINNED` keeps, and those dated in the future.
- * `all`: latest first. `clusterMs`: the time of the cluster. Ages are measured by the earlier of the two clocks, so that one clock
- * that is ahead cannot make all backups look old.
+ * Returns the backups to delete: all except the `keep` most recent, those retained by `RETENTION_TIERS`, and those
+ * dated in the future. `all` is sorted newest first.
+ * Ages are measured against the earlier of local time (`nowMs`) and cluster time (`clusterMs`), so that one fast clock
+ * cannot make all backups look old.
  */
 export function outdated(all: readonly number[], keep: number, nowMs: number, clusterMs = nowMs): readonly number[] {
   const times = all.filter((ms) => !isInFuture(ms, nowMs))

@@ -78,13 +78,13 @@ async function* receiveFrom(access: ClusterAccess, address: string, revision: nu
     }
   } catch (error) {
     if (isSilent) {
-      throw new DecreeError('unreachable', `${address} made no backup: it sent nothing for ${PIECE_MS_MAX / 1_000} s`)
+      throw new DecreeError('unreachable', `${address} failed to send the backup: it sent nothing for ${PIECE_MS_MAX / 1_000} s`)
     }
     const { code, details } = correctMissingRoute(error as ServiceError)
     const isOld = code === codes.UNIMPLEMENTED
     const why = isOld ? 'it runs an older version; update it first' : plainTrouble(details)
     const reason = code === codes.PERMISSION_DENIED ? 'not_allowed' : 'unreachable'
-    throw new DecreeError(reason, `${address} made no backup: ${why}`, { cause: error })
+    throw new DecreeError(reason, `${address} failed to send the backup: ${why}`, { cause: error })
   } finally {
     clearTimeout(timer)
     release?.()
@@ -111,16 +111,16 @@ export async function firstReachable<Source, T>(
   sources: readonly Source[],
   attempt: (source: Source) => Promise<T>,
 ): Promise<T> {
-  const troubles: string[] = []
+  const failures: string[] = []
   for (const source of sources) {
     try {
       return await attempt(source)
     } catch (error) {
       if (!isUnreachable(error)) throw error
-      troubles.push(error.message)
+      failures.push(error.message)
     }
   }
-  throw new DecreeError('unreachable', troubles.join('; '))
+  throw new DecreeError('unreachable', failures.join('; '))
 }
 
 export function isUnreachable(error: unknown): error is DecreeError {

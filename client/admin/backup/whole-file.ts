@@ -46,7 +46,7 @@ export async function writeWholeFile<T>(
 export function placeOf(path: string): string {
   const found = statSync(path, { throwIfNoEntry: false })
   if (found === undefined) return path
-  if (!found.isFile()) throw new Error(`it is ${found.isDirectory() ? 'a directory' : 'no ordinary file'}`)
+  if (!found.isFile()) throw new Error(`it is ${found.isDirectory() ? 'a directory' : 'not a regular file'}`)
   return realpathSync(path)
 }
 

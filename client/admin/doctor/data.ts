@@ -20,10 +20,10 @@ function unreadable(address: string, text: string, view: View): Draft {
     code: 'data-damaged',
     nodes: [address],
     observed: `${text}.`,
-    effect: 'The node ends when a program needs this data.',
+    effect: 'The node exits when a program needs this data.',
     remedy: isAlone
       ? 'Its disk or memory is probably faulty. It is the only node, so restore the latest backup on another machine.'
-      : `Its disk or memory is probably faulty. Check them. Then renew the node: ${RENEW}.`,
+      : `Its disk or memory is probably faulty. Check them. Then rebuild the node: ${RENEW}.`,
   }
 }
 
@@ -32,10 +32,10 @@ function different(nodes: readonly string[], text: string): Draft {
     code: 'data-differs',
     nodes,
     observed: `${text}.`,
-    effect: 'One of them is wrong, and programs may read wrong values while it leads.',
+    effect: 'One of the nodes has incorrect data, and programs may read wrong values while it is the leader.',
     remedy:
-      'In a cluster of three, the wrong node is the one that two such findings name; otherwise compare what each node ' +
-      `returns while it leads. Renew the wrong node: ${RENEW}. Please report this, because Decree may be the cause.`,
+      'In a cluster of three, the faulty node is the one that appears in two of these findings; otherwise compare what each node ' +
+      `returns while it is the leader. Rebuild the faulty node: ${RENEW}. Please report this, because Decree may be the cause.`,
   }
 }
 
@@ -48,7 +48,7 @@ export const oldBackups: Rule = (view) => {
   const { directory, latestMs, everyMs, future } = backups
   const ageMs = latestMs === null ? null : Date.now() - latestMs
   if (ageMs !== null && everyMs !== null && ageMs <= INTERVALS_MAX * everyMs) return []
-  const made = everyMs === null ? 'none was made there regularly' : `one should be made every ${durationText(everyMs)}`
+  const made = everyMs === null ? 'no scheduled backup has been written there' : `one should be made every ${durationText(everyMs)}`
   const ignored = future === 0 ? '' : ` This ignores ${countText(future, 'file')} with a date in the future.`
   // The original --keep is unknown, and a command with the default could delete backups.
   const isEmpty = latestMs === null && future === 0
@@ -59,9 +59,9 @@ export const oldBackups: Rule = (view) => {
       ageMs === null
         ? `There is no backup in ${directory}.${ignored}`
         : `The latest backup in ${directory} is ${durationText(ageMs)} old, but ${made}.${ignored}`,
-    effect: 'What is deleted by mistake, or lost with a majority of the disks, cannot be restored as it was lately.',
+    effect: 'Recent data cannot be restored if it is deleted by mistake or a majority of the disks are lost.',
     remedy: isEmpty
-      ? 'Check the output of the service that makes the backups. If there is no such service, run this command as one:'
+      ? 'Check the output of the service that makes the backups. If there is no such service, create one that runs:'
       : 'Check the output of the service that runs `backup --every`, and start it again with its original options.',
     commands: isEmpty ? [clientLine(addressesOf(view), `backup --every 1h ${shellWord(directory)}`)] : [],
   }

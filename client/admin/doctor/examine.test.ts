@@ -69,10 +69,10 @@ it('the worst is told first, in paragraphs for people and on one line for script
   const text = examinationText(examinationOf(servers, findings))
   expect(text.split('\n\n')).toEqual([
     expect.stringMatching(
-      /^1\. 10.0.0.2:50051 is full: delete something\.\n {3}The whole .*\n {3}What to do: Make room/,
+      /^1\. 10.0.0.2:50051 is full: delete something\.\n {3}The whole .*\n {3}What to do: Free up space/,
     ),
     expect.stringMatching(/^2\. The clock of .*\n[\s\S]*\n {5}timedatectl set-ntp true$/),
-    'Calls fail now. Begin with the first finding.',
+    'Requests are failing. Start with the first finding.',
   ])
   expect(Math.max(...text.split('\n').map((line) => line.length))).toBeLessThanOrEqual(100)
   expect(JSON.parse(examinationJson(examinationOf(servers, findings)))).toEqual({

@@ -24,7 +24,7 @@ export interface Examination {
   readonly status: Severity | 'healthy'
   /** A human-readable summary of the cluster's state. */
   readonly summary: string
-  /** Worst first. */
+  /** The findings, most severe first. */
   readonly findings: readonly (Finding & { readonly severity: Severity })[]
 }
 
@@ -44,7 +44,7 @@ export async function examine(
   return examinationOf(servers, findingsOf({ servers, before, backups }))
 }
 
-/** `servers`: the status on which the findings are based. */
+/** Builds the result from the findings and the server statuses on which they are based. */
 export function examinationOf(servers: readonly ServerStatus[], findings: readonly Finding[]): Examination {
   const rated = findings.map(({ code, ...rest }) => ({ code, severity: FINDINGS[code], ...rest }))
   const isBroken = rated.some(({ severity }) => severity === 'broken')

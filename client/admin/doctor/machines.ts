@@ -17,12 +17,12 @@ export const fullDisks: Rule = (view) =>
       nodes: [address],
       observed: `${held.warning}.`,
       effect: held.isFull
-        ? 'The whole cluster refuses writes that store more than before. Reads and deletes work.'
-        : 'The cluster works. When this node is full, the whole cluster refuses writes that store more than before.',
+        ? 'The whole cluster rejects writes that increase the amount of data. Reads and deletes work.'
+        : 'The cluster works. When this node is full, the whole cluster rejects writes that increase the amount of data.',
       remedy: held.isFull
-        ? 'Make room as described. Writes are accepted again within seconds, without a restart. Only a new value of ' +
+        ? 'Free up space as described. Writes are accepted again within seconds, without a restart. Only a new value of ' +
           '--max-bytes needs one.'
-        : 'Make room as described, before that happens.',
+        : 'Free up space as described, before that happens.',
     }
   })
 
@@ -33,11 +33,11 @@ export const deletedFiles: Rule = (view) =>
       nodes: [server.address],
       observed: sentence(text),
       effect: isSaved
-        ? 'Nothing is lost. But if it happens again, and the machine fails in that moment, the data of this node is.'
-        : 'The data exists only as long as this node runs. It does not vote meanwhile.',
+        ? 'Nothing is lost. However, if it happens again and the machine fails at that moment, this node loses its data.'
+        : 'The data exists only as long as this node runs. The node does not vote until the data is saved.',
       remedy: isSaved
-        ? 'Find out which program or person deletes files there, and restart the node when that is done.'
-        : 'Do not stop the node. Make sure that it can write to its data directory, and it saves its data there by itself. ' +
+        ? 'Find out which process or user is deleting the files, fix the cause, and then restart the node.'
+        : 'Do not stop the node. Make sure that it can write to its data directory; it then saves its data automatically. ' +
           'Until then, make a backup:',
       commands: isSaved ? [] : [clientLine([server.address], 'backup --survivors decree.backup')],
     })),
@@ -49,9 +49,9 @@ export const wrongClocks: Rule = (view) =>
       code: 'clock-off',
       nodes: [server.address],
       observed: sentence(fault),
-      effect: 'The data is safe. But this node does not stay leader, so the others have more work.',
+      effect: 'The data is safe, but this node cannot remain the leader, so the others have more work.',
       remedy:
-        'Set the clock of that machine, and let it follow a time server (NTP). With systemd, this does both there:',
+        'Set the clock of that machine, and synchronize it with a time server (NTP). With systemd, this command does both:',
       commands: ['timedatectl set-ntp true'],
     })),
   )
@@ -63,9 +63,9 @@ export const wrongTime: Rule = (view) =>
     return {
       code: 'time-ahead',
       nodes,
-      observed: `${sentence(fault)} Most clocks were wrong once.`,
+      observed: `${sentence(fault)} A majority of the clocks were wrong at some point.`,
       effect:
-        'Until then, `now()` returns times that are too late, and locks, sessions and keys with a `ttl` last up to twice as ' +
+        'Until then, `now()` returns times in the future, and locks, sessions and keys with a `ttl` last up to twice as ' +
         'long.',
       remedy:
         'If that is soon enough, wait. Otherwise check the clocks, and move the data to a new cluster, which has the right ' +
@@ -80,8 +80,8 @@ export const expiringCertificates: Rule = (view) =>
       code: 'certificate-expires',
       nodes: [server.address],
       observed: sentence(fault),
-      effect: 'From then on, other nodes and clients refuse to connect to it, and it cannot start again.',
-      remedy: 'Replace the files of --tls-cert and --tls-key. The node reads them again by itself. With your own CA:',
+      effect: 'Once the certificate has expired, other nodes and clients refuse to connect to the node, and it cannot restart.',
+      remedy: 'Replace the --tls-cert and --tls-key files. The node reloads them automatically. With your own CA:',
       commands: [clientLine([], `cert node ${server.address}`)],
     })),
   )
@@ -108,8 +108,8 @@ export const slowDisks: Rule = (view) => {
     nodes: slow.map(({ address }) => address),
     observed: `Disks are slow at times: in the last minute, a write took ${listText(said)}.`,
     effect:
-      `Callers wait meanwhile. If it takes ${msText(patienceMs)} or longer on the leader, the other nodes take the ` +
-      'leader for failed and elect another one.',
+      `Clients wait for such a write. If it takes ${msText(patienceMs)} or longer on the leader, the other nodes assume that the ` +
+      'leader has failed and elect another one.',
     remedy:
       'Find out what else uses the disk of that machine, for example with the command below, and move it or the data ' +
       'directory to another disk. If that is impossible, start all nodes with ' +
@@ -130,10 +130,10 @@ export const littleMemory: Rule = (view) =>
       nodes: [address],
       observed: `${address} has little memory left: ${sizeText(freeMemoryBytes)}.`,
       effect:
-        `With many callers, a node needs up to ${sizeText(MEMORY_BYTES_MIN)} more. Without them, the system ends it, ` +
+        `With many callers, a node needs up to ${sizeText(MEMORY_BYTES_MIN)} more. Without that memory, the system kills the node ` +
         'or becomes very slow.',
       remedy:
-        'Find out on that machine what uses the memory, and end or move it; or give the machine, or the container, more. If the node runs with --max-old-space-size, also raise that.',
+        'Find out what is using the memory on that machine and stop or move it, or add memory to the machine or container. If the node runs with --max-old-space-size, also raise that.',
       commands: ['ps aux --sort=-rss | head'],
     }
   })
@@ -145,14 +145,14 @@ export const fewFiles: Rule = (view) =>
     const isTight = filesMax > 0 && clientsMax + filesReserved > filesMax
     if (!isTight && (clientsMax === 0 || clients < CONNECTIONS_SHARE * clientsMax)) return []
     const limit = `its limit on open files is ${filesMax.toLocaleString('en-US')}`
-    const taken = `${countText(clients, 'connection')} of ${clientsMax.toLocaleString('en-US')} possible ones`
+    const taken = `${countText(clients, 'connection')} of ${clientsMax.toLocaleString('en-US')} allowed`
     return {
       code: 'connections-low',
       nodes: [address],
-      observed: `${address} has ${clients >= clientsMax ? 'no' : 'little'} room for more clients: ${taken}, because ${limit}.`,
+      observed: `${address} has ${clients >= clientsMax ? 'no' : 'little'} capacity for more clients: ${taken}, because ${limit}.`,
       effect: isTight
-        ? 'When there is none, clients are refused. When there is none for its own files either, the node ends.'
-        : 'When there is none, further clients are refused, and connect to another node.',
+        ? 'At the limit, new clients are rejected. If the node cannot open its own files either, it exits.'
+        : 'At the limit, new clients are rejected and connect to another node.',
       remedy:
         'Raise the limit, and restart the node: `LimitNOFILE=65536` in its systemd unit, `--ulimit nofile=65536` for ' +
         'Docker, or in the shell that starts it:',

@@ -25,9 +25,9 @@ export const stuckChange: Rule = (view) => {
     code: 'change-stuck',
     nodes: [address],
     observed:
-      `${changeText(change)}, but that makes no progress${progress === '' ? '' : ` (${progress})`}. ` +
+      `${changeText(change)}, but the change is not making progress${progress === '' ? '' : ` (${progress})`}. ` +
       `It was requested ${durationText(sinceMs)} ago.`,
-    effect: 'The cluster works with its present members. No other change of the members is possible meanwhile.',
+    effect: 'The cluster works with its current members. No other membership change is possible until this one finishes.',
     remedy: add === undefined ? 'Watch it with the same command:' : remedyOfAddition,
     commands: [clientLine(members, `member remove ${address}`)],
   }
@@ -41,7 +41,7 @@ export const unsuitableSize: Rule = (view) => {
   const isAlone = members.length === 1
   const effectOfEven =
     members.length === 2
-      ? 'It stops when one of them fails, as if it had only one.'
+      ? 'It stops when one of them fails, just like a single-node cluster.'
       : `It ${toleranceText(members.length / 2 - 1)}, as many as with ${members.length - 1} members.`
   return {
     code: members.length < 3 ? 'no-spare' : 'even-members',
@@ -50,11 +50,11 @@ export const unsuitableSize: Rule = (view) => {
       ? `${members[0]} is the only member.`
       : `The cluster has ${members.length} members, an even number.`,
     effect: isAlone
-      ? 'When it fails, nobody can read or write. When its disk is lost, all data is lost.'
+      ? 'If it fails, the cluster is unavailable. If its disk is lost, all data is lost.'
       : effectOfEven,
     remedy: isAlone
-      ? 'Add two nodes on other machines, one after the other. NEW is the address of the new node; add its --data-dir and TLS options:'
-      : 'Add a node on another machine, or remove one. To add one, replace NEW by its address, and add its --data-dir and TLS options:',
+      ? 'Add two nodes on other machines, one at a time. NEW is the address of the new node; add its --data-dir and TLS options:'
+      : 'Add a node on another machine, or remove one. To add one, replace NEW with its address, and add its --data-dir and TLS options:',
     commands: [serverLine('NEW', [...members, 'NEW'], '--join')],
   }
 }
@@ -75,16 +75,16 @@ export const strangers: Rule = (view) => {
     if (!server.reached) {
       return {
         ...finding,
-        observed: `${address} is the address of no member, and does not answer: ${server.why}.`,
-        effect: 'Callers that are given this address lose time with it, and need another one that works.',
+        observed: `${address} is not a member and does not respond: ${server.why}.`,
+        effect: 'Clients configured with this address waste time trying it, and need another address that works.',
         remedy: `Remove it from their lists of servers. The members are ${listText(addresses)}.`,
       }
     }
     return {
       ...finding,
-      observed: `The node at ${address} runs, but is no member of the cluster.`,
-      effect: 'It stores nothing, and callers that know only this node cannot read or write.',
-      remedy: 'Make it a member, or stop it and give callers other addresses. To make it a member:',
+      observed: `The node at ${address} is running, but is not a member of the cluster.`,
+      effect: 'It stores nothing, and clients that know only this node cannot read or write.',
+      remedy: 'Make it a member, or stop it and give clients other addresses. To make it a member:',
       commands: [clientLine(addresses, `member add ${address}`)],
     }
   })
@@ -100,8 +100,8 @@ export const keptTombstones: Rule = (view) =>
       nodes: held?.delay === undefined ? [] : [held.delay.address],
       observed: `${remark}.`,
       effect:
-        'None for callers. A tombstone is what remains of a deleted key until all members know of that, about 50 bytes.',
-      remedy: 'Nothing, if that node is back soon. If it will not return, remove it:',
+        'Clients are not affected. A tombstone (about 50 bytes) marks a deleted key until all members have seen the deletion.',
+      remedy: 'No action is needed if that node returns soon. If it will not return, remove it:',
       commands: [clientLine(addressesOf(view), `member remove ${held?.delay?.address}`)],
     }
   })

@@ -27,7 +27,7 @@ export const missingNodes: Rule = (view) => {
       remedy:
         'Start it again with its original command, so that it finds its data: the same --data-dir or --store, in the same ' +
         'working directory. It catches up by itself. The last line of its log says why it exited. If the process still ' +
-        'runs, it hangs, or its network is down.',
+        'exists, it is hung or its network is down.',
     }
   })
 }
@@ -36,28 +36,31 @@ function withoutData(address: string, view: View): Draft {
   const canJoin = spares(view.servers, membersOf(view)) >= 0
   const whenLost = canJoin
     ? 'If the data is lost, let the node join as a new member, which copies everything from the others.'
-    : 'A node whose data is lost can only join again when a majority runs: see the first finding.'
+    : 'A node whose data is lost can only join again when a majority is running: see the first finding.'
   const up = running(view).map((node) => node.address)
   return {
     code: 'node-without-data',
     nodes: [address],
-    observed: `The node at ${address} runs without the data of the member that had this address.`,
+    observed: `The node at ${address} is running without the data of the member that had this address.`,
     effect: toleranceOf(view),
     remedy: `If the data still exists, for example on a disk that is not mounted, restart the node on it. ${whenLost}`,
     commands: canJoin ? [clientLine(up, `member replace ${address}`)] : [],
   }
 }
 
-/** A restart would not help, and a node whose certificate has expired would not even start. */
+/**
+ * Reports a node with a TLS problem. Restarting would not help, and a node with an expired certificate would fail to
+ * start.
+ */
 function withoutConnection({ address, why }: NoStatus, since: string, effect: string): Draft {
   return {
     code: 'node-down',
     nodes: [address],
-    observed: `${address} runs, but is cut off by TLS: ${why}.${since}`,
+    observed: `${address} is running, but TLS connections to it fail: ${why}.${since}`,
     effect,
     remedy:
       'Do not restart it. Compare its certificate with those of the other nodes, and replace its files if they are wrong or ' +
-      'have expired; it reads them again by itself. Only changed --tls options need a restart.',
+      'have expired; it reloads them automatically. Only changed --tls options need a restart.',
   }
 }
 
@@ -65,12 +68,12 @@ function unreachable({ address, why, isRefusal = false }: NoStatus): Draft {
   return {
     code: 'node-unreachable',
     nodes: [address],
-    observed: `${address} cannot be reached from here (${why}), but the other nodes hear from it.`,
+    observed: `${address} cannot be reached from here (${why}), but the other nodes are in contact with it.`,
     effect:
-      'The cluster works. Callers on this machine are slower while this node leads, because other nodes pass their requests ' +
-      'on to it.',
+      'The cluster works. Clients on this machine are slower while this node is the leader, because other nodes must ' +
+      'forward their requests to it.',
     remedy: isRefusal
-      ? 'Compare the access token and the certificates of this command with what that node asks for.'
+      ? 'Compare the access token and the certificates of this command with what that node requires.'
       : 'Allow connections from this machine to that address: check firewall, routes and name resolution.',
   }
 }
@@ -85,17 +88,17 @@ function toleranceOf(view: View): string {
 
 export const cutOffNodes: Rule = (view) => {
   const nodes = running(view)
-  const deaf = nodes.flatMap((node) => {
+  const isolated = nodes.flatMap((node) => {
     const peers = nodes.filter((peer) => isSilent(node, peer) && isSilent(earlier(view, node), earlier(view, peer)))
     return peers.length === 0 ? [] : [{ node: node.address, peers: peers.map(({ address }) => address) }]
   })
-  if (deaf.length === 0) return []
-  const said = deaf.map(({ node, peers }) => `${node} hears nothing from ${listText(peers)}`)
+  if (isolated.length === 0) return []
+  const said = isolated.map(({ node, peers }) => `${node} receives no messages from ${listText(peers)}`)
   return {
     code: 'nodes-cut-off',
-    nodes: deaf.map(({ node }) => node),
-    observed: `Nodes that run cannot reach each other: ${said.join('; ')}.`,
-    effect: 'The cluster works as long as one node reaches a majority. Callers of the others wait or fail.',
+    nodes: isolated.map(({ node }) => node),
+    observed: `Running nodes cannot reach each other: ${said.join('; ')}.`,
+    effect: 'The cluster works as long as one node reaches a majority. Clients of the other nodes wait or fail.',
     remedy:
       'Each node must reach the address of every other one: check network and firewall on these machines. A node that ' +
       'hangs or is very busy looks the same.',
@@ -115,10 +118,10 @@ export const laggingNodes: Rule = (view) => {
     return {
       code: 'node-behind',
       nodes: [address],
-      observed: `${address} is behind the others: it lacks the latest ${countText(lacking, 'decree')} (batches of writes).`,
+      observed: `${address} is behind the others: it is missing the latest ${countText(lacking, 'decree')} (batches of writes).`,
       effect: 'The cluster works. If another node fails, callers may have to wait until this one has caught up.',
       remedy:
-        'It catches up by itself; examine the cluster again in a minute. If it is still behind then, its processor, disk ' +
+        'It catches up automatically; examine the cluster again in a minute. If it is still behind then, its CPU, disk ' +
         'or network is too slow for the load: compare its machine with the others.',
       commands: [clientLine([address], 'doctor')],
     }

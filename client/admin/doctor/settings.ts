@@ -27,8 +27,8 @@ export const differingSettings: Rule = (view) => {
     nodes: nodes.map(({ address }) => address),
     observed: `Settings that should be the same on all nodes differ: ${said.join('; ')}.`,
     effect:
-      'Nothing breaks. But how fast a failure is noticed, and which node leads for how long, depends on the node.',
-    remedy: 'Choose one value for each. Restart the nodes that have another one, one after the other.',
+      'The cluster works, but failure detection and leader selection vary from node to node.',
+    remedy: 'Choose one value for each setting, and restart the nodes that use a different value, one at a time.',
   }
 }
 
@@ -43,10 +43,10 @@ export const shortPatience: Rule = (view) =>
       code: 'suspect-short',
       nodes: [address],
       observed:
-        `A message from ${address} to ${listText(far.map((peer) => peer.address))} and back takes ${msText(longestMs)}, ` +
+        `The round trip from ${address} to ${listText(far.map((peer) => peer.address))} takes ${msText(longestMs)}, ` +
         `but --suspect is only ${suspectMs}ms.`,
-      effect: 'Nodes take healthy leaders for failed and replace them. Callers wait each time.',
-      remedy: `Set --suspect to ${Math.ceil((2 * longestMs) / 50) * 50}ms or more on all nodes, and restart them one after the other.`,
+      effect: 'Nodes mistake healthy leaders for failed ones and replace them. Clients wait each time.',
+      remedy: `Set --suspect to ${Math.ceil((2 * longestMs) / 50) * 50}ms or more on all nodes, and restart them one at a time.`,
     }
   })
 
@@ -84,14 +84,14 @@ export const outdatedLists: Rule = (view) => {
   const lists = running(view).flatMap(({ address, process }) => {
     const nodeIps = process?.settings?.nodeIps ?? members
     const isUseful = members.length === 1 || nodeIps.some((each) => each !== address && members.includes(each))
-    return isUseful ? [] : [{ address, text: `that of ${address} is ${nodeIps.join(' ')}` }]
+    return isUseful ? [] : [{ address, text: `${address} has ${nodeIps.join(' ')}` }]
   })
   if (lists.length === 0) return []
   return {
     code: 'node-ips-outdated',
     nodes: lists.map(({ address }) => address),
-    observed: `--node-ips names none of the other members: ${lists.map(({ text }) => text).join('; ')}.`,
-    effect: 'Nothing now. But with this list, the node refuses to start again.',
+    observed: `--node-ips lists none of the other members: ${lists.map(({ text }) => text).join('; ')}.`,
+    effect: 'There is no effect yet, but the node will refuse to restart with this list.',
     remedy: `Correct the list before the next restart. The members are ${members.sort().join(' ')}`,
   }
 }
@@ -105,12 +105,12 @@ export const differentVersions: Rule = (view) => {
     code: 'versions-differ',
     nodes: nodes.map(({ address }) => address),
     observed: `The nodes run different versions: ${said.join(', and ')}.`,
-    effect: 'They work together. But new features may wait until all nodes have the same version.',
-    remedy: 'Update the older nodes, one after the other.',
+    effect: 'The versions are compatible, but new features may be unavailable until all nodes run the same version.',
+    remedy: 'Upgrade the older nodes, one at a time.',
   }
 }
 
-/** Nodes that do not report everything that is examined. */
+/** Finds nodes whose release is too old to report everything that the rules check. */
 export const uncheckedNodes: Rule = (view) => {
   const nodes = running(view).flatMap(({ process, address }) => (process === undefined ? [address] : []))
   if (nodes.length === 0) return []
@@ -118,9 +118,9 @@ export const uncheckedNodes: Rule = (view) => {
     code: 'not-checked',
     nodes,
     observed:
-      `${listText(nodes)} ${nodes.length === 1 ? 'runs' : 'run'} older software, which does not report the speed of ` +
-      'the disk, memory, connections, settings and network.',
-    effect: 'These were not checked there. There may be problems that are not listed here.',
-    remedy: 'Update the software, one node after the other.',
+      `${listText(nodes)} ${nodes.length === 1 ? 'runs' : 'run'} an older release, which does not report ` +
+      'disk speed, memory, connections, settings or network status.',
+    effect: 'The corresponding checks were skipped. There may be problems that are not listed here.',
+    remedy: 'Upgrade the nodes, one at a time.',
   }
 }

@@ -20,7 +20,7 @@ function silentText(servers: readonly ServerStatus[]): string {
 function emptyText(servers: readonly ServerStatus[]): string {
   const empty = servers.flatMap((server) => (server.reached ? [server.status.address] : []))
   if (empty.length === 0) return ''
-  return ` ${listText(empty)} ${empty.length === 1 ? 'runs' : 'run'}, but without data, and outside the cluster.`
+  return ` ${listText(empty)} ${empty.length === 1 ? 'is' : 'are'} running without data, outside the cluster.`
 }
 
 const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
@@ -34,11 +34,11 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
       nodes,
       observed: `No ${empty === '' ? 'node' : 'member'} answers: ${silentText(servers)}.${empty}`,
       effect:
-        'If these are all nodes, and they are down, nobody can read or write. Nothing that was written is lost. If only this ' +
+        'If these are all the nodes and they are down, the cluster is unavailable. Nothing that was written is lost. If only this ' +
         'machine cannot reach them, the cluster works.',
       remedy:
         'Check the addresses, and whether this machine can reach them. If they are right, start the nodes as they were ' +
-        'started before, on their data. The last line of the log of each node says why it ended.',
+        'started before, with their existing data. The last log line of each node says why it exited.',
     }
   },
   'no-access': ({ servers }) => {
@@ -48,13 +48,13 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
       nodes: refused.map(({ address }) => address),
       observed: `No member could be examined: ${silentText(servers)}.${emptyText(servers)}`,
       effect:
-        `${listText(refused.map(({ address }) => address))} ${refused.length === 1 ? 'runs' : 'run'}, but what ` +
-        `${refused.length === 1 ? 'it sees' : 'they see'} is hidden from this command. So it is not known whether the cluster ` +
-        'works. Callers with the same access token and certificate are refused as well.',
+        `${listText(refused.map(({ address }) => address))} ${refused.length === 1 ? 'is' : 'are'} running, but ` +
+        `${refused.length === 1 ? 'its' : 'their'} status is not accessible to this command, so it is not known whether the cluster ` +
+        'works. Clients with the same access token and certificate are rejected as well.',
       remedy:
-        'Do not restart the nodes. Give this command what the cluster asks for: a valid access token by DECREE_TOKEN or ' +
+        'Do not restart the nodes. Give this command the required credentials: a valid access token in DECREE_TOKEN or ' +
         '--token-file, and with TLS, --ca, --cert and --key; without TLS, none of these three. If the certificate of a ' +
-        'node is wrong or has expired, replace its files; the node reads them again by itself.',
+        'node is wrong or has expired, replace its files; the node reloads them automatically.',
     }
   },
   'several-clusters': ({ servers }) => {
@@ -79,14 +79,14 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
     const finding = {
       code: 'no-cluster',
       nodes: waiting.map(({ address }) => address),
-      effect: 'Nobody can read or write until all nodes of the new cluster have run at the same time once.',
+      effect: 'The cluster is unavailable until it has formed, which requires all of its nodes to be running at the same time.',
     } as const
     if (lists.size > 1) {
       const said = Array.from(lists, ([list, nodes]) => `${listText(nodes)} with ${list}`)
       return {
         ...finding,
         observed: `The nodes cannot form a cluster, because their --node-ips differ: ${said.join('; ')}.`,
-        remedy: 'Restart the nodes with the same --node-ips, which name all of them.',
+        remedy: 'Restart the nodes with the same --node-ips, listing all of them.',
       }
     }
     if (missing.length > 0) {
@@ -112,7 +112,7 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
     const finding = {
       code: 'no-majority',
       nodes: up,
-      observed: `Only ${up.length} of ${countText(members.length, 'member')} ${up.length === 1 ? 'runs' : 'run'}.`,
+      observed: `Only ${up.length} of ${countText(members.length, 'member')} ${up.length === 1 ? 'is' : 'are'} running.`,
     } as const
     // Members whose address is now served by a node without their data.
     const lost = members.filter(
@@ -123,11 +123,11 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
       return {
         ...finding,
         effect:
-          `Nobody can read or write: calls end with \`timeout\`. ${listText(empty)} run without their data, and the others ` +
-          'are no majority. They may lack the last writes.',
+          `The cluster is unavailable: calls fail with \`timeout\`. ${listText(empty)} are running without their data, and the others ` +
+          'do not form a majority. They may be missing the latest writes.',
         remedy:
           'If that data still exists, for example on disks that are not mounted, restart these nodes on it. If it is lost, ' +
-          'this cluster cannot run again: save what the others have with the command below, and restore it in a new cluster.',
+          'this cluster cannot run again: back up the remaining nodes with the command below, and restore it in a new cluster.',
         commands: [clientLine(up, 'backup --survivors survivors.gz')],
       }
     }
@@ -137,28 +137,28 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
       const [it, itself] = up.length === 1 ? ['it', 'it is'] : ['they', 'they are']
       return {
         ...finding,
-        observed: `Only ${listText(up)} can be reached, and ${it} ${up.length === 1 ? 'hears' : 'hear'} nothing from ${others}.`,
+        observed: `Only ${listText(up)} can be reached, and ${it} ${up.length === 1 ? 'receives' : 'receive'} no messages from ${others}.`,
         effect:
-          `Calls to ${listText(up)} end with \`timeout\`. If the others are down, nobody can read or write. If ${itself} cut ` +
+          `Calls to ${listText(up)} fail with \`timeout\`. If the others are down, the cluster is unavailable. If ${itself} cut ` +
           'off from them, they may work without it. Nothing that was written is lost.',
         remedy:
-          'Log in to the machines of the others. If their nodes run, repair the network between the machines. If not, start ' +
-          `${lacking === 1 ? 'at least one' : `${lacking} or more`} of them, on their data. The cluster then works again at once.`,
+          'Log in to the other machines. If their nodes are running, repair the network between the machines. If not, start ' +
+          `${lacking === 1 ? 'at least one' : `${lacking} or more`} of them with their existing data. The cluster then recovers immediately.`,
       }
     }
     return {
       ...finding,
-      effect: 'Nobody can read or write: calls end with `timeout`. Nothing that was written is lost.',
+      effect: 'The cluster is unavailable: calls fail with `timeout`. Nothing that was written is lost.',
       remedy:
-        `Start ${lacking === 1 ? 'at least one' : `${lacking} or more`} of the missing nodes, on their data. ` +
-        'The cluster then works again at once.',
+        `Start ${lacking === 1 ? 'at least one' : `${lacking} or more`} of the missing nodes with their existing data. ` +
+        'The cluster then recovers immediately.',
     }
   },
   'no-leader': (view) => ({
     code: 'no-leader',
     nodes: running(view).map(({ address }) => address),
-    observed: `${running(view).length} of ${countText(membersOf(view).length, 'member')} run, but none of them leads.`,
-    effect: 'Nobody can read or write until they have elected a leader, which usually takes a fifth of a second.',
+    observed: `${running(view).length} of ${countText(membersOf(view).length, 'member')} are running, but there is no leader.`,
+    effect: 'The cluster is unavailable until a leader is elected, which usually takes a fifth of a second.',
     remedy:
       'Wait a few seconds, and examine the cluster again. If there is still no leader, the nodes cannot reach each other ' +
       'or are too busy: see the other findings, and the last lines of their logs.',

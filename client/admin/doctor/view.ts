@@ -9,7 +9,7 @@ import type { Finding } from './finding.ts'
 export interface View {
   /** The status at each address that the user supplied or the servers reported. */
   readonly servers: readonly ServerStatus[]
-  /** The same, about a second earlier. */
+  /** The statuses from about a second earlier. */
   readonly before: readonly ServerStatus[]
   /** The directory of regular backups, if it is known. */
   readonly backups?: Series | undefined
@@ -36,7 +36,7 @@ export function running(view: View): readonly StatusResponse[] {
   return servers.flatMap((server) => (server.reached && ids.has(server.status.id) ? [server.status] : []))
 }
 
-/** The same node a second earlier; undefined if it was not reached. */
+/** Returns the node's status from the earlier sample, or undefined if it was unreachable then. */
 export function earlier({ before }: View, { id }: StatusResponse): StatusResponse | undefined {
   return before.flatMap((server) => (server.reached && server.status.id === id ? [server.status] : []))[0]
 }

@@ -67,7 +67,8 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   return { entries, outside, largeOwners, example, revision }
 }
 
-// These programs delete a key unless it was written after `$revision`. They count `[deleted inside the prefix, deleted outside]`.
+// These programs delete a key unless it was written after `$revision`. The result for each key is `[entries deleted
+// inside the prefix, entries deleted outside]`.
 
 const DELETE = pageOf(`
   result = [0, 0];

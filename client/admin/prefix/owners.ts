@@ -40,7 +40,7 @@ for key, value in found {
 return [found, revisions, ends, owners];
 `
 
-/** The entries with a prefix, page by page, with their expiry times and owners. `say` is as for `expiryPages`. */
+/** Yields pages of the entries under a prefix, with their expiry times and owners. `say` receives warnings. */
 export async function* pagesWithOwners(
   request: Request,
   prefix: string,

@@ -138,7 +138,7 @@ test('an exact restore asks before it destroys entries because of a doubtful bac
   expect(await restore('t', '--exact')).toMatchObject({
     status: 1,
     stderr: expect.stringMatching(
-      /deletes 1 entry of "t" and replaces 1 entry, but the backup is of another cl.*--yes/,
+      /deletes 1 entry of "t" and replaces 1 entry, but the backup is from a different cl.*--yes/,
     ),
   })
   expect((await restore('t', '--check')).stdout).toContain('1 entry different, 1 entry added')
@@ -221,11 +221,11 @@ test('wrong use is refused before anything is written', async () => {
   const refused = await runClient(['restore', file, '', '--exact', '--directory', directory])
   expect(refused).toMatchObject({
     status: 1,
-    stderr: expect.stringMatching(/never overwritten as a whole; name a pre/),
+    stderr: expect.stringMatching(/cannot overwrite an entire live cluster; specify a pre/),
   })
   writeFileSync(file, 'letter')
-  expect((await runClient(['restore', file, 'u/', '--directory', directory])).stderr).toMatch(/is no backup/)
-  expect((await runClient(['export', '--from', file])).stderr).toMatch(/is no backup/)
+  expect((await runClient(['restore', file, 'u/', '--directory', directory])).stderr).toMatch(/is not a backup/)
+  expect((await runClient(['export', '--from', file])).stderr).toMatch(/is not a backup/)
   for (const args of [
     ['restore', file, '--check'],
     ['restore', file, 'u/', '--check', '--exact'],

@@ -30,7 +30,7 @@ export interface PrefixRestore extends PrefixDifferences {
   readonly kept: number
 }
 
-/** What is written. Default: only entries that are missing. */
+/** Controls which entries a prefix restore writes. By default, it writes only missing entries. */
 export interface PrefixMode {
   /** Only count the differences. */
   readonly check?: boolean | undefined
@@ -51,8 +51,8 @@ export interface PrefixRestored extends PrefixRestore {
 }
 
 /**
- * Opens the backup and restores a prefix through the `Programs` that `use` provides. Throws a DecreeError. Errors from
- * `confirm` propagate.
+ * Opens the backup and restores a prefix through the `BulkRunner` that `use` provides. Throws a DecreeError. Errors
+ * from `confirm` propagate.
  */
 export async function restorePrefixFrom(
   path: string,
@@ -61,7 +61,7 @@ export async function restorePrefixFrom(
   use: (act: (programs: Programs) => Promise<PrefixRestore>) => Promise<PrefixRestore>,
 ): Promise<PrefixRestored> {
   if (prefix === '' && options.exact) {
-    const why = 'a cluster in use is never overwritten as a whole; name a prefix, or restore into a new cluster'
+    const why = 'cannot overwrite an entire live cluster; specify a prefix, or restore into a new cluster'
     throw invalid(why)
   }
   const backup = await openBackup(path)
@@ -87,7 +87,7 @@ async function confirmDoubtfulBackup(
   const { different, added } = await restorePrefix(programs, backup, prefix, { check: true })
   if (different + added === 0) return
   const doubts = [
-    ...(isForeign ? ['is of another cluster'] : []),
+    ...(isForeign ? ['is from a different cluster'] : []),
     ...(isEmpty ? ['contains no entries with this prefix'] : []),
   ]
   const effect = `This deletes ${entriesText(added)} of ${quoted(prefix)}${different > 0 ? ` and replaces ${entriesText(different)}` : ''}`
@@ -157,13 +157,13 @@ export async function restorePrefix(
   for await (const { difference, write } of needsSecondPass ? compare() : []) {
     if (difference === null || write.owner === '') continue
     found[difference] += 1
-    // A check has not written the owners that a restore would have written by now.
+    // In a dry run, assume that the owner exists if a real restore would have written it in the first pass.
     if (check && write.owner.startsWith(prefix) && !expired.has(write.owner)) continue
     if (difference === 'missing' || (exact && !check)) await ownedPuts.add(write)
   }
   await ownedPuts.flush()
 
-  // Owners that were added since the backup may have lost all their keys by now.
+  // Retry the blocked deletions: an owner that was added after the backup may no longer own any keys.
   for (const write of undeleted.splice(0)) await deletions.add(write)
   await deletions.flush()
   return { ...found, missing: found.missing - found.owned, kept: found.kept + undeleted.length }

@@ -19,7 +19,7 @@ export interface Write extends FoundEntry {
 /** The result of a batch of writes. */
 export interface Outcome {
   readonly written: number
-  /** The writes that ownership does not allow. */
+  /** The writes that were skipped because of key ownership. */
   readonly blocked: readonly Write[]
 }
 
@@ -100,7 +100,8 @@ export async function writeOwned(request: Request, writes: readonly Write[], che
     if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
     const isForbidden = error.code === 'not_allowed'
     const hasOneOwner = writes.every(({ owner }) => owner === writes[0]?.owner)
-    // An engine or node without owners rejects the whole program, whereas errors of a statement have a position.
+    // A storage engine or node that does not support owners rejects the whole program. Unlike an error in a statement,
+    // that rejection has no source position.
     const { position } = error.cause instanceof DecreeError ? error.cause : error
     const isUnsupported = position === undefined && ['invalid_argument', 'version_mismatch'].includes(error.code)
     if ((isForbidden && hasOneOwner) || isUnsupported) return { written: 0, blocked: writes }
@@ -109,7 +110,7 @@ export async function writeOwned(request: Request, writes: readonly Write[], che
   }
 }
 
-/** Repeats a rejected batch in two halves, to find the writes that caused the rejection. A single write is blocked. */
+/** Bisects a rejected batch to find the writes that caused the rejection, and reports those writes as blocked. */
 async function inHalves(
   writes: readonly Write[],
   send: (half: readonly Write[]) => Promise<Outcome>,

@@ -45,7 +45,7 @@ export function together(intervals: readonly Interval[]): Interval {
   }
 }
 
-/** The duration, in ms, that this share of the programs did not exceed; null if there were none. */
+/** Returns a latency percentile in ms, or null if no programs ran. `share` is between 0 and 1. */
 export function percentile({ durations }: Interval, share: number): number | null {
   const all = durations.reduce((total, { count }) => total + count, 0)
   let left = all * share

@@ -45,7 +45,7 @@ export class Poll {
   #onBroken: () => void = () => undefined
   #broken: Promise<void> = new Promise(() => undefined)
 
-  /** `timeoutMs`: for each request. The connections are closed when the signal of `access` fires. */
+  /** `timeoutMs` applies to each request. Aborting `access.signal` closes the connections. */
   constructor(access: ClusterAccess, timeoutMs?: number) {
     this.#access = access
     this.#timeoutMs = timeoutMs

@@ -31,7 +31,7 @@ const EVERY_MS_MAX = 7 * 86_400_000
 export function addBackupCommands(define: Define, streams: Streams): void {
   define<BackupGiven>(
     'backup',
-    'writes all entries, as they are at one moment, to a file',
+    'writes a consistent snapshot of all entries to a file',
     async (given, [file = '']) => {
       if (given.every !== undefined) return backUpOften(given, file, streams)
       if (given.keep !== undefined) throw new UsageError('--keep needs --every.')
@@ -41,15 +41,15 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       return tellDone(given, { ...streams, stdout: output }, (progress) => backup(given, file, streams, progress))
     },
   )
-    .argument('<file>', 'the file; - is standard output; with --every a directory')
-    .option('--every <time>', 'make a backup so often, such as 30m or 1h, until the command is ended')
-    .option('--keep <number>', `how many of them to keep, besides the last one of each day and week (default: ${KEEP})`)
-    .option('--survivors', 'from a cluster without a majority: what the most complete node has')
-    .option('--directory <path>', 'from a data directory of openLocal, instead of a cluster')
+    .argument('<file>', 'the output file (- for standard output), or a directory with --every')
+    .option('--every <time>', 'make a backup at this interval, such as 30m or 1h, until interrupted')
+    .option('--keep <number>', `number of backups to keep, besides the last one of each day and week (default: ${KEEP})`)
+    .option('--survivors', 'back up the most up-to-date node of a cluster that has no majority')
+    .option('--directory <path>', 'back up an openLocal data directory instead of a cluster')
   define<RestoreGiven>(
     'restore',
-    'writes the entries of a backup into a cluster without entries, or continues to do so; with PREFIX, brings back what ' +
-      'the cluster lacks, while it is in use',
+    'restores a backup into an empty cluster, or resumes a restore; with PREFIX, restores ' +
+      'missing entries into a live cluster',
     async (given, [file, prefix]) => {
       checkPlace(given)
       return tellDone(given, streams, async (progress) => {
@@ -61,23 +61,23 @@ export function addBackupCommands(define: Define, streams: Streams): void {
     },
   )
     .argument('[file]', 'the backup')
-    .argument('[prefix]', 'only the entries whose keys start with this')
-    .option('--check', 'of a prefix: only count the entries that are missing, different, or added since')
-    .option('--exact', 'of a prefix: also replace what is different, and delete what was added since')
-    .option('--yes', 'with --exact: do not ask, even if the backup is of another cluster or lacks the prefix')
+    .argument('[prefix]', 'restore only the keys with this prefix')
+    .option('--check', 'with PREFIX: only count the entries that are missing, changed or new')
+    .option('--exact', 'with PREFIX: also overwrite changed entries and delete new ones')
+    .option('--yes', 'with --exact: do not ask, even if the backup is from a different cluster or lacks the prefix')
     .option('--undo', 'delete what an unfinished restore has written')
-    .option('--directory <path>', 'into a data directory of openLocal, instead of a cluster')
+    .option('--directory <path>', 'restore into an openLocal data directory instead of a cluster')
 }
 
 function checkPlace({ directory, serverIp }: BackupGiven): void {
   if (directory !== undefined && serverIp !== undefined) {
-    throw new UsageError('--directory and --server-ip exclude each other.')
+    throw new UsageError('--directory and --server-ip cannot be used together.')
   }
 }
 
 async function backup(given: BackupGiven, file: string, { stdout }: Streams, progress: Progress): Promise<Done> {
   if (file === '-' && stdout.isTTY === true) {
-    throw new UsageError('A backup is binary; name a file, or send standard output to one.')
+    throw new UsageError('A backup is binary; specify a file or redirect standard output.')
   }
   const { directory, survivors } = given
   // The output must be complete, so it is an error if the reader closes the pipe early.
@@ -102,7 +102,7 @@ async function backup(given: BackupGiven, file: string, { stdout }: Streams, pro
 async function backUpOften(given: BackupGiven, directory: string, { stdout, stderr }: Streams): Promise<1> {
   refuse('backup', given, ['timeout'])
   if (given.directory !== undefined || given.survivors) {
-    throw new UsageError('--every is for a cluster that runs, without --directory and --survivors.')
+    throw new UsageError('--every cannot be used with --directory or --survivors.')
   }
   const { every = '', json = false } = given
   const everyMs = parseValidity(every) ?? Number.POSITIVE_INFINITY

@@ -11,11 +11,11 @@ const COLUMNS = 100
 
 /** The checks listed when nothing is wrong. */
 const CHECKED =
-  'majority and leader, network between the nodes, data, clocks, versions, members, settings, room for data, speed of the ' +
-  'disks, memory, connections'
+  'majority and leader, network between the nodes, data, clocks, versions, members, settings, disk space, ' +
+  'disk speed, memory, connections'
 
 const SUMMARY: Readonly<Record<Severity, string>> = {
-  broken: 'Calls fail now. Begin with the first finding.',
+  broken: 'Requests are failing. Start with the first finding.',
   attention: 'The cluster works, but needs attention.',
 }
 
@@ -47,14 +47,14 @@ export function addDoctorCommands(define: Define, streams: Streams): void {
     const examination = await examine(clusterOf(given), { timeoutMs: timeoutOf(given), backups: given.backups })
     streams.stdout.write(`${given.json ? examinationJson(examination) : examinationText(examination)}\n`)
     return EXIT_STATUS[examination.status]
-  }).option('--backups <directory>', 'also whether the latest backup of `backup --every` in this directory is too old')
-  const ready = 'succeeds if the cluster goes on without this node now, and tells the reason if not'
+  }).option('--backups <directory>', 'also check the age of the latest `backup --every` backup in this directory')
+  const ready = 'checks whether the cluster stays available if this node stops now'
   define('ready-to-stop', ready, async (given, [text = '']) => {
     const address = addressOf(text, 'ready-to-stop')
     return tellDone(given, streams, async () => {
       const { why } = await readyToStop(clusterOf(given), address, { timeoutMs: timeoutOf(given) })
       if (why !== null) throw new DecreeError('unreachable', why)
-      return { text: `the cluster goes on without ${address}`, fields: {} }
+      return { text: `the cluster stays available without ${address}`, fields: {} }
     })
   }).argument('<address>', 'ip or ip:port of the member')
 }

@@ -17,15 +17,15 @@ export function addMemberCommands(define: Define, streams: Streams): void {
     streams.stdout.write(`${given.json ? JSON.stringify(members) : memberTable(members)}\n`)
     return members.healthy ? 0 : 1
   })
-  define('add <address>', 'makes a node a member that runs and belongs to no cluster', (given, [address = '']) =>
+  define('add <address>', 'adds a running node that does not belong to a cluster yet', (given, [address = '']) =>
     change(given, { type: 'add', address: addressOf(address, 'member add') }, streams),
   )
   define<RemoveGiven>('remove <address>', 'removes a member, or cancels its addition', (given, [address = '']) =>
     change(given, { type: 'remove', address: addressOf(address, 'member remove') }, streams),
-  ).option('--yes', 'also if the cluster tolerates no failure after that')
+  ).option('--yes', 'proceed even if the cluster would tolerate no further failure')
   define(
     'replace <old> [new]',
-    'puts a new node in the place of a member; without NEW, the one with an empty disk at the same address',
+    'replaces a member with a new node; NEW defaults to the empty node at the same address',
     (given, [old = '', by = old]) => {
       const [from, address] = [old, by].map((each) => addressOf(each, 'member replace')) as [string, string]
       return change(given, { type: 'replace', old: from, address }, streams)

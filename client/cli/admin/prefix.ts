@@ -28,7 +28,7 @@ export async function restorePrefix(
   streams: Streams,
 ): Promise<Done> {
   const { directory, check = false, exact = false } = given
-  if (check && exact) throw new UsageError('--check and --exact exclude each other.')
+  if (check && exact) throw new UsageError('--check and --exact cannot be used together.')
   const prefix = checkArgument(text, 'the prefix')
   const timeoutMs = patienceOf(given)
   progress.show(`checking ${file}`)
@@ -55,12 +55,12 @@ async function clusterIdOf(data: LocalData): Promise<string | undefined> {
 }
 
 export function addDeleteCommand(define: Define, streams: Streams): void {
-  const description = 'deletes all entries whose keys start with PREFIX, after it has told how many they are'
+  const description = 'deletes all entries whose keys start with PREFIX, after showing the count and asking for confirmation'
   define<SharedOptions & { readonly yes?: boolean }>('delete <prefix>', description, async (given, [text = '']) => {
     const prefix = checkArgument(text, 'the prefix')
     if (prefix === '' && given.yes) {
       throw new UsageError(
-        '--yes needs a prefix that is not empty: an empty one, as of an unset variable, is all keys.',
+        '--yes requires a non-empty prefix: an empty prefix, such as an unset variable, matches all keys.',
       )
     }
     return tellDone(given, streams, (progress) =>
@@ -75,7 +75,7 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
           progress.show(`${entriesText(now)} deleted`),
         )
         const left = count.entries - entries
-        const rest = left > 0 ? `; ${entriesText(left)} written, deleted or given new keys by others meanwhile` : ''
+        const rest = left > 0 ? `; ${entriesText(left)} written, deleted or given owned keys by other clients in the meantime` : ''
         const more = ownedText({ ...owned, example: owned.outside === count.outside ? count.example : undefined })
         return {
           text: `${entriesText(entries)} of ${quoted(prefix)} deleted${more}${rest}`,
@@ -83,7 +83,7 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
         }
       }),
     )
-  }).option('--yes', 'do not ask')
+  }).option('--yes', 'do not ask for confirmation')
 }
 
 /**
@@ -124,7 +124,7 @@ function sentenceOf(
   const left = missing + (exact ? different + added : 0) - written - kept
   const parts = [
     `${entriesText(written)} of ${name} ${exact ? 'restored, replaced or deleted' : 'restored'} as of ${since}`,
-    ...(left > 0 ? [`${entriesText(left)} written by others meanwhile, and left as they are`] : []),
+    ...(left > 0 ? [`${entriesText(left)} written concurrently by other clients and left unchanged`] : []),
     ...(kept > 0 ? [`${entriesText(kept)} left unchanged because of owned keys or a missing owner`] : []),
     ...(exact || different + added === 0 ? [] : [`${others}, and left as they are; --exact replaces and deletes them`]),
     ...ownerless,

@@ -36,7 +36,7 @@ export function statusTable(servers: readonly ServerStatus[], isVerbose = false)
     ...servers.flatMap((server) => (server.reached ? faultRemarks(server.status) : [])).map(({ text }) => text),
     ...servers.flatMap(deletedFilesFault).map(({ text }) => `${text}; run client doctor`),
     ...heldRemarks(servers),
-    ...servers.flatMap(clockFault).map((fault) => `${fault}; set it right`),
+    ...servers.flatMap(clockFault).map((fault) => `${fault}; correct the clock`),
     ...timeFault(servers),
     ...servers.flatMap((server) => certificateFault(server)).map((fault) => `${fault}; renew it`),
     ...(change === undefined ? [] : [`${changeText(change)}${progress && ` (${progress})`}`]),
@@ -58,7 +58,7 @@ function row(server: ServerStatus, highest: number, joining: string | undefined,
   return { mark: markOf(role), cells: [address, id === joining ? 'joining' : role, ...facts.map(String), state] }
 }
 
-/** Empty for an older node, which does not report this. */
+/** Returns the node's row of storage statistics, or no row for an older node that does not report them. */
 function heldRow(server: ServerStatus): readonly Row[] {
   if (!server.reached || server.status.held === undefined) return []
   const { entries, tombstones, sessions, expiredSessions, usedBytes, fileBytes, memoryBytes } = server.status.held
@@ -67,7 +67,10 @@ function heldRow(server: ServerStatus): readonly Row[] {
   return [{ mark: markOf(server.status.role), cells: [server.address, ...counts, ...sizes] }]
 }
 
-/** Empty for a node that has not compiled any programs, usually every node but the leader. */
+/**
+ * Returns the node's row of program cache statistics, or no row if it has compiled no programs. Usually only the leader
+ * has a row.
+ */
 function cacheRow(server: ServerStatus): readonly Row[] {
   if (!server.reached || server.status.programs === undefined) return []
   const { shapes, bytes, textHits, shapeHits, misses } = server.status.programs

@@ -4,8 +4,8 @@ import type { LocalData } from '../../local-data.ts'
 
 /** Opens a non-empty `openLocal` data directory. */
 export async function withStoredData<T>(directory: string, use: (data: LocalData) => Promise<T>): Promise<T> {
-  if (filesOf(directory).length === 0) throw invalid(`${directory} holds no data; name another directory`)
-  // Loads the server's code, which other commands do not need.
+  if (filesOf(directory).length === 0) throw invalid(`${directory} contains no data; specify another directory`)
+  // Imported lazily, because it loads the server's code, which other commands do not need.
   const { openLocalData } = await import('../../local-data.ts')
   const data = await openLocalData(directory)
   return use(data).finally(data.close)

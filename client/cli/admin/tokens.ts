@@ -15,12 +15,12 @@ interface AddGiven extends SharedOptions {
 }
 
 export function addTokenCommands(define: Define, streams: Streams): void {
-  const tell = (given: SharedOptions, act: () => Promise<Done>) => tellDone(given, streams, act, refusalJson)
+  const report = (given: SharedOptions, act: () => Promise<Done>) => tellDone(given, streams, act, refusalJson)
   define<AddGiven>('add <name>', 'adds a token and prints its secret, which cannot be shown again', (given, args) => {
     const { read = [], write = [], call = [], admin = false, expires: time } = given
     const [name = ''] = args
     const expires = time === undefined ? null : validUntil(time)
-    return tell(given, async () => {
+    return report(given, async () => {
       const wanted = { name, read, write, call, admin, expires }
       const { secret, isFirst } = await addToken(clusterOf(given), wanted, patienceOf(given))
       if (isFirst && !given.json) {
@@ -29,20 +29,20 @@ export function addTokenCommands(define: Define, streams: Streams): void {
       return { text: secret, fields: { name, secret } }
     })
   })
-    .option('--read <prefix...>', 'allow to read the keys that start with one of these; "": all keys')
-    .option('--write <prefix...>', 'allow to write the keys that start with one of these; "": all keys')
+    .option('--read <prefix...>', 'allow reading keys with these prefixes ("" for all keys)')
+    .option('--write <prefix...>', 'allow writing keys with these prefixes ("" for all keys)')
     .option('--call <program...>', 'allow calls of these stored programs, such as bank.transfer or "bank.*"')
-    .option('--admin', 'allow everything, including the work of operators')
-    .option('--expires <time>', 'how long the token is valid, such as 12h or 90d (default: for ever)')
+    .option('--admin', 'allow everything, including administration')
+    .option('--expires <time>', 'how long the token is valid, such as 12h or 90d (default: no expiry)')
   define('list', 'shows the tokens, without their secrets', (given) =>
-    tell(given, async () => {
+    report(given, async () => {
       const tokens = await listTokens(clusterOf(given), patienceOf(given))
       // The JSON output of a listing has no `status` field.
       return { text: lines(tokens), fields: { status: undefined, tokens } }
     }),
   )
-  define('revoke <name>', 'ends the validity of a token, and the streams of its holders', (given, [name = '']) =>
-    tell(given, async () => {
+  define('revoke <name>', 'revokes a token and closes the connections that use it', (given, [name = '']) =>
+    report(given, async () => {
       await revokeToken(clusterOf(given), name, patienceOf(given))
       return { text: `${name} is revoked`, fields: { name } }
     }),
@@ -54,7 +54,7 @@ function refusalJson({ message }: DecreeError): string {
 }
 
 function lines(tokens: readonly Token[]): string {
-  if (tokens.length === 0) return 'There are no tokens, so everybody may do everything.'
+  if (tokens.length === 0) return 'There are no tokens, so access is unrestricted.'
   const rows = tokens.map(({ name, read, write, call, admin, expires, created }) => {
     const [reads, writes] = admin ? ['everything', 'everything'] : [prefixesText(read), prefixesText(write)]
     const calls = admin ? 'everything' : call.join(' ') || '-'

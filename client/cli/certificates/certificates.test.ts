@@ -124,7 +124,7 @@ describe('certificates of client cert', () => {
     const { status, stderr } = await run(['cert', 'node', '127.0.0.1', '--days', '826'])
     expect({ status, stderr }).toEqual({
       status: 0,
-      stderr: expect.stringMatching(/^warning: Safari .* at most 825 days; --days 825 renews them so\.\n$/),
+      stderr: expect.stringMatching(/^warning: Safari .* at most 825 days; renew them with --days 825\.\n$/),
     })
     // The limit is for servers only.
     await cert('client', 'alice', '--days', '826')
@@ -233,17 +233,17 @@ describe('client cert', () => {
       'ca.pem exists, and a CA is never replaced; make the new one in another directory.',
     )
     for (const name of ['ca', 'web-key']) {
-      const why = `${name}.pem exists and is no certificate of the client ${name}; choose another name.`
+      const why = `${name}.pem exists and is not a certificate of the client ${name}; choose another name.`
       expect(await refusal('client', name)).toBe(why)
     }
     expect(await refusal('node', '10.0.0.1', 'web')).toBe(
-      'web.pem exists and is no certificate of the node web; use another name or address of the node.',
+      'web.pem exists and is not a certificate of the node web; use another name or address of the node.',
     )
     expect(readdirSync('.').map((name) => [name, read(name)])).toEqual(files)
 
     await cert('client', 'b-key')
     expect(await refusal('client', 'b')).toBe(
-      'b-key.pem exists and is no private key of the client b; choose another name.',
+      'b-key.pem exists and is not a private key of the client b; choose another name.',
     )
   })
 
@@ -279,8 +279,8 @@ describe('client cert', () => {
       /^"\.\.\/a" cannot be the name of a client: use at most 64 letters, digits and characters of /,
     ],
     [['client'], "missing required argument 'name'"],
-    [['init', '-e', 'get "a";'], 'cert init runs no program.'],
-    [['init', '--param', 'a=1'], '--param is not for cert init, which runs nothing.'],
+    [['init', '-e', 'get "a";'], 'cert init does not run a program.'],
+    [['init', '--param', 'a=1'], '--param cannot be used with cert init.'],
   ] as const)('refuses %j', async (args, message) => {
     expect(await refusal(...args)).toEqual(message instanceof RegExp ? expect.stringMatching(message) : message)
     expect(readdirSync('.')).toEqual([])

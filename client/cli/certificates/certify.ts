@@ -65,8 +65,8 @@ export async function issue(
   for (const { place, owner } of checked) written.push(write(place, await createPair(owner, authority, days, nowMs)))
   const isNode = requests.some(({ owner }) => owner.type === 'node')
   if (isNode && written.some(({ expires }) => expires.getTime() > expiryOf(APPLE_DAYS_MAX, nowMs))) {
-    const limit = `accept certificates of servers for at most ${APPLE_DAYS_MAX} days`
-    warn(`warning: Safari and other programs on macOS and iOS ${limit}; --days ${APPLE_DAYS_MAX} renews them so.`)
+    const limit = `accept server certificates that are valid for at most ${APPLE_DAYS_MAX} days`
+    warn(`warning: Safari and other applications on macOS and iOS ${limit}; renew them with --days ${APPLE_DAYS_MAX}.`)
   }
   const { certificate, key } = written.length > 1 ? ANY_NODE : (written[0] ?? ANY_NODE)
   const use = isNode
@@ -86,7 +86,7 @@ function renewed(owner: Owner, { certificate, key }: CertificateFiles): Owner {
       ? [`the node ${owner.hosts[0]}`, 'use another name or address of the node']
       : [`the client ${owner.name}`, 'choose another name']
   if (earlierKey !== undefined && !earlierKey.includes('PRIVATE KEY-----')) {
-    throw new UsageError(`${key} exists and is no private key of ${who}; ${remedy}.`)
+    throw new UsageError(`${key} exists and is not a private key of ${who}; ${remedy}.`)
   }
   if (earlier === undefined) return owner
   const before = ownerOf(earlier)
@@ -94,7 +94,7 @@ function renewed(owner: Owner, { certificate, key }: CertificateFiles): Owner {
   if (owner.type === 'node' && before?.type === 'node' && before.hosts.includes(owner.hosts[0] ?? '')) {
     return { type: 'node', hosts: [...owner.hosts, ...before.hosts] }
   }
-  throw new UsageError(`${certificate} exists and is no certificate of ${who}; ${remedy}.`)
+  throw new UsageError(`${certificate} exists and is not a certificate of ${who}; ${remedy}.`)
 }
 
 /**
@@ -109,7 +109,7 @@ function write(place: CertificateFiles, { certificate, key, expires }: Pair): Wr
       { path: place.certificate, content: certificate, mode: 0o644 },
     ])
   } catch (error) {
-    const remedy = 'make room, or use a directory in which you may write'
+    const remedy = 'free up disk space, or use a writable directory'
     throw new UsageError(`${place.certificate} and its key cannot be written: ${systemReason(error)}; ${remedy}.`)
   }
   return { ...place, expires }

@@ -21,28 +21,28 @@ export function addCertificateCommands(define: Define, { stdout, stderr }: Strea
   const issue = async (requests: readonly Request[], { days, json = false }: CertificateGiven) =>
     print(await (await loaded()).issue(requests, { days, json }, (warning) => void stderr.write(`${warning}\n`)))
 
-  define('init', 'makes the CA: ca.pem and ca-key.pem', async ({ json = false }) =>
+  define('init', 'creates the CA: ca.pem and ca-key.pem', async ({ json = false }) =>
     print(await (await loaded()).init(json)),
   )
   define<CertificateGiven>(
     'node <addresses...>',
-    'makes or renews the certificate of each node: ADDRESS.pem and ADDRESS-key.pem',
+    'issues or renews the certificate of each node: ADDRESS.pem and ADDRESS-key.pem',
     (given, addresses) => issue(requestsFor(addresses, hostNames(given.name ?? [])), given),
   )
-    .option('--days <number>', 'how long they are valid', parseDays, DAYS)
+    .option('--days <number>', 'validity period in days', parseDays, DAYS)
     .option(
       '--name <names>',
-      'more host names and IP addresses by which the nodes are reached; separated by commas, repeatable',
+      'additional host names and IP addresses of the nodes; comma-separated, repeatable',
       (text: string, before: readonly string[] = []) => [...before, text],
     )
   define<CertificateGiven>(
     'client <name>',
-    'makes or renews the certificate of a client: NAME.pem and NAME-key.pem',
+    'issues or renews the certificate of a client: NAME.pem and NAME-key.pem',
     (given, [text = '']) => {
       const name = clientName(text)
       return issue([{ file: name, owner: { type: 'client', name } }], given)
     },
-  ).option('--days <number>', 'how long it is valid', parseDays, DAYS)
+  ).option('--days <number>', 'validity period in days', parseDays, DAYS)
 }
 
 /** Loads the certificate library lazily, so that other commands start faster. */

@@ -91,7 +91,7 @@ export function ownerOf(pem: string): Owner | undefined {
   try {
     certificate = new x509.X509Certificate(pem)
   } catch {
-    // The library has no class for these errors.
+    // The library has no dedicated class for parse errors, so treat any error as an invalid certificate.
     return undefined
   }
   const names = certificate.getExtension(x509.SubjectAlternativeNameExtension)?.names.items ?? []

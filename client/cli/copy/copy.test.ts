@@ -106,13 +106,13 @@ describe('client copy', () => {
     expect((await expires(to)) - (await expires(from))).toBe(3_600_000)
   })
 
-  it('takes two places', async () => {
+  it('requires a source and a target', async () => {
     await expect(runClient(['copy', '127.0.0.1:port', to])).rejects.toThrow(/^copy: /)
-    await expect(runClient(['copy', from])).rejects.toThrow('copy takes two places')
+    await expect(runClient(['copy', from])).rejects.toThrow('copy requires a source and a target')
     await expect(runClient(['copy', join(directory, 'absent'), to])).rejects.toThrow('there is no directory')
     await expect(runClient(['copy', 'http://127.0.0.1:2379', to])).rejects.toThrow('but not http://')
     const elsewhere = ['--server-ip', from, 'copy', from, to]
-    await expect(runClient(elsewhere)).rejects.toThrow('--server-ip is not for copy; its arguments name the clusters.')
+    await expect(runClient(elsewhere)).rejects.toThrow('--server-ip cannot be used with copy; its arguments name the clusters.')
   })
 
   it('takes places from the environment, where no other user sees their passwords', async () => {
@@ -120,7 +120,7 @@ describe('client copy', () => {
     expect((await runClient(['copy', from])).stdout).toContain(`copied from ${from} to ${to}`)
     vi.stubEnv('DECREE_COPY_FROM', from)
     expect((await runClient(['copy'])).stdout).toContain(`copied from ${from} to ${to}`)
-    await expect(runClient(['copy', to])).rejects.toThrow('copy takes two places')
+    await expect(runClient(['copy', to])).rejects.toThrow('copy requires a source and a target')
     vi.stubEnv('DECREE_COPY_TO', '')
     expect((await runClient(['copy', to])).stdout).toContain(`copied from ${from} to ${to}`)
     // Arguments take precedence.

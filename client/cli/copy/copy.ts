@@ -24,17 +24,17 @@ interface CopyGiven extends SharedOptions {
 }
 
 export function addCopyCommand(define: Define, streams: Streams): void {
-  const description = 'copies all entries to a place without entries, or continues to do so, and compares the two'
+  const description = 'copies all entries to an empty target, or resumes a copy, and verifies the result'
   define<CopyGiven>('copy', description, async (given, places) => {
     const [from, to] = placesOf(places)
     return tellDone(given, streams, (progress) => run(given, from, to, progress))
   })
     .argument(
       '[from]',
-      `addresses of nodes, separated by commas; the URL of a PostgreSQL database, or of an etcd; or a data directory of openLocal (default: ${VARIABLES.copyFrom})`,
+      `the source: comma-separated node addresses, a PostgreSQL or etcd URL, or an openLocal data directory (default: ${VARIABLES.copyFrom})`,
     )
-    .argument('[to]', `the same, but no etcd (default: ${VARIABLES.copyTo})`)
-    .option('--undo', 'delete what an unfinished copy has written to the second place')
+    .argument('[to]', `the target, in any of those forms except etcd (default: ${VARIABLES.copyTo})`)
+    .option('--undo', 'delete what an unfinished copy has written to the target')
 }
 
 /**
@@ -49,7 +49,7 @@ function placesOf(args: readonly string[]): readonly [from: string, to: string] 
   if (from !== undefined && to !== undefined && given.length === 0) return [from, to]
   const { copyFrom, copyTo } = VARIABLES
   throw new UsageError(
-    `copy takes two places: name each as an argument or in the environment (${copyFrom}, ${copyTo}).`,
+    `copy requires a source and a target: specify each as an argument or in the environment (${copyFrom}, ${copyTo}).`,
   )
 }
 
@@ -73,12 +73,12 @@ async function copy(source: DataSource, target: DataEnd, progress: Progress): Pr
   const { changed, wrong } = await compare(source, target, { revision, entries }, showing(progress, 'compared'))
   if (wrong !== null) {
     const remedy = `delete the data of ${target.name} and copy again`
-    throw new DecreeError('internal', `the copy is wrong: ${JSON.stringify(wrong)} differs; ${remedy}`)
+    throw new DecreeError('internal', `verification failed: ${JSON.stringify(wrong)} differs; ${remedy}`)
   }
   const time = new Date(timeMs).toISOString()
   if (changed > 0) {
-    const what = `the copy has ${entriesText(entries)} as of ${time}, and the places differ in ${entriesText(changed)} by now`
-    const remedy = 'to copy all, stop the programs that write, and copy to an empty place'
+    const what = `the copy has ${entriesText(entries)} as of ${time}, but the source and the target now differ in ${entriesText(changed)}`
+    const remedy = 'for a complete copy, stop the applications that write, and copy to an empty target'
     throw new DecreeError('conflict', `${what}; ${remedy}`)
   }
   return {
@@ -158,7 +158,8 @@ function isCopied(
   from: DataSource,
   revision: number,
 ): boolean {
-  // The target writes the tokens with a new revision, or keeps its own. Only a later change in the source matters.
+  // The target either writes the tokens at a new revision or keeps its existing tokens, so they cannot be compared.
+  // Only check that the source's tokens have not changed since the copy.
   if (TOKEN_KEYS.has((entry ?? copy)?.key ?? '')) return (entry?.revision ?? 0) <= revision
   return entry !== undefined && copy !== undefined && formatEntry(alike(entry, copy, from)) === formatEntry(copy)
 }

@@ -20,7 +20,7 @@ export interface DataEnd extends DataSource {
   isPostgres?(): Promise<boolean>
 }
 
-/** Like `openPlace`, but also accepts an etcd URL. */
+/** Like `openCopyTarget`, but also accepts an etcd URL. */
 export async function openSource(
   text: string,
   credentials: ChannelCredentials,
@@ -49,7 +49,7 @@ export async function openPlace(text: string, credentials: ChannelCredentials, p
     case 'nodes': {
       const servers = addressesIn([text], 'copy')
       if (servers.length > 0) return openCluster({ servers, credentials }, patienceMs, text)
-      throw new UsageError('copy takes two places: addresses of nodes, URLs of databases, or directories.')
+      throw new UsageError('copy requires a source and a target: node addresses, database URLs or directories.')
     }
   }
 }
@@ -64,7 +64,7 @@ function kindOf(text: string): 'etcd' | 'postgres' | 'directory' | 'nodes' {
 }
 
 export async function openDirectory(path: string): Promise<DataEnd> {
-  // Loads the server's code, which other commands do not need.
+  // Imported lazily, because it loads the server's code, which other commands do not need.
   const { openLocalData } = await import('../../local-data.ts')
   const data = await openLocalData(path)
   return {

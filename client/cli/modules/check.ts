@@ -5,7 +5,7 @@ import { GENERATORS } from './types.ts'
 
 /** Adds `client check`. */
 export function addCheckCommand(define: Define, streams: Streams): void {
-  const description = 'check modules and programs without a cluster, and that their generated files are up to date'
+  const description = 'checks modules and programs without a cluster, and verifies that their generated files are up to date'
   define('check <files...>', description, async ({ encoding, json }, files) => {
     const problems = await Promise.all(files.map((file) => checkFile(file, encoding)))
     return reportProblems(problems.flat(), json, streams)

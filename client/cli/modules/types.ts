@@ -23,7 +23,7 @@ interface TypesOptions extends SharedOptions {
 
 /** Adds `client types`. */
 export function addTypesCommand(define: Define, streams: Streams): void {
-  const description = 'write FILE.ts, with a typed function for each exported program of the module in FILE'
+  const description = 'writes FILE.ts, with a typed function for each exported program of the module in FILE'
   define<TypesOptions>('types <files...>', description, (options, files) => writeTypes(files, options, streams)).option(
     '--openapi',
     'write FILE.openapi.json instead, which describes calls of the deployed module over HTTP',

@@ -8,8 +8,9 @@ export interface TypedCommand {
 }
 
 /**
- * Parses the first line as a command; undefined if it is part of a program. The dot may be missing, since newcomers
- * type `help` or `quit`: a program begins with such a word only if it assigns to it.
+ * Parses the first line as a command, or returns undefined if it is part of a program. The leading dot is optional,
+ * because new users type `help` or `quit`. This is unambiguous: a program can begin with such a word only in an
+ * assignment.
  */
 export function commandIn(line: string): TypedCommand | undefined {
   const [, first = '', rest = ''] = /^(\S+)\s*(.*)$/s.exec(line.trim()) ?? []
@@ -35,7 +36,7 @@ export function splitWords(text: string): readonly string[] {
 
 export function unknownCommand(name: string): string {
   const meant = nearestName(name, NAMES)
-  return `${name} is no command; ${meant === undefined ? '.help lists them' : `did you mean ${meant}?`}`
+  return `${name} is not a command; ${meant === undefined ? '.help lists them' : `did you mean ${meant}?`}`
 }
 
 const NAMES: readonly string[] = COMMANDS.map(([name]) => name)

@@ -20,7 +20,7 @@ export function complete(
   return [candidates.map((candidate) => candidate.text), candidates.length === 0 ? '' : text.slice(from)]
 }
 
-/** The function whose arguments or name the text ends in. */
+/** Returns the name of the function being typed or called at the end of the text. */
 export function functionAt(text: string): string | undefined {
   const spans = highlight(text)
   const open: (string | undefined)[] = []

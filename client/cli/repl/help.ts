@@ -1,42 +1,42 @@
 import { builtins } from '../../../lang/builtins/index.ts'
 
 export const COMMANDS = [
-  ['.help', '[word]', 'this text, or what a word of the language means'],
+  ['.help', '[word]', 'shows this help, or help for a keyword or function'],
   ['.status', '[verbose]', 'shows the nodes of the cluster'],
   ['.edit', '', 'opens the current or previous program in $EDITOR'],
-  ['.explain', '[program]', 'what a program (this, or the lines that follow) would read, write, cost'],
+  ['.explain', '[program]', 'shows the reads, writes and cost of this program or the next one'],
   ['.param', '[name value]', 'sets $name for the programs that follow; a value is JSON, or else text'],
   ['.call', 'name [a=1 …]', 'calls a stored program, such as bank.transfer from=ann to=ben cents=30'],
-  ['.keys', '[prefix]', 'keys that are there, the first hundred; Tab completes them from then on'],
-  ['.time', '', 'says how long each program took, or stops saying it'],
+  ['.keys', '[prefix]', 'lists the first 100 keys and adds them to Tab completion'],
+  ['.time', '', 'turns timing of programs on or off'],
   ['.kill', 'node', 'kills node 1, 2 or 3 of npm start, as a crash would'],
   ['.start', 'node', 'starts that node again'],
-  ['.quit', '', 'ends, as Ctrl-D does'],
+  ['.quit', '', 'exits, like Ctrl-D'],
 ] as const
 
 /** The statements and key expressions of the language, with their descriptions. */
 const CONSTRUCTS: readonly (readonly [form: string, meaning: string])[] = [
-  ['get key;', 'the result shows its value; an expression too: null if absent'],
-  ['put key value;', 'gives the key a value; null deletes it'],
-  ['put key value ttl time;', 'the same, until a time such as 7d is over; ttl keep: as before'],
-  ['delete key;', 'deletes the key, if it is there'],
-  ['name = value;', 'gives a variable a value, or a part such as name.a[0]; also += -='],
-  ['if condition { … } else { … }', 'and else if; the condition is a bool'],
+  ['get key;', 'reads a key (null if absent); also an expression'],
+  ['put key value;', 'sets the value of a key; null deletes it'],
+  ['put key value ttl time;', 'expires after a time such as 7d; ttl keep preserves the expiry'],
+  ['delete key;', 'deletes the key if it exists'],
+  ['name = value;', 'assigns to a variable, or a part such as name.a[0]; also += -='],
+  ['if condition { … } else { … }', 'also else if; the condition must be a bool'],
   ['for name in list { … }', 'a list, or the keys of a map; for k, v in … takes pairs'],
-  ['break;', 'ends the loop around it'],
+  ['break;', 'exits the innermost loop'],
   ['continue;', 'skips to the next iteration of the loop'],
-  ['return value;', 'ends the program and gives a value back; its writes count'],
+  ['return value;', 'commits the writes and returns a value'],
   ['abort value;', 'ends the program; nothing is written'],
   ['[value for x in list if …]', 'maps and filters a list, a map or a scan'],
   ['x in list', 'whether a list, a map or a string contains x'],
-  ['exists key', 'whether the key is there'],
-  ['version key', 'puts since the one that created it; null if absent'],
+  ['exists key', 'whether the key exists'],
+  ['version key', 'number of puts since the key was created; null if absent'],
   ['revision key', 'the transaction that wrote it last; 0 if absent'],
   ['expires key', 'when it expires, in ms since 1970; null if absent or never'],
-  ['scan prefix', '[key, value] of all keys that start so'],
-  ['scan … from x to y', 'of those that go on with x or a later text, and before y'],
-  ['scan … after key limit n', 'of those behind a key; of at most so many'],
-  ['scan … reverse', 'the last keys first'],
+  ['scan prefix', '[key, value] of all keys with the prefix'],
+  ['scan … from x to y', 'only keys whose suffix is at least x and less than y'],
+  ['scan … after key limit n', 'only keys after the given key; at most n entries'],
+  ['scan … reverse', 'in descending key order'],
   ['module name;', 'begins a module of typed programs'],
   ['export program name(…) { … }', 'declares a program of a module; without export, a helper'],
   ['call name.name', 'runs a program of a deployed module'],
@@ -54,7 +54,7 @@ On a terminal, Enter evaluates an expression immediately, such as get "a" or sca
 
 ${table(COMMANDS.map(([name, takes, meaning]) => [`${name} ${takes}`.trimEnd(), meaning]))}
 
-Ctrl-C abandons what was typed, or the wait for an answer.
+Ctrl-C discards the input, or stops waiting for a response.
 The arrow keys move through the lines of a program, and then through the history.
 Ctrl-R searches the history. Tab completes. Alt-Enter sends the program from any line.
 
@@ -62,7 +62,7 @@ Statements and keys:
 ${indented(table(CONSTRUCTS))}
 
 A key is a string, a name, a $parameter, a call such as key("a", 1), or anything in parentheses.
-Operators, the loosest first: ${OPERATORS}
+Operators, low to high priority: ${OPERATORS}
 Values: null, true, false, 1, 1.5, "text", $"{n} items", [1, 2], {a: 1}; // and /* */ are comments.
 
 Functions:
@@ -78,7 +78,7 @@ export function helpOn(word: string): string {
     ),
     CONSTRUCTS.filter(([form]) => wordsOf(form).includes(word)).map((construct) => construct.join(': ')),
   ].flat()
-  return lines.length > 0 ? lines.join('\n') : `${word} is no word of the language; .help lists them`
+  return lines.length > 0 ? lines.join('\n') : `${word} is not a keyword or function; .help lists them`
 }
 
 export function helpWords(): readonly string[] {

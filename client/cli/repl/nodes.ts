@@ -33,7 +33,8 @@ export class NodeCommands {
     if (this.#cluster.isRunning(server)) return `${name} is already running`
     const { address } = server
     const access = { servers: this.#servers.map((each) => each.address), credentials: PLAIN_CREDENTIALS }
-    // A node without a disk has lost its identity and must replace its former self, so Ctrl-C does not interrupt its start.
+    // A restarted in-memory node has a new identity and must replace the old member. Ctrl-C is ignored until that
+    // replacement is complete.
     const isNew = server.dataDirectory === null
     const deadlineMs = performance.now() + START_MS_MAX
     this.#cluster.start(server, this.#servers)

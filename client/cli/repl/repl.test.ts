@@ -108,8 +108,8 @@ describe('the REPL', () => {
   })
 
   test('empty lines and unknown commands change nothing', async () => {
-    expect(await transcript(['', '.nothing', ''])).toBe('> > .nothing is no command; .help lists them\n> ')
-    expect(await transcript(['.stats'])).toBe('> .stats is no command; did you mean .status?\n')
+    expect(await transcript(['', '.nothing', ''])).toBe('> > .nothing is not a command; .help lists them\n> ')
+    expect(await transcript(['.stats'])).toBe('> .stats is not a command; did you mean .status?\n')
   })
 
   test('commands are found behind spaces, without their point, and by the names of other prompts', async () => {
@@ -141,12 +141,12 @@ describe('the REPL', () => {
       '> $a = "x y"',
       '$b = [1]',
       '> $c is not set',
-      '> a parameter is set by its name and a value: .param key "visits"',
+      '> specify a name and a value: .param key "visits"',
     ])
     const b = ['b', { items: [{ kind: { $case: 'int', value: 1n } }] }]
     expect(sent).toEqual([[['a', 'x y'], b], [['a', 'x y']], []])
     expect(shown).toContain('error: the parameter $c is not given\n.param sets one: .param name value\n')
-    expect(await transcript(['.param a 1e999'])).toMatch(/^> error: \.param a: .* in double quotes it is a string\.\n/)
+    expect(await transcript(['.param a 1e999'])).toMatch(/^> error: \.param a: .* use double quotes to pass it as a string\.\n/)
   })
 
   test('what was typed in another encoding than UTF-8 is not sent', async () => {
@@ -180,7 +180,7 @@ describe('the REPL', () => {
     expect(await transcript(['.help slice'])).toMatch(/^> slice\(x, from, to\?\): .+\n$/)
     expect(await transcript(['.help limit'])).toMatch(/^> scan … after key limit n: /)
     expect(await transcript(['.help .keys'])).toMatch(/^> \.keys \[prefix\]: /)
-    expect(await transcript(['.help nonsense'])).toBe('> nonsense is no word of the language; .help lists them\n')
+    expect(await transcript(['.help nonsense'])).toBe('> nonsense is not a keyword or function; .help lists them\n')
   })
 
   test('.status shows the servers', async () => {
@@ -212,7 +212,7 @@ describe('the REPL', () => {
     const shown = await transcript(['.keys k', '.keys "x y"'], behave)
     expect(asked).toEqual([['k'], ['x y']])
     expect(shown).toContain('> "k0"\n"k1"\n')
-    expect(shown).toContain('"k99"\n… and more\n> no key starts so\n')
+    expect(shown).toContain('"k99"\n… and more\n> no matching keys\n')
     expect(shown).not.toContain('"k100"')
   })
 })

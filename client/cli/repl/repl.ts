@@ -150,7 +150,7 @@ class Repl {
         return this.#showKeys(rest)
       case '.time':
         this.#timing = !this.#timing
-        return this.#say(this.#timing ? 'each program says how long it took' : 'programs do not say how long they took')
+        return this.#say(this.#timing ? 'timing is on' : 'timing is off')
       default:
         return this.#say(unknownCommand(name))
     }
@@ -176,7 +176,7 @@ class Repl {
       const { value } = (await this.#execute(KEYS_PROGRAM, { prefix: unquoted(prefix) }, options)).value
       const keys = (asList(value) ?? []).flatMap((item) => asString(item) ?? [])
       this.#know(keys)
-      if (keys.length === 0) return ['no key starts so']
+      if (keys.length === 0) return ['no matching keys']
       const shown = keys.slice(0, KEYS_SHOWN).map((key) => quoted(key))
       return keys.length > KEYS_SHOWN ? [...shown, '… and more'] : shown
     })
@@ -264,8 +264,8 @@ function unquoted(text: string): string {
  */
 function setParameter(values: Map<string, Input>, rest: string): string {
   const [, name, written = ''] = /^\$?([A-Za-z_][A-Za-z0-9_]*)(?:\s*=\s*|\s+|$)(.*)$/s.exec(rest) ?? []
-  if (rest !== '' && name === undefined) return 'a parameter is set by its name and a value: .param key "visits"'
-  const source = { from: '.param', asString: 'in double quotes it is a string' }
+  if (rest !== '' && name === undefined) return 'specify a name and a value: .param key "visits"'
+  const source = { from: '.param', asString: 'use double quotes to pass it as a string' }
   if (name !== undefined && written !== '') values.set(name, readValue(name, checkArgument(written, '.param'), source))
   const shown = [...values].filter(([each]) => name === undefined || each === name)
   if (shown.length === 0) return name === undefined ? 'no parameter is set' : `$${name} is not set`

@@ -2,7 +2,7 @@ import { clusterOf, type Define, type SharedOptions, type Streams, timeoutOf } f
 import { SIGNALS } from '../signals.ts'
 
 export function addTopCommand(define: Define, streams: Streams): void {
-  const description = 'shows each second what the nodes do, and which programs cost most, until q or Ctrl-C'
+  const description = 'shows live node activity and the most expensive programs; q or Ctrl-C exits'
   define<SharedOptions & { readonly once?: boolean }>('top', description, async (given) => {
     const { json = false, once = false } = given
     const wanted = { access: clusterOf(given), timeoutMs: timeoutOf(given), json, once }
@@ -14,5 +14,5 @@ export function addTopCommand(define: Define, streams: Streams): void {
     const status = await top(wanted, streams, stop)
     for (const name of SIGNALS) process.off(name, onSignal)
     return status
-  }).option('--once', 'print it once')
+  }).option('--once', 'print one sample and exit')
 }

@@ -9,7 +9,7 @@ import { describe } from './view.ts'
 
 interface TopCommand {
   readonly access: ClusterAccess
-  /** For each request to a node. */
+  /** The timeout of each request to a node. */
   readonly timeoutMs: number | undefined
   readonly json: boolean
   readonly once: boolean
@@ -71,14 +71,14 @@ async function drawing(poll: Poll, input: InputStream, output: OutputStream, sto
   }
 }
 
-/** Prints a line or a block each second, beginning with the first one that has rates. */
+/** Prints a line or a block each second. Skips the first sample, because rates require two samples. */
 async function printing(poll: Poll, command: TopCommand, output: OutputStream, signal: AbortSignal): Promise<void> {
   const { json, once } = command
   const { columns = PRINTED.columns } = output
   for await (const round of everySecond(poll, signal)) {
     const { nodes } = poll
-    const isInVain = once && !nodes.some(({ server }) => server.reached)
-    if (round === 1 && !isInVain) continue
+    const isUnreachable = once && !nodes.some(({ server }) => server.reached)
+    if (round === 1 && !isUnreachable) continue
     const text = json ? topJson(nodes) : describe(nodes, { ...PRINTED, columns }).join('\n')
     const isFull = !output.write(`${text}\n${json || once ? '' : '\n'}`)
     if (once) return
@@ -100,7 +100,7 @@ async function* everySecond(poll: Poll, signal: AbortSignal): AsyncGenerator<num
   }
 }
 
-/** The last one is Ctrl-C. */
+/** The keys that quit. `\x03` is Ctrl-C. */
 const QUITTING = ['q', 'Q', '\x03']
 
 /** Switches to the alternate screen and hides the cursor. */

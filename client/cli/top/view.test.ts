@@ -67,7 +67,7 @@ describe('the view', () => {
       older.map((server) => ({ server, interval: server.address === A ? null : IDLE })),
       WIDE,
     )
-    expect(lines[1]).toBe('nodes with older software tell no rates')
+    expect(lines[1]).toBe('nodes on an older release do not report rates')
     expect(lines[4]).toMatch(/^\* 10\.0\.0\.1:50051 {2}leader {4}- +- +- +- +0 +- +- +- +-$/)
     expect(lines).toHaveLength(7)
   })

@@ -43,7 +43,7 @@ export function describe(nodes: readonly Seen[], { columns, rows, hasColours }: 
 function totalText(all: Interval | null, nodes: readonly Seen[]): string {
   const loads = nodes.flatMap(({ server }) => (server.reached ? [server.status.load] : []))
   if (loads.length === 0) return ''
-  if (all === null) return loads.includes(undefined) ? 'nodes with older software tell no rates' : 'measuring'
+  if (all === null) return loads.includes(undefined) ? 'nodes on an older release do not report rates' : 'measuring'
   const { committed, aborted, failed } = all
   const [p50, p99] = [percentile(all, 0.5), percentile(all, 0.99)].map(latencyText)
   const total = `${rateText(committed + aborted + failed)} transactions/s, p50 ${p50}, p99 ${p99}`

@@ -18,7 +18,10 @@ interface Column {
 }
 
 const DECIMAL_COMMA = /^-?\d+,\d+$/
-/** Numbers as people and accountants write them: `1,234.5`, `(20)`, `20-`, with the typographic minus, or like `12,5`. */
+/**
+ * Matches numbers in accounting or regional notation: `1,234.5`, `(20)`, `20-`, `12,5`, or with a typographic minus
+ * sign.
+ */
 const SPELLED_NUMBER = /^(?=.*[,(−]|.*-$)[-−(]?\d+(?:[.,]\d{3})*(?:[.,]\d+)?[-)]?$/
 /** Full-width digits, other thousands separators, and the not-a-number markers of applications and spreadsheets. */
 const STRANGE_NUMBER =
@@ -57,12 +60,12 @@ export function readingRows(
   const hasValue = others.length === 1 && only?.name.toLowerCase() === VALUE
 
   const readCell = ({ name, read }: Column, text: string): Input => {
-    const tell = (what: string) => note('column', name, what)
-    const value = read(text, (what) => tell(`${what}; --strings stores the column as text`))
+    const warn = (what: string) => note('column', name, what)
+    const value = read(text, (what) => warn(`${what}; --strings stores the column as text`))
     if (value === text && read !== readText && (SPELLED_NUMBER.test(text) || STRANGE_NUMBER.test(text))) {
       const isComma = !decimalComma && DECIMAL_COMMA.test(text)
       const remedy = isComma ? '--decimal-comma makes such cells numbers' : 'a number is written like -1234.5'
-      tell(`has ${JSON.stringify(text)}, which stays text; ${remedy}`)
+      warn(`has ${JSON.stringify(text)}, which stays text; ${remedy}`)
     }
     return value
   }

@@ -14,7 +14,7 @@ export function addTransferCommands(define: Define, streams: Streams): void {
   const names = (text: string) => text.split(',').map((name) => name.trim())
   define<ImportGiven>(
     'import <files...>',
-    'stores the entries of files: JSON, JSON lines, CSV or TSV with a header (-: standard input)',
+    'imports entries from files: JSON, JSON lines, CSV or TSV with a header (-: standard input)',
     async (given, files) => {
       const { key, format, encoding, strings = [], decimalComma = false } = given
       const options = {
@@ -28,9 +28,9 @@ export function addTransferCommands(define: Define, streams: Streams): void {
     },
   )
     .option('--key <name>', 'the column or field with the key (default: key)')
-    .option('--prefix <text>', 'put this before each key')
+    .option('--prefix <text>', 'prepend this to each key')
     .addOption(
-      new Option('--format <name>', 'default: by the name and the content of each file').choices(IMPORT_FORMATS),
+      new Option('--format <name>', 'input format (default: detected from the file name and content)').choices(IMPORT_FORMATS),
     )
     .option('--strings <names>', 'columns that stay text, even if they look like numbers; separated by commas', names)
     .option('--decimal-comma', 'read 12,5 in a table as a number')
@@ -40,12 +40,12 @@ export function addTransferCommands(define: Define, streams: Streams): void {
     'export [prefix]',
     'prints all entries, or those whose keys start with PREFIX, in a form that import reads',
     async (given, [prefix = '']) => {
-      if (given.json) throw new UsageError('export has no --json: it prints JSON lines, or what --format names.')
+      if (given.json) throw new UsageError('export has no --json: it prints JSON lines, or the format given by --format.')
       refuse('export', given, ['encoding'])
       const { format, from, columns, plain = false } = given
       // A backup is read without a cluster.
       if (from !== undefined && (given.serverIp ?? given.timeout) !== undefined) {
-        throw new UsageError(`--from and --${given.serverIp ? 'server-ip' : 'timeout'} exclude each other.`)
+        throw new UsageError(`--from and --${given.serverIp ? 'server-ip' : 'timeout'} cannot be used together.`)
       }
       if ((columns !== undefined || plain) && format !== 'csv' && format !== 'tsv') {
         throw new UsageError(`--${plain ? 'plain' : 'columns'} needs --format csv or tsv.`)
@@ -56,8 +56,8 @@ export function addTransferCommands(define: Define, streams: Streams): void {
       return exportEntries(checkArgument(prefix, 'the prefix'), given, source, streams)
     },
   )
-    .addOption(new Option('--format <name>', 'how to print them').choices(EXPORT_FORMATS).default('jsonl'))
+    .addOption(new Option('--format <name>', 'output format').choices(EXPORT_FORMATS).default('jsonl'))
     .option('--from <file>', 'read this backup, instead of a cluster')
-    .option('--columns <names>', 'of a table: fields that get columns of their own, separated by commas', names)
-    .option('--plain', 'of a table: no quotation marks around text that spreadsheets would run as formulas')
+    .option('--columns <names>', 'CSV and TSV: fields to export as separate columns, separated by commas', names)
+    .option('--plain', 'CSV and TSV: do not quote text that spreadsheets would run as formulas')
 }

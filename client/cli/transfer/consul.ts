@@ -18,7 +18,7 @@ export function isConsulEntry(record: object): boolean {
 export function consulEntry(record: Input, note: Note): Entry | string {
   const fields = lowered(Object(record))
   const [key, value] = [fields.get('key'), fields.get('value') ?? '']
-  if (typeof key !== 'string' || typeof value !== 'string') return 'no entry of Consul'
+  if (typeof key !== 'string' || typeof value !== 'string') return 'not a Consul entry'
   if (Number(fields.get('flags')) !== 0) note('field', 'flags', 'has no counterpart and is left out')
   return entryWith(key, contentOf(value))
 }

@@ -62,7 +62,7 @@ function inPages(request: Request, prefix: string, why: DecreeError): ExportSour
   return {
     hasExpiring: () => hasExpiring(request, prefix),
     entries: async function* (say) {
-      say(`The entries are read one after the other, not as they are at one moment: ${why.message}.`)
+      say(`The entries are read page by page, not from a consistent snapshot: ${why.message}.`)
       yield* pagesWithOwners(request, prefix, say)
     },
   }

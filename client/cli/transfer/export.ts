@@ -38,7 +38,7 @@ export async function exportEntries(
     if (!stdout.write(text)) await once(stdout, 'drain')
   }
   let entries = 0
-  let untold = 0
+  let omittedExpiries = 0
   let owned = 0
   const say = (sentence: string) => {
     progress.clear()
@@ -55,14 +55,14 @@ export async function exportEntries(
         await print(found.map((entry, index) => textOf(entry, entries + index === 0)).join(''))
         entries += found.length
         owned += found.filter(({ owner = '' }) => owner !== '').length
-        if (isTable(options.format) && !hasExpiry) untold += found.filter(({ expiresMs = 0 }) => expiresMs > 0).length
+        if (isTable(options.format) && !hasExpiry) omittedExpiries += found.filter(({ expiresMs = 0 }) => expiresMs > 0).length
         const line = pace.tell({ atMs: performance.now(), entries, bytes: 0 })
         // On a terminal the entries themselves show the progress.
         if (line !== null && stdout.isTTY !== true) progress.show(line)
       }
       await print(end)
     })
-    if (untold > 0) say(`${entriesText(untold)} began to expire during the export, which does not tell when.`)
+    if (omittedExpiries > 0) say(`${entriesText(omittedExpiries)} received an expiry time during the export; the output omits these times.`)
     if (owned > 0) {
       say(
         `warning: the export contains ${countText(owned, 'owned key')}, but does not record owners. An import makes owned keys ` +
@@ -110,7 +110,7 @@ function tableForm({ format, columns, plain }: ExportGiven, hasExpiry: boolean, 
   }
   const fieldsOf = (key: string, value: WireValue | undefined, names: readonly string[]) => {
     const pairs = asPairs(value)
-    if (pairs === undefined) throw unfit(key, 'is no map, so it does not fit into columns; leave out --columns')
+    if (pairs === undefined) throw unfit(key, 'is not a map, so it cannot be split into columns; omit --columns')
     const fields = new Map(pairs.map((pair) => [pair.key, pair.value]))
     const other = [...fields.keys()].find((name) => !names.includes(name))
     if (other !== undefined) {
@@ -135,11 +135,11 @@ function checkColumns(columns: readonly string[]): void {
   const wrong = columns.find((name, index) => ['', KEY, EXPIRES].includes(name) || columns.indexOf(name) !== index)
   if (wrong !== undefined) {
     throw new UsageError(
-      `--columns takes names of fields, each once and neither "key" nor "$expires"; ${JSON.stringify(wrong)} is wrong.`,
+      `--columns takes distinct field names other than "key" and "$expires"; ${JSON.stringify(wrong)} is invalid.`,
     )
   }
   if (columns.length === 1 && columns[0]?.toLowerCase() === VALUE) {
-    throw new UsageError('--columns value would not show whether the field or the whole value is meant; leave it out.')
+    throw new UsageError('--columns value is ambiguous: it could mean the field or the whole value; omit the option.')
   }
 }
 

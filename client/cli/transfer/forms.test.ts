@@ -115,8 +115,8 @@ describe('a wrong row is reported with its line, and the others are imported', (
     ['with too many cells', 'x,X,1,2,3,4,5', 'there are more cells than the 6 of the header'],
     ['with one cell', '(3 rows)', 'there is only one cell'],
     ['without a key', ',Nobody,1,,,', 'the key is empty'],
-    ['with an open quotation mark', 'x,"X,1,,,', 'a cell has a quotation mark too few or too many'],
-    ['with text after a quotation mark', 'x,"X"y,1,,,', 'a cell has a quotation mark too few or too many'],
+    ['with an open quotation mark', 'x,"X,1,,,', 'a cell has unbalanced quotation marks'],
+    ['with text after a quotation mark', 'x,"X"y,1,,,', 'a cell has unbalanced quotation marks'],
     [
       'with a key that is too long',
       `${'x'.repeat(1_025)},X,1,,,`,
@@ -228,7 +228,7 @@ describe('JSON imports to the same entries', () => {
     const { status, messages, exported } = await importFile('x.jsonl', lines.join('\n'), '--rejects', saved)
     expect(status).toBe(1)
     expect(messages.split('\n')).toEqual([
-      expect.stringMatching(/^x\.jsonl:2: no JSON: /),
+      expect.stringMatching(/^x\.jsonl:2: invalid JSON: /),
       'x.jsonl:3: there is no field "key" with the key; name another one with --key',
       'x.jsonl:4: the value is null, which stands for an absent entry',
       'x.jsonl:5: there is a key, but no value',
@@ -242,7 +242,7 @@ describe('JSON imports to the same entries', () => {
   test('a wrong first line does not affect the others', async () => {
     const lines = ['{"key":"a",', '{"key":"b","value":2}', '{"key":"c","value":1}', '']
     const { messages, exported } = await importFile('x.jsonl', lines.join('\n'))
-    expect(messages).toMatch(/^x\.jsonl:1: no JSON: .*\n$/)
+    expect(messages).toMatch(/^x\.jsonl:1: invalid JSON: .*\n$/)
     expect(exported).toBe(lines.slice(1).join('\n'))
   })
 
@@ -252,7 +252,7 @@ describe('JSON imports to the same entries', () => {
   })
 
   test.each<[form: string, content: string, message: string]>([
-    ['with a comment', '// exported today\n[]', 'x.json is no JSON: it begins with "// exported today"'],
+    ['with a comment', '// exported today\n[]', 'x.json is not JSON: it begins with "// exported today"'],
     ['that ends early', '[{"key":"a","value":1},\n{"key":"b","va', 'x.json:2: the file ends within this value'],
     ['with more after its end', '{"a":\n1}\n,', 'x.json:3: this comes after the end of the JSON text'],
     ['with a duplicate field', '[\n{"key":"a","x":1,"x":2}]', 'x.json:2: the key "x" is twice in an object'],
@@ -340,8 +340,8 @@ describe('what is cut off or incomplete is reported', () => {
       'x:1: further entries are missing ("more": true); call',
     ],
     ['a dump of etcd', 'x', etcd(','), 'x:1: the file ends before its last bracket'],
-    ['a dump of etcd behind its entries', 'x', etcd('],"cou'), 'x:1: the output of etcdctl is cut off'],
-    ['two dumps of etcd', 'x', etcd(']}\n') + etcd(']}\n'), 'x:1: the output of etcdctl is cut off, or followed by'],
+    ['a dump of etcd behind its entries', 'x', etcd('],"cou'), 'x:1: the etcdctl output is truncated'],
+    ['two dumps of etcd', 'x', etcd(']}\n') + etcd(']}\n'), 'x:1: the etcdctl output is truncated, or followed by'],
   ])('%s', async (_, name, content, message) => {
     const { status, messages, exported } = await importFile(name, content)
     expect({ status, exported }).toEqual({ status: 1, exported: '{"key":"a","value":"1"}\n' })

@@ -37,7 +37,7 @@ export async function importFiles(
     throw new UsageError('--resume needs files, because standard input cannot be read a second time.')
   }
   if (rejects !== undefined && files.some((file) => placeOf(file) === placeOf(rejects))) {
-    throw new UsageError(`--rejects would overwrite ${rejects}, which is to be imported; name another file.`)
+    throw new UsageError(`--rejects would overwrite ${rejects}, which is an input file; specify another file.`)
   }
   const progress = options.json ? NO_PROGRESS : progressOn(stderr)
   const say = (line: string) => {
@@ -56,7 +56,7 @@ export async function importFiles(
     const pace = new Pace(known?.bytes ?? null, performance.now())
     const result = await transfer(connection, source, progressKey, options, {
       say,
-      tell: (entries) => {
+      onStored: (entries) => {
         const text = pace.tell({ atMs: performance.now(), entries, bytes: source.bytes })
         if (text !== null) progress.show(text)
       },
@@ -96,22 +96,23 @@ async function beginProgress(
   const isInterrupted = (await db.get(key, { timeoutMs })) !== null
   if (resume && !isInterrupted) {
     const causes = 'it was completed, has written nothing, or the files or options were different'
-    throw new UsageError(`There is no import to continue: ${causes}. Without --resume, all is imported.`)
+    throw new UsageError(`There is no import to continue: ${causes}. Without --resume, everything is imported.`)
   }
   if (resume || !isInterrupted) return
-  say('An earlier import of the same files was interrupted. This one begins again; --resume would continue it.')
+  say('An earlier import of the same files was interrupted. Starting over; --resume would continue it.')
   await db.delete(key, { timeoutMs })
 }
 
 /**
- * Writes the source's entries. Errors are returned in the result. `tell` receives the number of entries stored so far.
+ * Writes the source's entries. Errors are returned in the result. `onStored` receives the number of entries stored so
+ * far.
  */
 async function transfer(
   connection: Connection,
   source: Source,
   progressKey: string | undefined,
   { prefix, timeoutMs, rejects: file }: ImportOptions,
-  { say, tell }: { readonly say: (line: string) => void; readonly tell: (entries: number) => void },
+  { say, onStored }: { readonly say: (line: string) => void; readonly onStored: (entries: number) => void },
 ): Promise<ImportResult> {
   const rejects = rejecting(say, file)
   const beganMs = performance.now()
@@ -124,7 +125,7 @@ async function transfer(
       progressKey,
       onProgress: (latest) => {
         now = latest
-        tell(now.stored)
+        onStored(now.stored)
       },
       onRejected: ({ message }, [, , origin]) => rejects.add(origin as Origin, message),
       expiresMs: ([, , , expiresMs]) => expiresMs as number | null,

@@ -64,7 +64,7 @@ export async function* readEtcd(texts: AsyncIterable<string>, name: string, note
         hasBegun = true
         yield push(pieces, head.slice(at), name).map(read)
       } else if (head.length > PIECE_UNITS_MAX)
-        throw new UsageError(`${name} is no output of etcdctl: it has no "kvs".`)
+        throw new UsageError(`${name} is not etcdctl output: it has no "kvs".`)
     }
   }
   if (hasBegun && !pieces.isOver) yield pieces.end().map(read)
@@ -75,7 +75,7 @@ export async function* readEtcd(texts: AsyncIterable<string>, name: string, note
   }
 }
 
-/** Returns the pieces that this part of the file completes. */
+/** Feeds a chunk of the file to the splitter, and returns the JSON values that the chunk completes. */
 function push(pieces: JsonPieces, text: string, name: string): readonly JsonPiece[] {
   const complete = pieces.push(text)
   const { length, line } = pieces.open
@@ -90,7 +90,7 @@ function etcdFault(text: string): string | undefined {
     const { more } = JSON.parse(text) as { readonly more?: unknown }
     return more === true ? 'further entries are missing ("more": true); call etcdctl without --limit' : undefined
   } catch {
-    return 'the output of etcdctl is cut off, or followed by something else'
+    return 'the etcdctl output is truncated, or followed by something else'
   }
 }
 
@@ -103,7 +103,7 @@ function foundAs({ line, text, fault }: JsonPiece, note: Note, read: (value: Inp
     return { line, raw, entry: read(parseValue(text, number)) }
   } catch (error) {
     if (error instanceof DecreeError) return { line, raw, entry: error.message }
-    if (error instanceof SyntaxError) return { line, raw, entry: `no JSON: ${error.message.replace(/\s+/g, ' ')}` }
+    if (error instanceof SyntaxError) return { line, raw, entry: `invalid JSON: ${error.message.replace(/\s+/g, ' ')}` }
     throw error
   }
 }
@@ -112,7 +112,7 @@ function foundAs({ line, text, fault }: JsonPiece, note: Note, read: (value: Inp
 function member(piece: JsonPiece, note: Note): Found {
   const parts = splitMember(piece.text)
   if (parts === undefined)
-    return foundAs({ ...piece, fault: piece.fault ?? 'no JSON: a key and a colon are missing' }, note, entryOf)
+    return foundAs({ ...piece, fault: piece.fault ?? 'invalid JSON: a key and a colon are missing' }, note, entryOf)
   const { key, value } = parts
   const found = foundAs({ ...piece, text: value }, note, (read) => entryWith(JSON.parse(key), read))
   return { ...found, raw: () => `[${key}, ${value}]` }
@@ -120,7 +120,7 @@ function member(piece: JsonPiece, note: Note): Found {
 
 function etcdEntry(record: Input): Entry | string {
   const { key, value = '' } = record as { readonly key?: unknown; readonly value?: unknown }
-  if (typeof key !== 'string' || typeof value !== 'string') return 'no entry of etcd'
+  if (typeof key !== 'string' || typeof value !== 'string') return 'not an etcd entry'
   const name = Buffer.from(key, 'base64')
   return isUtf8(name) ? entryWith(name.toString(), contentOf(value)) : 'the key is not UTF-8'
 }

@@ -37,8 +37,8 @@ export function layoutOf(sample: string, name: string, { format: named, key }: R
   if (text === '') throw new UsageError(`${name} is empty.`)
   if (!isJson) {
     const [start = ''] = text.split('\n')
-    const remedy = '--format names another format'
-    throw new UsageError(`${name} is no JSON: it begins with ${JSON.stringify(shown(start))}; ${remedy}.`)
+    const remedy = 'use --format to specify another format'
+    throw new UsageError(`${name} is not JSON: it begins with ${JSON.stringify(shown(start))}; ${remedy}.`)
   }
   if (format === 'etcd' || ETCD.test(text)) return { type: 'etcd' }
   if (format === 'consul' || (named === undefined && key === undefined && isFromConsul(text))) {

@@ -1,7 +1,7 @@
 import { countLines } from '../../../lang/text.ts'
 import { UsageError } from '../usage.ts'
 
-/** A cell `\N`. In CSV, null is an empty cell. */
+/** Matches a cell that consists of `\N`. CSV uses an empty cell for null instead. */
 const NULL_MARK = /\\N(?<=(?:^|[\t,;|])..)(?=[\t,;|\n]|$)/m
 
 /** Whether a table containing this text would be rejected. */

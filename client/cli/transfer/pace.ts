@@ -20,7 +20,10 @@ export class Pace {
     this.#points = [{ atMs: nowMs, entries: 0, bytes: 0 }]
   }
 
-  /** Returns a line such as `12,000 entries, 24,000 a second, 40 %, 2 s left`; null if the last one is recent. */
+  /**
+   * Returns a progress line such as `12,000 entries, 24,000 a second, 40 %, 2 s left`, or null if it is too soon for
+   * another update.
+   */
   tell(now: Point): string | null {
     const last = this.#points.at(-1)
     if (last === undefined || now.atMs - last.atMs < STEP_MS) return null

@@ -71,7 +71,7 @@ export interface FilePlace {
   readonly raw: () => string
 }
 
-/** A key, its value, and when it expires, in ms since 1970; null: never. */
+/** A key, its value, and its expiry time in ms since 1970 (null if it never expires). */
 export type Entry = readonly [key: string, value: Input, expiresMs: number | null]
 
 /** An entry parsed from a file, or an error message. */
@@ -93,10 +93,10 @@ export type Note = (kind: 'column' | 'field', name: string | number, what: strin
 
 /** Warns at most once per column or field of a file. Unnamed ones are identified by number. */
 export function notingOnce(say: (text: string) => void): Note {
-  const told = new Set<string | number>()
+  const warned = new Set<string | number>()
   return (kind, name, what) => {
-    if (told.has(name)) return
-    told.add(name)
+    if (warned.has(name)) return
+    warned.add(name)
     const place = typeof name === 'number' ? `${kind} ${name}` : `the ${kind} ${JSON.stringify(shown(name))}`
     say(`${place} ${what}`)
   }

@@ -14,7 +14,7 @@ import { decodeStream } from './text-stream.ts'
 
 /** How much text, in UTF-16 units, is read before the format is decided. */
 const SAMPLE_UNITS = 2 ** 18
-/** More is read if the first line is longer, up to this size. */
+/** If the first line is longer than `SAMPLE_UNITS`, the sample is extended up to this size. */
 const LONG_SAMPLE_UNITS = 2 ** 23
 
 /** The file name that denotes standard input. */
@@ -28,7 +28,7 @@ export interface Origin {
   readonly head: string
 }
 
-/** The files of an import. `options`: how they are read. */
+/** Creates a reader for the input files of an import. */
 export function sourceOf(files: readonly string[], stdin: Readable, options: ReadOptions) {
   /** Bytes read so far in the current pass. */
   let read = 0

@@ -68,7 +68,7 @@ function missing(text: Uint8Array, key: string): string {
 /** A row of a table, and where it is in the text that was parsed. */
 interface Row {
   readonly cells: readonly string[]
-  /** Empty lines before the row are part of it. */
+  /** The row's start offset, including any empty lines before it. */
   readonly start: number
   readonly end: number
 }

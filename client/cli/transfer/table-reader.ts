@@ -58,7 +58,7 @@ export async function* readTable(
       const end = fault === undefined ? text.length : endOfLine(text, at)
       const place = take(text.subarray(at, end))
       at = end
-      if (fault !== undefined) all.push({ ...place, entry: 'a cell has a quotation mark too few or too many' })
+      if (fault !== undefined) all.push({ ...place, entry: 'a cell has unbalanced quotation marks' })
     }
     return { all, bytes: at }
   }

@@ -34,7 +34,7 @@ test('a wrong byte is reported with its line and column', async () => {
   const bytes = Buffer.concat([Buffer.from('a,ü\r\n'.repeat(400)), Buffer.from('b,Z\xfcrich\r\n', 'latin1')])
   for (const size of [100, 100_000]) {
     await expect(decode(bytes, size)).rejects.toThrow(
-      'x.csv is not UTF-8 (line 401, column 4); save it as UTF-8, or name its encoding, as in --encoding windows-1252.',
+      'x.csv is not UTF-8 (line 401, column 4); save it as UTF-8, or specify its encoding, as in --encoding windows-1252.',
     )
   }
 })

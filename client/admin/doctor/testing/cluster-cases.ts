@@ -19,7 +19,7 @@ export const CLUSTER_CASES = {
     {
       // Node A knows about the cluster, but this machine cannot reach the members.
       servers: healthy({ [A]: { ...EMPTY, members: MEMBERS }, [B]: AWAY, [C]: AWAY }),
-      says: [`No member answers: ${B} (nobody answers there)`, `${A} runs, but without data`, 'the cluster works'],
+      says: [`No member answers: ${B} (nobody answers there)`, `${A} is running without data`, 'the cluster works'],
       nodes: [A, B, C],
     },
   ],
@@ -28,7 +28,7 @@ export const CLUSTER_CASES = {
       servers: healthy({ [A]: { why: 'This cluster needs a token.', isRefusal: true }, [B]: DOWN }, []),
       says: [
         `No member could be examined: ${A} (This cluster needs a token.) and ${B} (nothing listens there).`,
-        `${A} runs, but what it sees is hidden from this command. So it is not known whether the cluster works.`,
+        `${A} is running, but its status is not accessible to this command, so it is not known whether the cluster works.`,
         'Do not restart the nodes.',
       ],
       nodes: [A],
@@ -36,7 +36,7 @@ export const CLUSTER_CASES = {
     {
       // An empty node has no tokens, so it responds. The finding must not suggest starting the other nodes.
       servers: healthy({ [A]: EMPTY, [B]: REFUSED, [C]: REFUSED }),
-      says: [`${A} runs, but without data`, `${B} and ${C} run, but what they see is hidden from this command.`],
+      says: [`${A} is running without data`, `${B} and ${C} are running, but their status is not accessible to this command,`],
       nodes: [B, C],
     },
   ],
@@ -74,13 +74,13 @@ export const CLUSTER_CASES = {
   'no-majority': [
     {
       servers: healthy({ [A]: DOWN, [B]: DOWN, [C]: { peers: silent(A, B) } }),
-      says: ['Only 1 of 3 members runs.', 'calls end with `timeout`', 'Start at least one of the missing nodes'],
+      says: ['Only 1 of 3 members is running.', 'calls fail with `timeout`', 'Start at least one of the missing nodes'],
       nodes: [C],
       also: ['node-down', 'node-down'],
     },
     {
       servers: healthy({ [A]: EMPTY, [B]: EMPTY, [C]: { peers: silent(A, B) } }),
-      says: [`${A} and ${B} run without their data`, 'If it is lost, this cluster cannot run again'],
+      says: [`${A} and ${B} are running without their data`, 'If it is lost, this cluster cannot run again'],
       nodes: [C],
       commands: [`decree-client --server-ip ${C} backup --survivors survivors.gz`],
       also: ['node-without-data', 'node-without-data'],
@@ -95,7 +95,7 @@ export const CLUSTER_CASES = {
       // Node C may be the one that is partitioned.
       servers: healthy({ [A]: AWAY, [B]: AWAY, [C]: { peers: silent(A, B) } }),
       says: [
-        `Only ${C} can be reached, and it hears nothing from ${A} and ${B}.`,
+        `Only ${C} can be reached, and it receives no messages from ${A} and ${B}.`,
         'If it is cut off from them, they may work without it.',
         'repair the network',
       ],
@@ -106,7 +106,7 @@ export const CLUSTER_CASES = {
   'no-leader': [
     {
       servers: healthy({ [A]: { role: 'follower' } }),
-      says: ['3 of 3 members run, but none of them leads.'],
+      says: ['3 of 3 members are running, but there is no leader.'],
       nodes: [A, B, C],
       commands: [`decree-client --server-ip ${A},${B},${C} doctor`],
     },
@@ -123,7 +123,7 @@ export const CLUSTER_CASES = {
     },
     {
       servers: healthy({ [A]: { peers: silent(C) }, [B]: { peers: silent(C) }, [C]: EXPIRED }),
-      says: [`${C} runs, but is cut off by TLS: its certificate has expired.`, 'Do not restart it.'],
+      says: [`${C} is running, but TLS connections to it fail: its certificate has expired.`, 'Do not restart it.'],
       nodes: [C],
     },
     {
@@ -138,7 +138,7 @@ export const CLUSTER_CASES = {
   'node-without-data': [
     {
       servers: healthy({ [C]: EMPTY }),
-      says: [`The node at ${C} runs without the data of the member that had this address.`],
+      says: [`The node at ${C} is running without the data of the member that had this address.`],
       nodes: [C],
       commands: [`decree-client --server-ip ${A},${B} member replace ${C}`],
     },
@@ -146,7 +146,7 @@ export const CLUSTER_CASES = {
   'nodes-cut-off': [
     {
       servers: healthy({ [B]: { peers: silent(C) }, [C]: { peers: [{ address: B }, ...silent(A)] } }),
-      says: [`${B} hears nothing from ${C}; ${C} hears nothing from ${A} and ${B}.`],
+      says: [`${B} receives no messages from ${C}; ${C} receives no messages from ${A} and ${B}.`],
       nodes: [B, C],
     },
   ],
@@ -154,7 +154,7 @@ export const CLUSTER_CASES = {
     {
       before: healthy({ [C]: { complete: 10 } }),
       servers: healthy({ [A]: { applied: 1_500, complete: 1_500 }, [C]: { complete: 200 } }),
-      says: [`${C} is behind the others: it lacks the latest 1,300 decrees`],
+      says: [`${C} is behind the others: it is missing the latest 1,300 decrees`],
       nodes: [C],
       commands: [`decree-client --server-ip ${C} doctor`],
     },
@@ -162,7 +162,7 @@ export const CLUSTER_CASES = {
   'node-unreachable': [
     {
       servers: healthy({ [C]: { why: 'nobody answers there' } }),
-      says: [`${C} cannot be reached from here (nobody answers there), but the other nodes hear from it.`],
+      says: [`${C} cannot be reached from here (nobody answers there), but the other nodes are in contact with it.`],
       nodes: [C],
     },
     {
@@ -177,7 +177,7 @@ export const CLUSTER_CASES = {
   'change-stuck': [
     {
       servers: healthy({ [A]: added(180_000), [D]: DOWN }),
-      says: [`${D} is being added, but that makes no progress (unreachable: nothing listens there)`, '3 minutes ago'],
+      says: [`${D} is being added, but the change is not making progress (unreachable: nothing listens there)`, '3 minutes ago'],
       nodes: [D],
       commands: [/member remove 10.0.0.4:50051$/],
     },
@@ -188,7 +188,7 @@ export const CLUSTER_CASES = {
     },
     {
       servers: healthy({ [A]: { change: { add: undefined, remove: { id: idOf(C), address: C }, timeMs: 0 } } }),
-      says: [`${C} is being removed, but that makes no progress.`],
+      says: [`${C} is being removed, but the change is not making progress.`],
       nodes: [C],
       commands: [/member remove 10.0.0.3:50051$/],
     },
@@ -196,7 +196,7 @@ export const CLUSTER_CASES = {
   'no-spare': [
     {
       servers: healthy({}, [A]),
-      says: [`${A} is the only member.`, 'When its disk is lost, all data is lost.'],
+      says: [`${A} is the only member.`, 'If its disk is lost, all data is lost.'],
       nodes: [A],
       commands: [`decree-server --my-ip NEW --node-ips ${A} NEW --join`],
     },
@@ -216,13 +216,13 @@ export const CLUSTER_CASES = {
   'not-a-member': [
     {
       servers: healthy({ [D]: { cluster: '', role: 'forming', members: [] } }),
-      says: [`The node at ${D} runs, but is no member of the cluster.`],
+      says: [`The node at ${D} is running, but is not a member of the cluster.`],
       nodes: [D],
       commands: [`decree-client --server-ip ${A},${B},${C} member add ${D}`],
     },
     {
       servers: healthy({ [D]: DOWN }),
-      says: [`${D} is the address of no member, and does not answer: nothing listens there.`, `${A}, ${B}, and ${C}.`],
+      says: [`${D} is not a member and does not respond: nothing listens there.`, `${A}, ${B}, and ${C}.`],
       nodes: [D],
     },
   ],

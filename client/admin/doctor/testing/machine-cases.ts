@@ -28,19 +28,19 @@ export const MACHINE_CASES = {
       servers: healthy({
         [B]: { held: { ...HELD, tombstones: 0, isFull: true, warning: `${B} is full: delete something` } },
       }),
-      says: [`${B} is full: delete something.`, 'The whole cluster refuses writes that store more than before.'],
+      says: [`${B} is full: delete something.`, 'The whole cluster rejects writes that increase the amount of data.'],
       nodes: [B],
     },
   ],
   'files-deleted': [
     {
       servers: healthy({ [B]: { process: { deletedFiles: { timeMs: 0, saved: true, why: '' } } } }),
-      says: [`deleted the data files of ${B} at 1970-01-01T00:00:00Z while it ran, and it has written them anew.`],
+      says: [`deleted the data files of ${B} at 1970-01-01T00:00:00Z while it was running, and it has rewritten them.`],
       nodes: [B],
     },
     {
       servers: healthy({ [B]: { process: { deletedFiles: { timeMs: 0, saved: false, why: 'no room.' } } } }),
-      says: ['they are not there again yet (no room).', 'Do not stop the node.'],
+      says: ['they have not been rewritten yet (no room).', 'Do not stop the node.'],
       nodes: [B],
       commands: [/backup --survivors/],
     },
@@ -55,7 +55,7 @@ export const MACHINE_CASES = {
   'data-damaged': [
     {
       servers: healthy({ [B]: { faults: ['a', 'b'].map((key) => ({ key, session: '', other: '' })) } }),
-      says: [`${B} cannot read the key "a" and 1 more`, 'ends when a program needs this data', '--join'],
+      says: [`${B} cannot read the key "a" and 1 more`, 'exits when a program needs this data', '--join'],
       nodes: [B],
     },
     {
@@ -92,8 +92,8 @@ export const MACHINE_CASES = {
     {
       servers: healthy({ [B]: { process: { clients: 840 } } }),
       says: [
-        `${B} has little room for more clients: 840 connections of 928 possible ones, because its limit on open files is 1,024.`,
-        'further clients are refused, and connect to another node.',
+        `${B} has little capacity for more clients: 840 connections of 928 allowed, because its limit on open files is 1,024.`,
+        'new clients are rejected and connect to another node.',
       ],
       nodes: [B],
       commands: ['ulimit -n 65536'],
@@ -101,8 +101,8 @@ export const MACHINE_CASES = {
     {
       servers: healthy({ [B]: { process: { clients: 20, clientsMax: 20, filesMax: 80 } } }),
       says: [
-        `${B} has no room for more clients: 20 connections of 20`,
-        'When there is none for its own files either, the node ends.',
+        `${B} has no capacity for more clients: 20 connections of 20`,
+        'If the node cannot open its own files either, it exits.',
       ],
       nodes: [B],
     },
@@ -155,7 +155,7 @@ export const MACHINE_CASES = {
   'suspect-short': [
     {
       servers: healthy({ [B]: { peers: [{ address: A, silentMs: 10, roundTripMs: 169.4 }] } }),
-      says: [`A message from ${B} to ${A} and back takes 169 ms, but --suspect is only 150ms.`, 'to 350ms or more'],
+      says: [`The round trip from ${B} to ${A} takes 169 ms, but --suspect is only 150ms.`, 'to 350ms or more'],
       nodes: [B],
     },
   ],
@@ -188,7 +188,7 @@ export const MACHINE_CASES = {
         [B]: { process: { settings: settings([A, B]) } },
         [C]: { process: { settings: settings([A, B, C, D]) } },
       }),
-      says: [`that of ${A} is ${A} ${D}.`, `The members are ${A} ${B} ${C}`],
+      says: [`${A} has ${A} ${D}.`, `The members are ${A} ${B} ${C}`],
       nodes: [A],
     },
   ],
@@ -207,7 +207,7 @@ export const MACHINE_CASES = {
   'not-checked': [
     {
       servers: healthy({ [B]: { process: undefined }, [C]: { process: undefined } }),
-      says: [`${B} and ${C} run older software`, 'These were not checked there.'],
+      says: [`${B} and ${C} run an older release`, 'The corresponding checks were skipped.'],
       nodes: [B, C],
     },
   ],

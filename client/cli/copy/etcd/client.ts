@@ -109,12 +109,12 @@ export class EtcdClient {
 
 function explain(code: codes, details: string, isSecure: boolean): string {
   if (code === codes.DEADLINE_EXCEEDED) return `no answer within ${ANSWER_MS} ms`
-  if (code === codes.UNIMPLEMENTED) return 'what listens there is no etcd, or one before version 3.3'
+  if (code === codes.UNIMPLEMENTED) return 'the server at this address is not etcd 3.3 or later'
   if (/compacted/.test(details)) {
-    return 'etcd has compacted the revision that was being read. Repeat the command while nothing compacts etcd'
+    return 'etcd has compacted the revision that was being read. Pause compaction and run the command again'
   }
   if (/alert bad certificate|certificate required/.test(details)) {
-    return 'it serves only clients with a certificate: add &cert=FILE&key=FILE'
+    return 'it requires a client certificate: add &cert=FILE&key=FILE'
   }
   return plainTrouble(details).replace('Decree node', isSecure ? 'etcd with TLS' : 'etcd without TLS')
 }

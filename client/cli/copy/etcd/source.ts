@@ -66,7 +66,7 @@ async function examine(client: EtcdClient, revision: bigint) {
       if (found.lease !== 0n) ids.add(found.lease)
     }
   }
-  if (count === 0) throw invalid('this etcd has no keys of API v3; `etcdctl migrate` makes them of those of API v2')
+  if (count === 0) throw invalid('this etcd has no API v3 keys; convert API v2 keys with `etcdctl migrate`')
   const leases: BackupEntry[] = []
   const left = [...ids].sort()
   while (left.length > 0) {
@@ -107,7 +107,8 @@ async function* placed(pages: AsyncIterable<readonly KeyValue[]>): AsyncGenerato
   for await (const page of pages) yield page.map((found) => ({ entry: entryOf(found), isPlain: isPlain(found.key) }))
 }
 
-// What the server would have stored if etcd's clients had written to it. See client/frontends/etcd.
+// The functions below build the entries that Decree would have stored if etcd's clients had written to it directly. See
+// client/frontends/etcd.
 
 /** Maximum number of key characters shown in an error. */
 const SHOWN_MAX = 200
@@ -131,7 +132,7 @@ function entryOf({ key, value, version, createRevision, modRevision, lease }: Ke
 }
 
 function problemOf({ key, value }: BackupEntry): string | undefined {
-  if (key.startsWith(LEASES)) return `keys with ${LEASES} are those of leases in Decree`
+  if (key.startsWith(LEASES)) return `the prefix ${LEASES} is reserved for leases in Decree`
   const ofKey = keyProblem(key)
   if (ofKey !== undefined) return `the key ${ofKey}`
   const bytes = countedBytes(value)

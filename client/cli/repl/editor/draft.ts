@@ -10,7 +10,7 @@ export class Draft {
   /** An offset in `text`. */
   cursor = 0
   readonly #undo: { readonly text: string; readonly cursor: number }[] = []
-  /** Has no output, so it edits without drawing. */
+  /** This readline interface has no output stream, so it edits the line without drawing it. */
   readonly #readline = createInterface({ input: new PassThrough(), terminal: true, historySize: 0 })
 
   get lineStart(): number {

@@ -96,7 +96,7 @@ export class Editor implements Reader {
         return
       case 'ctrl-c':
         this.#options.abandon()
-        if (draft.text === '') this.#hint = '.quit or Ctrl-D ends the prompt'
+        if (draft.text === '') this.#hint = 'use .quit or Ctrl-D to exit'
         return this.#finish('^C')
       case 'ctrl-d':
         return draft.press('delete', '', { name: 'delete' })
@@ -112,7 +112,10 @@ export class Editor implements Reader {
     }
   }
 
-  /** Returns the input if it is complete, and otherwise starts a new line. `isForced` supplies the empty line. */
+  /**
+   * Handles Enter: returns the input if it is complete, and otherwise starts a new line. With `isForced`, the program
+   * is sent without the usual terminating empty line.
+   */
   async #enter(isForced: boolean): Promise<Typed | undefined> {
     const { text } = this.#draft
     const [above, line] = splitLastLine(text)
@@ -121,7 +124,8 @@ export class Editor implements Reader {
     if (text.trim() === '') this.#finish()
     else if (line.trim() === '.edit' || command?.name === '.edit') await this.#edit(command ? '' : above)
     else if (command?.rest && (command.name === '.explain' || openIn(command.rest))) {
-      // The argument includes the following lines. As the next draft, the rest of a program would be run instead of explained.
+      // Treat the following lines as part of the argument. If they became the next draft, the rest of the program would
+      // be run instead of explained.
       this.#finish()
       return { command: commandIn(text) ?? command }
     } else if (command !== undefined) {
@@ -136,8 +140,8 @@ export class Editor implements Reader {
         this.#finish()
         return typed
       }
-      if (line.trim() === '') this.#hint = `${openIn(above)} has no end yet; Ctrl-C abandons the program`
-      else if (commandIn(line)) this.#hint = 'this became a line of your program; Ctrl-C abandons the program'
+      if (line.trim() === '') this.#hint = `${openIn(above)} is not closed yet; Ctrl-C abandons the program`
+      else if (commandIn(line)) this.#hint = 'this line was added to your program; Ctrl-C abandons the program'
       this.#draft.set(`${text}\n`)
     }
     return undefined
@@ -170,7 +174,10 @@ export class Editor implements Reader {
     }
   }
 
-  /** Inserts what all candidates have in common. Lists them, or shows the signature of the function at the cursor. */
+  /**
+   * Inserts the common prefix of the candidates. Then lists the candidates, or shows the signature of the function at
+   * the cursor.
+   */
   #complete(): void {
     const draft = this.#draft
     const { text, cursor, lineStart } = draft

@@ -21,7 +21,10 @@ export class Search {
     return `${this.#hasFailed ? 'no match in' : 'search'} history: ${this.#query}_`
   }
 
-  /** After `accepted`, the key still has its usual effect on the draft. */
+  /**
+   * Handles a key. If the result is `accepted`, the search is over and the caller must still apply the key to the
+   * draft.
+   */
   press({ name, text }: Keystroke): 'searching' | 'cancelled' | 'accepted' {
     if (name === 'ctrl-r') this.#find(this.#query, this.#index + 1)
     else if (name === 'backspace') this.#find(this.#query.replace(/.$/su, ''), 0)

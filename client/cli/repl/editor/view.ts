@@ -12,7 +12,10 @@ interface Content {
 }
 
 interface Layout {
-  /** A row ends with a line break unless its line continues. The terminal wraps those, so they are copied as one line. */
+  /**
+   * The screen rows. Only the last row of a line ends with a line break. The terminal wraps long lines itself, so that
+   * they can be copied as one line.
+   */
   readonly rows: readonly string[]
   readonly cursor: { readonly row: number; readonly column: number }
 }
