@@ -37,6 +37,7 @@ export interface DecreeErrorDetails {
   readonly retryAfterMs?: number | undefined
   readonly notes?: readonly Note[] | undefined
   readonly readable?: readonly string[] | undefined
+  readonly subject?: string | undefined
   readonly cause?: unknown
 }
 
@@ -71,6 +72,11 @@ export class DecreeError extends Error {
   declare readonly notes?: readonly Note[]
   /** With `not_allowed`: the key prefixes that the access token may read. Absent if the error is not about a key. */
   declare readonly readable?: readonly string[]
+  /**
+   * What the server rejected: the name of a language limit (`limit_exceeded`), the name of a parameter
+   * (`unknown_parameter`, `type_error`), or `token` for a token that became invalid (`not_allowed`). Otherwise absent.
+   */
+  declare readonly subject?: string
 
   constructor(code: ErrorCode, message: string, details: DecreeErrorDetails = {}) {
     // Messages include keys and values, which must not inject control characters into a terminal or log.
@@ -84,6 +90,7 @@ export class DecreeError extends Error {
     if (details.program !== undefined) this.program = details.program
     if (details.notes !== undefined && details.notes.length > 0) this.notes = details.notes
     if (details.readable !== undefined) this.readable = details.readable
+    if (details.subject !== undefined) this.subject = details.subject
   }
 
   /** Includes the message, which `JSON.stringify` leaves out of errors. */

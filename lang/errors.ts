@@ -38,16 +38,19 @@ export class LanguageError extends Error {
   readonly position?: Position
   /** Set only if the code is `limit_exceeded`. */
   readonly limit?: LimitDetails
+  /** The name of the caller's parameter that was unexpected or had the wrong type. */
+  readonly parameter?: string
 
   constructor(
     code: LanguageErrorCode,
     message: string,
-    details: { readonly position?: Position; readonly limit?: LimitDetails } = {},
+    details: { readonly position?: Position; readonly limit?: LimitDetails | undefined; readonly parameter?: string | undefined } = {},
   ) {
     super(message)
     this.code = code
     if (details.position !== undefined) this.position = details.position
     if (details.limit !== undefined) this.limit = details.limit
+    if (details.parameter !== undefined) this.parameter = details.parameter
   }
 }
 
@@ -60,12 +63,19 @@ export class TokenError extends Error {
   /** The number of the token; undefined if the error has no position. */
   readonly at: number | undefined
   readonly limit: LimitDetails | undefined
+  parameter: string | undefined
 
   constructor(code: LanguageErrorCode, sentence: string, at: number | undefined, limit?: LimitDetails) {
     super(sentence)
     this.code = code
     this.at = at
     this.limit = limit
+  }
+
+  /** Names the caller's parameter that caused the error. */
+  withParameter(name: string | undefined): this {
+    this.parameter = name
+    return this
   }
 }
 

@@ -1,3 +1,5 @@
+import { SUBJECT_TRAILER, TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
+import { legacySubject } from '../session/legacy-errors.ts'
 import { type ChannelCredentials, status as codes, type ServiceError } from '@grpc/grpc-js'
 import { type StatusResponse, StoreClient } from '../../proto/gen/decree/v1/store.ts'
 import { tlsTrouble } from '../../proto/transport/tls/trouble.ts'
@@ -138,10 +140,11 @@ export async function askBy(
   }
 }
 
-function kindOf({ code, details }: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
+function kindOf({ code, details, metadata }: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
   // A partitioned node may not know the access token, and reports this with a different code.
+  const subject = metadata?.get(SUBJECT_TRAILER)[0] ?? legacySubject('unreachable', details)
   const isAboutAccess =
-    code === codes.UNAUTHENTICATED || code === codes.PERMISSION_DENIED || /access token/.test(details)
+    code === codes.UNAUTHENTICATED || code === codes.PERMISSION_DENIED || subject === TOKEN_SUBJECT
   return {
     isRefusal: isAboutAccess || tlsTrouble(details) !== undefined,
     isUnauthenticated: code === codes.UNAUTHENTICATED,

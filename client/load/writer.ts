@@ -25,8 +25,8 @@ export function openWriter(
   let hasSent = false
 
   /** The error with which the load fails. Its outcome is that of the whole load. */
-  const failure = ({ code, message, outcome, retryAfterMs, readable, cause }: DecreeError): DecreeError => {
-    const details = { retryAfterMs, readable, cause }
+  const failure = ({ code, message, outcome, retryAfterMs, readable, subject, cause }: DecreeError): DecreeError => {
+    const details = { retryAfterMs, readable, subject, cause }
     return new DecreeError(code, message, { outcome: hasSent ? 'unknown' : outcome, ...details })
   }
 

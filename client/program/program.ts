@@ -101,14 +101,14 @@ const WRITES = /(?:^|[\s;{}]|\*\/)(?:put|delete)\b/
  */
 export function explainUnused(error: unknown, text: string): unknown {
   if (!(error instanceof DecreeError) || error.code !== 'unknown_parameter') return error
-  const [, name] = /parameter \$(\w+)/.exec(error.message) ?? []
+  const name = error.subject
   const strings = text.match(COMMENT_OR_STRING)?.filter((part) => !part.startsWith('/')) ?? []
   if (name === undefined || !strings.some((part) => new RegExp(`\\$${name}(?!\\w)`).test(part))) return error
   const placeholder = /^p(\d+)$/.exec(name)
   const which = placeholder === null ? `$${name}` : `$${name}, value ${Number(placeholder[1]) + 1} of the template,`
   const written = placeholder === null ? `$${name}` : `\${value}`
   const message = `${which} stands inside a string, where it is only text; write ("…" + ${written})`
-  return new DecreeError(error.code, message, { outcome: error.outcome, cause: error })
+  return new DecreeError(error.code, message, { outcome: error.outcome, subject: name, cause: error })
 }
 
 const COMMENT_OR_STRING = /\/\/[^\r\n]*|\/\*[\s\S]*?\*\/|"(?:\\[\s\S]|[^"\\])*"|'(?:\\[\s\S]|[^'\\])*'/g

@@ -1,3 +1,4 @@
+import { legacySubject } from './legacy-errors.ts'
 import type { Aborted, Committed, Failed, Program, Request } from '../../proto/gen/decree/v1/store.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError, type ErrorCode, isAboutTheProgram, isCompileError, type Outcome } from '../errors.ts'
@@ -194,7 +195,7 @@ export function isRefusal(code: ErrorCode, { unknown }: Failed): boolean {
 export function endOf(
   call: Call,
   code: ErrorCode,
-  { message, position, unknown, notes, readable }: Failed,
+  { message, position, unknown, notes, readable, subject = legacySubject(code, message) }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
   // The cluster records failures of the program itself. Any other failure applies only to this copy. That includes
   // compile errors: an older leader rejects newer syntax without checking whether a newer leader has already executed
@@ -213,6 +214,7 @@ export function endOf(
       position,
       notes: notesIn({ notes }),
       readable: readable?.prefixes,
+      subject,
     }),
     isRecord,
   }

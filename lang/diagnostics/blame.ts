@@ -14,14 +14,13 @@ export function blaming<T>(text: string, withExcerpt: boolean, act: () => T): T 
 
 /** Converts a TokenError into the error for users. `withExcerpt` adds the line of the text and a caret. */
 export function languageError(fault: TokenError, text: string, withExcerpt: boolean): LanguageError {
-  const { code, message, limit } = fault
-  const limited = limit === undefined ? {} : { limit }
+  const { code, message, limit, parameter } = fault
   const offset = offsetOf(fault, text)
-  if (offset === undefined) return new LanguageError(code, message, limited)
+  if (offset === undefined) return new LanguageError(code, message, { limit, parameter })
   const position = positionAt(text, offset)
   const sentence = `${message} (line ${position.line}, column ${position.column})`
   const excerpt = withExcerpt ? `\n${excerptAt(text, offset)}` : ''
-  return new LanguageError(code, sentence + excerpt, { position, ...limited })
+  return new LanguageError(code, sentence + excerpt, { position, limit, parameter })
 }
 
 /** The error's offset in UTF-16 units. A TokenError contains only the number of a token, so the text is scanned again. */

@@ -13,6 +13,8 @@ export interface Expectation {
   readonly type: Type
   /** Describes the value in error messages, such as `the argument cents`. */
   readonly subject: string
+  /** The parameter's name, if the value is an argument from the client. */
+  readonly parameter?: string
   readonly at: number
   /** Whether records must not contain other fields than those of their type. */
   readonly isExact: boolean
@@ -99,8 +101,9 @@ class TypeCheck {
   }
 
   #error(problem: string): TokenError {
-    const { subject, at } = this.#expectation
-    return new TokenError('type_error', `${subject}${this.#path.map(formatStep).join('')} ${problem}`, at)
+    const { subject, parameter, at } = this.#expectation
+    const message = `${subject}${this.#path.map(formatStep).join('')} ${problem}`
+    return new TokenError('type_error', message, at).withParameter(parameter)
   }
 }
 

@@ -42,6 +42,7 @@ export class EntryPoint {
     this.#parameters = program.declaration.parameters.map((field) => ({
       ...field,
       subject: `the argument ${shown(field.name)}`,
+      parameter: field.name,
       isExact: true,
     }))
   }
@@ -59,7 +60,7 @@ export class EntryPoint {
         'unknown_parameter',
         `unexpected argument ${shown(name)}${suggestion(name, names)}`,
         undefined,
-      )
+      ).withParameter(name)
     }
   }
 

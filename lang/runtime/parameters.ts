@@ -59,7 +59,7 @@ function unknown(name: string, parameters: ReadonlyMap<string, number>): TokenEr
   const near = nearestName(name, parameters.keys())
   const known = near === undefined ? [...parameters.keys()] : [near]
   const advice = known.length === 0 ? '; it names none' : `; it names ${dollars(known)}`
-  return new TokenError('unknown_parameter', `the program names no parameter $${shown(name)}${advice}`, undefined)
+  return new TokenError('unknown_parameter', `the program names no parameter $${shown(name)}${advice}`, undefined).withParameter(name)
 }
 
 function dollars(names: readonly string[]): string {

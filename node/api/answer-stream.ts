@@ -8,6 +8,8 @@ import { LIMITS } from '../shared/limits.ts'
 export interface Refusal {
   readonly code: status
   readonly details: string
+  /** Sent only for calls that grpc-js serves. */
+  readonly metadata?: Metadata
 }
 
 /**

@@ -1,4 +1,5 @@
-import { type Metadata, ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js'
+import { SUBJECT_TRAILER, TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
+import { Metadata, ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js'
 import { ANONYMOUS, type Caller, callerOf, type Gatekeeper, type Holder } from '../access/index.ts'
 import type { Refusal } from './answer-stream.ts'
 
@@ -234,9 +235,9 @@ class GuardedCall extends ServerInterceptingCall implements Guarded {
     super.start(listener)
   }
 
-  refuse({ code, details }: Refusal): void {
+  refuse({ code, details, metadata }: Refusal): void {
     if (this.hasEnded) return
-    this.sendStatus({ code, details, metadata: null })
+    this.sendStatus({ code, details, metadata: metadata ?? null })
     // gRPC would notify the handler only after the client has read everything that was sent.
     this.#listener?.onCancel()
   }
@@ -273,6 +274,7 @@ const CHANGED: Refusal = {
 const CUT_OFF: Refusal = {
   code: status.UNAVAILABLE,
   details: 'This node hears no leader, and does not know the access token.',
+  metadata: Metadata.fromHttp2Headers({ [SUBJECT_TRAILER]: TOKEN_SUBJECT }),
 }
 const NO_ADMIN: Refusal = {
   code: status.PERMISSION_DENIED,

@@ -15,14 +15,16 @@ import { reasonOf } from '../shared/reason.ts'
 export class BadRequest extends Error {
   override readonly name = 'BadRequest'
   readonly code: ErrorCode
+  readonly subject: string | undefined
 
-  constructor(code: ErrorCode, sentence: string) {
+  constructor(code: ErrorCode, sentence: string, subject?: string) {
     super(sentence)
+    this.subject = subject
     this.code = code
   }
 
   get failure(): Failure {
-    return failed(this.code, this.message)
+    return { ...failed(this.code, this.message), subject: this.subject }
   }
 }
 
@@ -140,7 +142,7 @@ function beyond({ limit, asked }: BeyondLimit, name: string): BadRequest {
     valueNestingMax: `the nesting of ${parameter}, ${asked} levels or more,`,
     elementsMax: `${parameter} with ${asked} elements or more`,
   }
-  return new BadRequest('limit_exceeded', `${subjects[limit]} exceeds ${limit}, which is ${limits[limit]}`)
+  return new BadRequest('limit_exceeded', `${subjects[limit]} exceeds ${limit}, which is ${limits[limit]}`, limit)
 }
 
 /** The error for a request that violates the protocol. */

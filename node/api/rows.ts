@@ -1,3 +1,4 @@
+import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import type { Guard } from '../../lang/index.ts'
 import { HIDDEN_OWNER } from '../../lang/keys.ts'
 import { limits } from '../../lang/limits.ts'
@@ -23,7 +24,7 @@ export function serveRows(
   const holderNow = () => (caller === undefined || gatekeeper === null ? ANYBODY : gatekeeper.holderOf(caller))
   const ifAllowed = (proceed: (guard: Guard | undefined) => void): void => {
     const holder = holderNow()
-    if (holder === null) return respond(failed('not_allowed', 'the access token is not valid'))
+    if (holder === null) return respond({ ...failed('not_allowed', 'the access token is not valid'), subject: TOKEN_SUBJECT })
     const refusal = refusalOf(query, holder.guard)
     if (refusal === null) proceed(holder.guard)
     else respond(refusal)

@@ -23,6 +23,8 @@ export interface Failure {
   readonly notes?: readonly Note[]
   /** With `not_allowed`: prefixes of the keys that the access token may read. Not stored in records. */
   readonly readable?: readonly string[]
+  /** The name of the exceeded limit or of the rejected parameter, or `TOKEN_SUBJECT`. */
+  readonly subject?: string | undefined
 }
 
 export function failed(code: ErrorCode, message: string, outcome: Failure['outcome'] = 'none'): Failure {
@@ -58,9 +60,9 @@ export type Result =
 export function encodeWhole(result: Result): Uint8Array {
   if (result.type === 'committed') return encodedBriefly((writer) => writeCommitted(writer, result))
   if (result.type === 'aborted') return encodedBriefly((writer) => writeAborted(writer, result))
-  const { code, message, outcome, position, retryAfterMs = 0, notes, readable } = result
+  const { code, message, outcome, position, retryAfterMs = 0, notes, readable, subject } = result
   const about = { notes: notes && { notes: [...notes] }, readable: readable && { prefixes: [...readable] } }
-  const value = { code, message, unknown: outcome === 'unknown', position, retryAfterMs, ...about }
+  const value = { code, message, unknown: outcome === 'unknown', position, retryAfterMs, subject, ...about }
   return encoded(WireResponse, { number: NO_NUMBER, kind: { $case: 'failed', value } })
 }
 

@@ -242,7 +242,7 @@ function runStored(
   )
   if (guard === undefined) return ran
   const invalid = ran.result.type === 'failed' ? argumentFailure(program, call.parameters) : null
-  const result = invalid === null ? redact(ran.result) : failed(invalid.code, invalid.message)
+  const result = invalid === null ? redact(ran.result) : { ...failed(invalid.code, invalid.message), subject: invalid.subject }
   return result === ran.result ? ran : { ...ran, result }
 }
 

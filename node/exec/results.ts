@@ -61,8 +61,8 @@ export function decodeResultKind(kind: WireResponse['kind']): Result {
     case 'aborted':
       return { type: 'aborted', value: decodePresent(kind.value.value), reads: decodeReads(kind.value.reads) }
     case 'failed': {
-      const { code, message, unknown, position } = kind.value
-      const failure = failed(isErrorCode(code) ? code : 'internal', message, unknown ? 'unknown' : 'none')
+      const { code, message, unknown, position, subject } = kind.value
+      const failure = { ...failed(isErrorCode(code) ? code : 'internal', message, unknown ? 'unknown' : 'none'), subject }
       return position === undefined
         ? failure
         : { ...failure, position: { line: position.line, column: position.column } }
@@ -81,6 +81,7 @@ function withoutValues(result: Result, bytesMax: number): Result {
     case 'failed':
       return {
         ...result,
+        subject: undefined,
         message: result.message.slice(0, Math.max(0, Math.floor((bytesMax - FAILURE_BYTES) / UNIT_BYTES))),
       }
     default:

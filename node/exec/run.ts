@@ -113,8 +113,8 @@ export function failureOf(error: unknown): Failure {
   if (!(error instanceof LanguageError)) {
     return failed('internal', `the program could not be executed: ${reasonOf(error)}`)
   }
-  const { code, message, position } = error
-  const failure = failed(code, message)
+  const { code, message, position, limit, parameter } = error
+  const failure = { ...failed(code, message), subject: limit?.name ?? parameter }
   return position === undefined ? failure : { ...failure, position: { line: position.line, column: position.column } }
 }
 

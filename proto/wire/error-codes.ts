@@ -17,3 +17,9 @@ export const CALL_ERROR_CODES = [
 
 /** One of `CALL_ERROR_CODES`. */
 export type CallErrorCode = (typeof CALL_ERROR_CODES)[number]
+
+/** The `subject` of an error that rejects the access token itself, rather than one operation. */
+export const TOKEN_SUBJECT = 'token'
+
+/** The trailer that carries the `subject` of a gRPC status. */
+export const SUBJECT_TRAILER = 'decree-subject'

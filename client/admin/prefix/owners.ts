@@ -23,7 +23,7 @@ export async function knowsOwners(request: Request): Promise<boolean> {
 
 /** Whether a program has exceeded a limit of the language. A full disk has the same error code, but names no such limit. */
 export function isTooLarge(error: unknown): boolean {
-  return error instanceof DecreeError && error.code === 'limit_exceeded' && /exceeds \w+Max/.test(error.message)
+  return error instanceof DecreeError && error.code === 'limit_exceeded' && error.subject !== undefined
 }
 
 const PAGE = `

@@ -83,15 +83,17 @@ export async function callProgram(
   try {
     return await session.execute(encodeProgram(callText(name), parameters), true, options)
   } catch (error) {
-    const parameter = stringParameterIn(error) ?? ''
+    const parameter = mistypedParameter(error) ?? ''
     const text = args.get(parameter)?.text
     if (text === undefined) throw error
-    return callProgram(session, name, new Map(args).set(parameter, { value: text }), options)
+    return callProgram(session, name, new Map(args).set(parameter, { value: text }), options).catch((second: unknown) => {
+      // If the parameter does not accept a string either, the first error describes what the user entered.
+      throw mistypedParameter(second) === parameter ? error : second
+    })
   }
 }
 
-/** Returns the name of the parameter if the error reports that the caller's argument must be a string. */
-function stringParameterIn(error: unknown): string | undefined {
-  if (!(error instanceof DecreeError) || error.code !== 'type_error' || error.outcome !== 'none') return undefined
-  return /^[\w.]+: the argument (\w+) must be string\b/.exec(error.message)?.[1]
+/** Returns the name of the parameter whose argument the server rejected before running the program. */
+function mistypedParameter(error: unknown): string | undefined {
+  return error instanceof DecreeError && error.code === 'type_error' && error.outcome === 'none' ? error.subject : undefined
 }

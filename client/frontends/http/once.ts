@@ -1,3 +1,4 @@
+import { legacySubject } from '../../session/legacy-errors.ts'
 import { createHash } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ServiceError } from '@grpc/grpc-js'
@@ -148,7 +149,10 @@ async function waitAfter(failed: Failed, untilMs: number, mayHaveRun: boolean) {
   const code = errorCode(name)
   // An older leader rejects newer syntax without looking for the result of an earlier attempt.
   const outcome = unknown || (mayHaveRun && isCompileError(code)) ? 'unknown' : 'none'
-  if (!TEMPORARY.has(code)) throw new DecreeError(code, message, { outcome, position, readable: readable?.prefixes })
+  if (!TEMPORARY.has(code)) {
+    const subject = failed.subject ?? legacySubject(code, message)
+    throw new DecreeError(code, message, { outcome, position, readable: readable?.prefixes, subject })
+  }
   if (retryAfterMs > untilMs - performance.now()) throw new DecreeError(code, message, { outcome, retryAfterMs })
   await pause(retryAfterMs)
 }
