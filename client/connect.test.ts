@@ -53,7 +53,7 @@ describe('without servers', () => {
 
   test.each([
     ['DECREE_SERVER_PI', '127.0.0.1', 'DECREE_SERVER_PI in the environment is unknown; did you mean DECREE_SERVER_IP?'],
-    ['DECREE_SERVER_IP', 'http://x', '"http://x" is no node address: use ip or ip:port.'],
+    ['DECREE_SERVER_IP', 'http://x', '"http://x" is not a node address: use ip or ip:port.'],
     ['DECREE_TLS_CERT', 'a.pem', /^DECREE_TLS_CA is missing/],
     ['DECREE_TLS_CA', 'nowhere.pem', /^DECREE_TLS_CA.*nowhere\.pem/],
   ])('a wrong %s is an error, also for administer', async (name, value, message) => {

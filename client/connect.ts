@@ -73,7 +73,7 @@ async function connectRenewably(options: ConnectOptions, source: TokenSource): P
   })
 }
 
-const WHAT = 'what connect is given'
+const WHAT = 'the argument of connect'
 
 /**
  * Like `connect`, for callers inside this package that need undecoded responses, notes about redirects (`note`) or

@@ -464,5 +464,5 @@ export class Database implements AsyncDisposable {
 }
 
 function checkFunction(given: unknown): void {
-  if (typeof given !== 'function') throw invalid('a function is needed')
+  if (typeof given !== 'function') throw invalid('the argument must be a function')
 }

@@ -129,5 +129,5 @@ export function isCompileError(code: ErrorCode): boolean {
 
 /** The error for a value whose type this version does not know. */
 export function missingKind(): DecreeError {
-  return new DecreeError('protocol_error', 'the server sent a value of no known type', { outcome: 'unknown' })
+  return new DecreeError('protocol_error', 'the server sent a value of an unknown type', { outcome: 'unknown' })
 }

@@ -49,8 +49,8 @@ test('a directory without data, or with other files, is refused', async () => {
   writeFileSync(join(other, 'letter.txt'), '')
   for (const [directory, why] of [
     [absent, 'cannot be read: no such file or directory'],
-    [empty, 'holds no data; name another directory'],
-    [other, 'holds no data of Decree but other files'],
+    [empty, 'contains no data; specify another directory'],
+    [other, 'contains files that do not belong to Decree'],
   ]) {
     const { status, stderr } = await runClient(['backup', file, '--directory', directory!])
     expect({ status, stderr }).toEqual({ status: 1, stderr: expect.stringMatching(`^error: [^\\n]*${why}[^\\n]*\\n$`) })

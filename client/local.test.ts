@@ -407,8 +407,8 @@ describe('the members of a cluster', () => {
     const other = await start({ nodes: 1 })
     const [stranger] = other.cluster.nodes as [ClusterNode]
     const refused = (message: RegExp) => ({ code: 'invalid_argument', message: expect.stringMatching(message) })
-    expect(await failure(cluster.remove(stranger))).toMatchObject(refused(/node-1:50051 is no node of this cluster/))
-    expect(await failure(cluster.remove(undefined as never))).toMatchObject(refused(/is no node of this cluster/))
+    expect(await failure(cluster.remove(stranger))).toMatchObject(refused(/node-1:50051 is not a node of this cluster/))
+    expect(await failure(cluster.remove(undefined as never))).toMatchObject(refused(/is not a node of this cluster/))
     expect(await failure(other.cluster.remove(stranger))).toMatchObject(refused(/only node; add another one first/))
     const [first, second, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode]
     await first.kill()
@@ -565,7 +565,7 @@ describe('a storage of the program', () => {
 
   test('excludes a directory', async () => {
     const storage = createStorage(new MapBackend())
-    const refusal = { code: 'invalid_argument', message: 'directory and storage exclude each other' }
+    const refusal = { code: 'invalid_argument', message: 'directory and storage cannot be used together' }
     await expect(openLocal({ storage, directory: '/x' })).rejects.toMatchObject(refusal)
     await expect(startCluster({ storage: () => storage, directory: '/x' })).rejects.toMatchObject(refusal)
   })

@@ -115,5 +115,5 @@ export async function openLocal(options: LocalOptions = {}): Promise<EmbeddedDat
 
 function refuseBoth({ directory, storage }: { readonly directory?: string; readonly storage?: unknown }): void {
   if (directory === undefined || storage === undefined) return
-  throw invalid('directory and storage exclude each other')
+  throw invalid('directory and storage cannot be used together')
 }

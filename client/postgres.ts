@@ -40,7 +40,7 @@ const ADDRESS = 'postgres:5432'
 export async function connectPostgres(url: string, options: PostgresOptions = {}): Promise<EmbeddedDatabase> {
   const GIVEN = 'the options'
   checkWaiting(checkObject(options, GIVEN), GIVEN)
-  if (typeof url !== 'string') throw invalid('the address of a PostgreSQL server is a string')
+  if (typeof url !== 'string') throw invalid('the address of a PostgreSQL server must be a string')
   const { schema, noteWarnings, timeoutMs = LIMITS.timeoutMs, warn = () => {} } = options
   const engine = await openEngine({ url, schema, connectMs: timeoutMs, warn })
   const modules = modulesInProcess((request) => engine.manageModules(request))

@@ -102,7 +102,7 @@ describe('a server started from code', () => {
     [
       'with a misspelled name',
       { myIp: '127.0.0.1', nodeIp: [] },
-      'nodeIp is no option of a server; did you mean nodeIps?',
+      'nodeIp is not a server option; did you mean nodeIps?',
     ],
     ['with a wrong value', { rotate: 'soon' }, /^rotate: use a time from 10ms to 3600s, .*, not "soon"\.$/],
     ['that is not among the nodes', { nodeIps: ['127.0.0.2'] }, /^nodeIps must contain this node's own address/],

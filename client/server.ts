@@ -99,7 +99,7 @@ export async function startServer(options: ServerOptions): Promise<Server> {
 function refuseTwoPlaces({ storage, ...settings }: ServerOptions): void {
   if (storage === undefined) return
   const other = (['dataDir', 'store', 'memory'] as const).find((name) => settings[name] !== undefined)
-  if (other !== undefined) throw invalid(`storage and ${other} exclude each other`)
+  if (other !== undefined) throw invalid(`storage and ${other} cannot be used together`)
 }
 
 function refusal(error: unknown): DecreeError {

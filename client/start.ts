@@ -34,13 +34,13 @@ const HTTP_POLL_MS = 50
 async function main(): Promise<void> {
   const command = new Command(START_COMMAND)
     .description('Starts three nodes on this machine and opens the prompt.')
-    .option('--memory', 'use no disk')
-    .option('--fresh', 'delete the data of earlier starts first')
+    .option('--memory', 'keep all data in memory')
+    .option('--fresh', 'delete existing data before starting')
     .option('--yes', 'do not ask before deleting')
     .option('--port <port>', 'the port of the nodes', '50051')
     .option(
       '--http <port>',
-      'the port of the web console and the HTTP API; off: neither (default: 8080 or the next free)',
+      'the port of the web console and the HTTP API; off disables both (default: 8080 or the next free port)',
     )
     .action(async (given: StartOptions) => {
       process.exitCode = await start(given)
@@ -51,9 +51,9 @@ async function main(): Promise<void> {
 async function start(given: StartOptions): Promise<number> {
   const port = parseCount(given.port, '--port', 65_533)
   if (given.memory && given.fresh)
-    throw new UsageError('--memory and --fresh exclude each other: memory is always fresh.')
+    throw new UsageError('--memory and --fresh cannot be used together: memory is always fresh.')
   if (given.fresh && !given.yes && !process.stdin.isTTY) {
-    throw new UsageError('--fresh asks before it deletes, which needs a terminal; --yes skips the question.')
+    throw new UsageError('--fresh asks for confirmation, which needs a terminal; --yes skips the question.')
   }
   // Fails on a bad `DECREE_HISTORY` before anything is started or deleted.
   historyFile()
@@ -63,7 +63,7 @@ async function start(given: StartOptions): Promise<number> {
   for (const { address } of servers) {
     const trouble = await probe(address)
     if (trouble === null) continue
-    say(`${sentence(whyDeaf(address, trouble))} This sets the port: \`${START_COMMAND} --port N\`.`)
+    say(`${sentence(whyDeaf(address, trouble))} To choose another port, run \`${START_COMMAND} --port N\`.`)
     return 1
   }
   if (given.fresh && !deleteData(servers, given.yes ?? false)) return 1
@@ -76,7 +76,7 @@ async function runCluster(servers: readonly LocalServer[]): Promise<number> {
   let isReady = false
   const deaths: string[] = []
   const cluster = new LocalServers((server, why) => {
-    if (isReady) return say(`\nThe node at ${server.address} has ended (${why}); the others go on, as long as two run.`)
+    if (isReady) return say(`\nThe node at ${server.address} has exited (${why}); the cluster stays available while two nodes are running.`)
     deaths.push(epitaph(cluster, server, why))
     ending.abort()
   })
@@ -182,16 +182,16 @@ function deleteData(servers: readonly LocalServer[], isAgreed: boolean): boolean
 
 function greeting(servers: readonly LocalServer[]): string {
   const [first] = servers
-  const nodes = `Three nodes run at ${servers.map(({ address }) => address).join(', ')}`
+  const nodes = `Three nodes are running at ${servers.map(({ address }) => address).join(', ')}`
   const data = first?.dataDirectory === null ? 'in memory only' : 'with their data and logs in ./data'
   const web = typeof first?.http === 'string' ? `Web console and HTTP API: http://${first.http}\n` : ''
-  return `${nodes}, ${data}.\n${web}Type a program; an empty line sends it. .help explains more, .quit ends the nodes too.`
+  return `${nodes}, ${data}.\n${web}Type a program; an empty line sends it. .help explains more, .quit also stops the nodes.`
 }
 
 function epitaph(cluster: LocalServers, server: LocalServer, why: string): string {
   const words = cluster.lastWords(server)
-  const end = `The node at ${server.address} ended instead of starting (${why}).`
-  return words === '' ? end : `${end} Its last words:\n${words}`
+  const end = `The node at ${server.address} exited during startup (${why}).`
+  return words === '' ? end : `${end} Its last log lines:\n${words}`
 }
 
 function say(line: string): void {

@@ -111,7 +111,7 @@ describe('values', () => {
     }
     const long = 'k'.repeat(5_000)
     expect(messageOf({ [long]: { b: [undefined] } })).toBe(
-      `$x.${'k'.repeat(27)}…${'k'.repeat(25)}.b[0] is undefined; null stands for absence`,
+      `$x.${'k'.repeat(27)}…${'k'.repeat(25)}.b[0] is undefined; use null for a missing value`,
     )
     expect(messageOf(10n ** 5_000n)).toBe(`$x is 1${'0'.repeat(29)}…, which does not fit in 64 bits`)
   })

@@ -224,7 +224,7 @@ const LONE_SURROGATE = 'a string with a lone surrogate'
 
 function describeUnstorable(value: unknown): string {
   if (typeof value === 'bigint') return `${shown(String(value))}, which does not fit in 64 bits`
-  return value === undefined ? 'undefined; null stands for absence' : `a ${typeof value}`
+  return value === undefined ? 'undefined; use null for a missing value' : `a ${typeof value}`
 }
 
 function tooDeep(path: string): DecreeError {

@@ -76,7 +76,7 @@ describe('a shape that is no program', () => {
   test('is remembered where a name is wrong, and where the parser is here', () => {
     const cache = new ProgramCache(2 ** 20)
     for (const name of ['1', '2', '3']) {
-      expect(() => cache.compile(`put "${name}" nobody;`)).toThrow('"nobody" is assigned nowhere')
+      expect(() => cache.compile(`put "${name}" nobody;`)).toThrow('"nobody" is never assigned')
     }
     expect(cache.stats).toMatchObject({ misses: 1, shapeHits: 2, shapes: 0 })
   })

@@ -58,10 +58,10 @@ describe('an error of compiling', () => {
     ['x = "a', 'this string has no closing quote (line 1, column 5)'],
     ['get "a"; /*', 'this comment has no closing */ (line 1, column 10)'],
     ['x = “a”;', 'strings need straight quotes (line 1, column 5)'],
-    ['x = "\\ud83d";', 'this string contains half of a surrogate pair, which is no character (line 1, column 5)'],
+    ['x = "\\ud83d";', 'this string contains half of a surrogate pair, which is not a character (line 1, column 5)'],
     [
       'put "a" b;',
-      'the variable "b" is assigned nowhere in the program; a string needs quotes, and a parameter begins with $ (line 1, column 9)',
+      'the variable "b" is never assigned in the program; a string needs quotes, and a parameter begins with $ (line 1, column 9)',
     ],
     ['put "" "b";', 'a key must not be empty (line 1, column 5)'],
   ])('says of %j what is wrong', (text, message) => {
@@ -144,7 +144,7 @@ describe('an error of a run', () => {
     ['x = "😀" + "😀" + $p;', 'cannot add string and int; write str(n) to join (line 1, column 15)'],
     ['x = $p; get x;', 'a key must be a string, not int (line 1, column 13)'],
     ['get $p;', 'the parameter $p is a key, which must be a string, not int (line 1, column 5)'],
-    ['x = $p;\n  x = $q;', 'the parameter $q is not given (line 2, column 7)'],
+    ['x = $p;\n  x = $q;', 'the parameter $q is missing (line 2, column 7)'],
   ])('of %j says what is wrong', (text, message) => {
     expect(errorOf(() => new Memory().run(text, { p: 1n })).message).toBe(message)
   })
@@ -159,7 +159,7 @@ describe('an error of a run', () => {
   test('about a scan that reads too much says how to read less', () => {
     const memory = new Memory()
     memory.run('for n in ["a", "b", "c"] { put n n; }')
-    const advice = 'read fewer entries at a time, by scan prefix after key limit n'
+    const advice = 'read fewer entries at a time, with scan prefix after key limit n'
     expect(errorOf(() => memory.run('return scan "";', {}, { costMax: 60 })).message).toContain(advice)
   })
 })

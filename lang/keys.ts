@@ -50,7 +50,7 @@ export function checkedKey(
 
 function adviceOnKey(value: Value): string {
   if (typeName(value) === 'map') return '; write (x.name) for a key that a map contains'
-  return typeName(value) === 'list' ? '; the entries of a scan are read by for key, value in scan prefix' : ''
+  return typeName(value) === 'list' ? '; iterate over a scan with for key, value in scan prefix' : ''
 }
 
 /** Stands for the owner of a key if the access token may not read that owner. It is not a valid key. */

@@ -198,7 +198,7 @@ describe('parameters', () => {
     const missing = errorOf(() => new Memory().run('get "a";\nx = $p;'))
     expect(missing).toMatchObject({ code: 'missing_parameter', position: { line: 2, column: 5 } })
     const unknown = errorOf(() => new Memory().run('get "a";', { p: 'x' }))
-    const message = 'the program names no parameter $p; it names none'
+    const message = 'the program names no parameter $p; it takes no parameters'
     expect(unknown).toMatchObject({ code: 'unknown_parameter', message })
   })
 
@@ -225,24 +225,24 @@ describe('parameters', () => {
     [
       'get $user;',
       { usr: 'a', a: 1n },
-      'the parameter $user is not given; $usr was given, which the program does not name (line 1, column 5)',
+      'the parameter $user is missing; $usr was given, which the program does not use (line 1, column 5)',
     ],
     [
       'return $user;',
       { a: 1n, b: 2n },
-      'the parameter $user is not given; $a and $b were given, which the program does not name (line 1, column 8)',
+      'the parameter $user is missing; $a and $b were given, which the program does not use (line 1, column 8)',
     ],
     [
       'return [$user, $a];',
       { a: 1n, name: 2n },
-      'the parameter $user is not given; $name was given, which the program does not name (line 1, column 9)',
+      'the parameter $user is missing; $name was given, which the program does not use (line 1, column 9)',
     ],
-    ['return [$name, $age];', { name: 1n, age: 2n, nmae: 3n }, 'the program names no parameter $nmae; it names $name'],
-    ['return [$a, $b];', { a: 1n, b: 2n, other: 3n }, 'the program names no parameter $other; it names $a and $b'],
+    ['return [$name, $age];', { name: 1n, age: 2n, nmae: 3n }, 'the program names no parameter $nmae; it takes $name'],
+    ['return [$a, $b];', { a: 1n, b: 2n, other: 3n }, 'the program names no parameter $other; it takes $a and $b'],
     [
       'return $user;',
       many,
-      'the parameter $user is not given; $parameter0, $parameter1 and 58 more were given, which the program does not name (line 1, column 8)',
+      'the parameter $user is missing; $parameter0, $parameter1 and 58 more were given, which the program does not use (line 1, column 8)',
     ],
   ])('of %s with %o: what is wrong is said', (text, parameters, message) => {
     expect(errorOf(() => new Memory().run(text, parameters)).message).toBe(message)

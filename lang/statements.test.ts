@@ -89,10 +89,10 @@ test.each([
 })
 
 test.each([
-  ['1.5h', 'syntax_error', 'a time is a whole number with ms, s, m, h or d, such as 90m'],
-  ['2w', 'syntax_error', 'a time is a whole number'],
+  ['1.5h', 'syntax_error', 'a duration is a whole number with ms, s, m, h or d, such as 90m'],
+  ['2w', 'syntax_error', 'a duration is a whole number'],
   ['05s', 'syntax_error', 'it begins with 0'],
-  ['-9223372036854775808ms', 'overflow', 'beyond the range of int, 64 bits of milliseconds'],
+  ['-9223372036854775808ms', 'overflow', 'beyond the range of a 64-bit int of milliseconds'],
 ])('%s is none', (text, code, message) => {
   const error = errorOf(() => valueIn(`return ${text}`))
   expect(error.code).toBe(code)

@@ -78,7 +78,7 @@ type Places = Pick<Settings, 'dataDirectory' | 'store'>
 
 /** Describes the data's location for log messages. */
 export function placeOfData({ dataDirectory, store, storage }: Places & Extensions): string {
-  if (storage !== undefined) return 'a storage of the program'
+  if (storage !== undefined) return 'a custom storage'
   if (dataDirectory !== null) return dataDirectory
   const database = postgresOf({ store })
   if (database !== null) return `PostgreSQL at ${new URL(database).host}`
@@ -109,8 +109,8 @@ export async function reportDamage(damage: string, settings: Settings & Extensio
 function withRemedy(damage: string, settings: Pick<Settings, 'address' | 'addresses'> & Extensions): string {
   const start = `start the node with --join${settings.storage === undefined ? '' : ' and an empty storage'}`
   const remedy = isAlone(settings)
-    ? `restore a backup, or if there are other members, name them in --node-ips and ${start}`
-    : `${start}, and it fetches its data from the other members`
+    ? `restore a backup, or if there are other members, list them in --node-ips and ${start}`
+    : `${start} to fetch its data from the other members`
   return `${damage.replace(/\.$/, '')}; ${remedy}.`
 }
 
@@ -121,12 +121,12 @@ function isAlone({ address, addresses }: Pick<Settings, 'address' | 'addresses'>
 /** Logs that a running node's files were deleted, or why they cannot be rewritten. */
 export function tellDeletion(directory: string | null, failure: unknown, log: ServerLog): void {
   if (failure === null) {
-    log.error({}, `someone has deleted the files in ${directory} while the node runs; it writes them anew`)
+    log.error({}, `the files in ${directory} were deleted while the node was running; rewriting them`)
     return
   }
   const remedy =
-    'until then the node does not vote, and its data is lost if it ends: save it with client backup --survivors'
-  log.error({}, `the deleted files cannot be written anew yet: ${reasonOf(failure).replace(/\.$/, '')}; ${remedy}`)
+    'until then the node does not vote, and its data is lost if it exits: save it with client backup --survivors'
+  log.error({}, `the deleted files cannot be rewritten yet: ${reasonOf(failure).replace(/\.$/, '')}; ${remedy}`)
 }
 
 /** Interval between two progress messages of a conversion. */
@@ -144,7 +144,7 @@ function tellConversion(log: ServerLog): OnConversion {
 
 function tellCompaction(log: ServerLog): OnCompaction {
   return (reusableBytes, failure) => {
-    if (failure === null) log.info({ free: reusableBytes }, 'making the data file smaller by what is free in it')
-    else log.warn({}, `the data file could not be made smaller, and is used as it is: ${reasonOf(failure)}`)
+    if (failure === null) log.info({ free: reusableBytes }, 'compacting the data file')
+    else log.warn({}, `the data file could not be compacted, and is used as it is: ${reasonOf(failure)}`)
   }
 }

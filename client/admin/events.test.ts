@@ -8,7 +8,7 @@ it('merges the reports of one outage, and keeps separate outages apart', () => {
   const servers = healthy({
     [A]: { recent: { events: [outage(1_000, 5_000), outage(6_000, 9_000)] } },
     [B]: { recent: { events: [outage(1_200, 5_300), outage(6_100)] } },
-    [C]: { why: 'nothing listens there' },
+    [C]: { why: 'connection refused' },
   })
   expect(mergeEvents(servers)).toEqual([
     { ...outage(6_000), endMs: null, reportedBy: [A, B] },

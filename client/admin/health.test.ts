@@ -3,7 +3,7 @@ import { DOWN, silent } from './doctor/testing/case.ts'
 import { A, B, C, healthy, idOf } from './doctor/testing/statuses.ts'
 import { judge } from './health.ts'
 
-const AWAY = { why: 'no host of this name is known' }
+const AWAY = { why: 'unknown host' }
 
 it.each([
   ['that leads', { [B]: AWAY, [C]: AWAY }, A, `${B} and ${C}`],

@@ -19,7 +19,7 @@ it('says for each pair of nodes what differs, and what a node cannot read', () =
     node('a:1', fault('k "1"', '', 'b:1'), fault('k2', '', 'b:1'), fault('', 's7', '')),
     node('b:1', fault('', 's8', 'c:1')),
     node('c:1'),
-    { address: 'd:1', reached: false, why: 'nothing listens there' } as const,
+    { address: 'd:1', reached: false, why: 'connection refused' } as const,
   ]
   expect(hasFaults(servers)).toBe(true)
   expect(remarks(servers)).toEqual([

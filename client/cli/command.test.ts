@@ -101,7 +101,7 @@ describe('client', () => {
   test('says at once what is tried where nothing listens, and with --verbose not the same thing all the time', async () => {
     const address = await freeAddress()
     const nobody = ['--server-ip', address, '--timeout', '1.1s', '-e', '']
-    const trouble = `${address} cannot be reached: nothing listens there`
+    const trouble = `${address} cannot be reached: connection refused`
     const error = `error: no server answered within 1100 ms: ${trouble}`
     expect(await run(nobody)).toEqual({
       status: 1,
@@ -168,7 +168,7 @@ describe('client', () => {
     [['--param', 'v=1e400', '-e', ''], /--param v: 1e400 is beyond the range of floats/],
     [['--param', 'v=[{"a":-1e400}]', '-e', ''], /--param v: -1e400 is beyond/],
     [['--param', 'v=9223372036854775808', '-e', ''], /--param v: \$v is 9223372036854775808, which does not fit/],
-    [['--server-ip', 'http://x', '-e', ''], /--server-ip: .*no node address/],
+    [['--server-ip', 'http://x', '-e', ''], /--server-ip: .*not a node address/],
     [['-e', '', '--file', 'x'], /cannot be used together/],
     [['--file', '/nowhere/at/all'], /cannot be read/],
     [['--param', 'nothing', '-e', ''], /--param takes name=value/],
@@ -209,7 +209,7 @@ describe('the environment', () => {
       '127.0.0.1',
       /DECREE_SERVER_PI in the environment is unknown; did you mean DECREE_SERVER_IP\?/,
     ],
-    ['DECREE_SERVER_IP', 'http://x', /^DECREE_SERVER_IP: .*no node address/],
+    ['DECREE_SERVER_IP', 'http://x', /^DECREE_SERVER_IP: .*not a node address/],
     ['DECREE_SERVER_IP', ',', /^DECREE_SERVER_IP contains no server address/],
     ['DECREE_TIMEOUT', 'soon', /^DECREE_TIMEOUT takes a time/],
   ])('with %s=%s is wrong usage, in one line', async (name, value, message) => {
@@ -327,7 +327,7 @@ describe('client status', () => {
     expect(lines[0]).toEqual(['address', 'role', 'ballot', 'applied', 'complete', 'lag', 'revision', 'version', 'id'])
     expect(lines).toContainEqual(['*', leader.address, 'leader', '3', '9', '9', '0', '8', '1.2.3', '0000'])
     expect(lines).toContainEqual([follower.address, 'follower', '3', '9', '5', '4', '8', '1.2.3', '0001'])
-    expect(lines).toContainEqual([gone, 'unreachable: nothing listens there'])
+    expect(lines).toContainEqual([gone, 'unreachable: connection refused'])
     // The second table contains nodes that report their data, the third one nodes that have compiled programs.
     expect(lines[4]).toEqual(['data', 'keys', 'tombstones', 'sessions', 'expired', 'in use', 'on disk', 'memory'])
     expect(lines[5]).toEqual(['*', leader.address, '100000', '12345', '7', '0', '28 MiB', '9.5 GiB', '95 MiB'])
@@ -507,7 +507,7 @@ describe('client status', () => {
     const { status, stdout } = await run(args)
     expect(status).toBe(1)
     const why = (address: string) => stdout.split('\n').find((line) => line.includes(address))
-    expect(why(strange!)).toContain('unreachable: what listens there is no Decree node')
+    expect(why(strange!)).toContain('unreachable: the server is not a Decree node')
     expect(why(mute!)).toContain('unreachable: no answer within 500 ms')
     expect(why(other.address)).toContain('unreachable: the server at this address is not a compatible Decree node')
     expect(stdout).toContain('no node can be reached')

@@ -25,7 +25,7 @@ export class Codec<T> {
 
   constructor(prefix: string, schema: Schema<T>) {
     if (typeof prefix !== 'string') throw invalid('the prefix must be a string')
-    if (!isSchema(schema)) throw invalid('the schema must be one of a library that supports Standard Schema')
+    if (!isSchema(schema)) throw invalid('the schema must come from a library that supports Standard Schema')
     this.#prefix = prefix
     this.#schema = schema
   }

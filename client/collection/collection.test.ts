@@ -73,7 +73,7 @@ describe('a collection', () => {
   })
 
   test('refuses values that do not fit, with key and path', async () => {
-    const message = 'the value for "user/eve" does not fit the schema: name: Too small'
+    const message = 'the value for "user/eve" does not match the schema: name: Too small'
     const refused = { code: 'invalid_argument', message: expect.stringContaining(message) }
     const wrong = { ...ann, name: '' }
     const error = await failure(users.put('eve', wrong))
@@ -89,7 +89,7 @@ describe('a collection', () => {
     await db.put('old/dan', { name: 'Dan', born: 'in May' })
     const expected = {
       code: 'type_error',
-      message: expect.stringContaining('the value stored under "old/dan" does not fit the schema: born: Invalid ISO'),
+      message: expect.stringContaining('the value stored under "old/dan" does not match the schema: born: Invalid ISO'),
       cause: [{ path: ['born'] }],
     }
     expect(await failure(old.get('dan'))).toMatchObject(expected)
@@ -124,7 +124,7 @@ describe('a collection', () => {
     await numbers.put('a', 4)
     expect(await numbers.get('a')).toBe(4)
     expect(await failure(numbers.put('a', 5))).toMatchObject({
-      message: 'the value for "number/a" does not fit the schema: n: odd',
+      message: 'the value for "number/a" does not match the schema: n: odd',
     })
     // Mimics ArkType, where `encode` throws if there are no codecs and is a schema otherwise.
     const withoutCodecs = Object.defineProperty({ ...even }, 'encode', {
@@ -142,7 +142,7 @@ describe('a collection', () => {
     }
     expect(await failure(db.collection('text/', { ...even, encode: failing }).put('a', 4))).toMatchObject({
       code: 'invalid_argument',
-      message: 'the value for "text/a" does not fit the schema: mine',
+      message: 'the value for "text/a" does not match the schema: mine',
       cause: expect.any(RangeError),
     })
     const texts = db.collection('text/', { ...even, encode: (value: number) => String(value) })

@@ -74,7 +74,7 @@ export class Collection<T> {
     next: (old: T | null) => T | null | Promise<T | null>,
     options?: ChangeOptions,
   ): Promise<T | null> {
-    if (typeof next !== 'function') throw invalid('a function is needed')
+    if (typeof next !== 'function') throw invalid('the argument must be a function')
     const change = async (old: Value) => {
       // The function gets a copy, because it may modify its argument.
       const value = await next(await this.#codec.decode(key, asStored(old)))

@@ -88,7 +88,7 @@ function rejectThrown(error: unknown, reject: Reject): DecreeError {
 
 function unfitting(code: ErrorCode, subject: string, key: string): Reject {
   return (issues, cause) =>
-    new DecreeError(code, `${subject} ${JSON.stringify(shown(key))} does not fit the schema: ${issues}`, { cause })
+    new DecreeError(code, `${subject} ${JSON.stringify(shown(key))} does not match the schema: ${issues}`, { cause })
 }
 
 function describeIssues(issues: readonly Issue[]): string {

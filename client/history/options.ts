@@ -16,7 +16,7 @@ export function parseAt(at: unknown): number | undefined {
   if (at === undefined || at === 'now') return undefined
   const isNumber = typeof at === 'bigint' || typeof at === 'number'
   if (isNumber && at >= 0 && Number.isSafeInteger(Number(at))) return Number(at)
-  throw invalid(`at is ${shownArgument(at)}; it must be a revision, which is a whole number from 0, or "now"`)
+  throw invalid(`at is ${shownArgument(at)}; it must be a revision, which is a non-negative integer, or "now"`)
 }
 
 /** Throws `invalid_argument` if the options contain `at`. Ignoring it would return the current state as an earlier one. */

@@ -36,4 +36,4 @@ export async function readRows(
 }
 
 const NO_HISTORY =
-  'the server keeps no history: start all nodes with --history-time 300s, or pass history: true to decree/local; PostgreSQL and older versions have no history'
+  'the server keeps no history: start all nodes with --history-time 300s, or pass history: true to decree/local; PostgreSQL and versions before 0.2.0 have no history'

@@ -117,7 +117,7 @@ export class LocalCluster implements Cluster {
       // If two nodes claim to lead, the one with the higher ballot was elected later.
       const [first] = leading.sort((a, b) => (b.status?.ballot ?? 0) - (a.status?.ballot ?? 0))
       if (first !== undefined) return first.node
-      if (performance.now() > endMs) throw new DecreeError('timeout', `no node leads after ${timeoutMs} ms`)
+      if (performance.now() > endMs) throw new DecreeError('timeout', `there is no leader after ${timeoutMs} ms`)
       await pause(POLL_MS)
     }
   }
@@ -132,14 +132,14 @@ export class LocalCluster implements Cluster {
 
   async advance(ms: number): Promise<void> {
     if (!Number.isSafeInteger(ms) || ms < 0 || ms > ADVANCE_MS_MAX) {
-      const given = `advance is given ${shownArgument(ms)}`
+      const given = `advance was called with ${shownArgument(ms)}`
       throw invalid(`${given}; it takes whole milliseconds, from 0 to ${ADVANCE_MS_MAX}`)
     }
     if (this.#closing !== null) throw closedError()
     this.#aheadMs += ms
     for (const { running } of this.nodes) running?.engine.advance(ms)
     const timeMs = this.#timeMs()
-    const state = 'some keys that have expired are not deleted'
+    const state = 'some expired keys have not been deleted'
     await this.#until(endOf({}, CHANGE_MS), state, (leader) => leader.hasSettled(timeMs))
   }
 
@@ -147,7 +147,7 @@ export class LocalCluster implements Cluster {
     checkWaiting(options, 'the options')
     return this.#inTurn(async () => {
       if (this.#nodes.size >= NODES_MAX) {
-        throw invalid(`the cluster has ${NODES_MAX} nodes already, which is the maximum`)
+        throw invalid(`the cluster already has ${NODES_MAX} nodes, which is the maximum`)
       }
       checkMajority(this.nodes, 'the cluster has no majority')
       const end = endOf(options, CHANGE_MS)
@@ -171,8 +171,8 @@ export class LocalCluster implements Cluster {
     checkWaiting(options, 'the options')
     return this.#inTurn(async () => {
       if (!(node instanceof LocalNode) || this.#nodes.get(node.address) !== node) {
-        const name = node instanceof LocalNode ? node.address : 'what remove is given'
-        throw invalid(`${name} is no node of this cluster`)
+        const name = node instanceof LocalNode ? node.address : 'the argument of remove'
+        throw invalid(`${name} is not a node of this cluster`)
       }
       const { address } = node
       if (this.#nodes.size === 1) {
@@ -181,7 +181,7 @@ export class LocalCluster implements Cluster {
       const others = this.nodes.filter((other) => other !== node)
       checkMajority(others, `without ${address}, the cluster would have no majority`)
       const end = endOf(options, CHANGE_MS)
-      await this.#until(end, `${address} is not removed`, ({ running }) => {
+      await this.#until(end, `${address} has not been removed`, ({ running }) => {
         const answer = running?.administration.changeMembers({ type: 'remove', address })
         if (answer?.temporary === false && answer.why !== '') throw invalid(answer.why)
         return answer?.why === ''
@@ -193,7 +193,7 @@ export class LocalCluster implements Cluster {
 
   /** Waits until the membership of `address` matches `isMember`, and the current members have decided a slot. */
   #changed(end: End, address: string, isMember: boolean): Promise<void> {
-    return this.#until(end, 'the change of the members is not complete', async (leader) => {
+    return this.#until(end, 'the membership change is not complete', async (leader) => {
       const status = await leader.status()
       const isIncluded = status?.members.some((member) => member.address === address)
       return status?.change === null && status.areMembersSettled && isIncluded === isMember

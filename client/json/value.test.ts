@@ -58,16 +58,16 @@ describe('JSON of values', () => {
   })
 
   test.each([
-    ['{"$bytes":"AQI"}', '"$bytes" is followed by no base64'],
-    ['{"$bytes":"AR=="}', '"$bytes" is followed by no base64'],
-    ['[{"$bytes":" AQI="}]', '"$bytes" is followed by no base64'],
-    ['{"$bytes":"_-8="}', '"$bytes" is followed by no base64'],
-    ['{"a":1,"b":2,"a":1}', 'the key "a" is twice in an object'],
-    ['{"a": 1, "\\u0061" : 2}', 'the key "a" is twice in an object'],
-    ['[{"__proto__":1,"__proto__":2}]', 'the key "__proto__" is twice in an object'],
-    ['{"$bytes":"AQI=","$bytes":"AQI="}', 'the key "$bytes" is twice in an object'],
-    [`{"${'x'.repeat(99)}":1,"${'x'.repeat(99)}":2}`, `the key "${'x'.repeat(30)}…" is twice in an object`],
-    [`1${'0'.repeat(400)}.5`, `1${'0'.repeat(29)}… is beyond the range of floats, which ends at 1.8e308`],
+    ['{"$bytes":"AQI"}', '"$bytes" must be followed by base64'],
+    ['{"$bytes":"AR=="}', '"$bytes" must be followed by base64'],
+    ['[{"$bytes":" AQI="}]', '"$bytes" must be followed by base64'],
+    ['{"$bytes":"_-8="}', '"$bytes" must be followed by base64'],
+    ['{"a":1,"b":2,"a":1}', 'the key "a" appears twice in an object'],
+    ['{"a": 1, "\\u0061" : 2}', 'the key "a" appears twice in an object'],
+    ['[{"__proto__":1,"__proto__":2}]', 'the key "__proto__" appears twice in an object'],
+    ['{"$bytes":"AQI=","$bytes":"AQI="}', 'the key "$bytes" appears twice in an object'],
+    [`{"${'x'.repeat(99)}":1,"${'x'.repeat(99)}":2}`, `the key "${'x'.repeat(30)}…" appears twice in an object`],
+    [`1${'0'.repeat(400)}.5`, `1${'0'.repeat(29)}… is beyond the range of floats, whose maximum is 1.8e308`],
   ])('%s is refused', (json, message) => {
     expect(() => parseValue(json)).toThrow(expect.objectContaining({ code: 'invalid_argument', message }))
   })

@@ -79,5 +79,5 @@ function exactNumber(digits: string): Input {
   if (!/[.eE]/.test(digits)) return BigInt(digits)
   const value = Number(digits)
   if (Number.isFinite(value)) return new Float(value)
-  throw invalid(`${shown(digits)} is beyond the range of floats, which ends at 1.8e308`)
+  throw invalid(`${shown(digits)} is beyond the range of floats, whose maximum is 1.8e308`)
 }

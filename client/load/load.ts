@@ -41,7 +41,7 @@ export async function load(
       const encoded = encodeValue(value, '$value')
       const end = expiresMs(entry)
       if (end !== null && end - Date.now() > TTL_MS_MAX) {
-        throw invalid('the entry expires in more than 10 years; without a time, it never does')
+        throw invalid('the entry expires in more than 10 years; omit the expiry to keep it forever')
       }
       const pair = [encodeValue(key, 'the key'), encoded] as const
       return { index, entry, pair, bytes: countedBytes(encoded), expiresMs: end }

@@ -64,5 +64,5 @@ function leaderOf(key: string, stored: Value): Leader | null {
   if (stored === null) return null
   const { value, token } = stored as { readonly value?: Value; readonly token?: unknown }
   if (value !== undefined && typeof token === 'number') return { value, token: BigInt(token) }
-  throw new DecreeError('type_error', `the key ${JSON.stringify(key)} has a value that no election has written`)
+  throw new DecreeError('type_error', `the key ${JSON.stringify(key)} has a value that was not written by an election`)
 }

@@ -45,7 +45,7 @@ describe('single entries', () => {
     expect((await db.getMany(keys)).size).toBe(3_000)
     expect(await failure(db.getMany([...keys, 'k']))).toMatchObject({
       code: 'limit_exceeded',
-      message: 'getMany reads at most 3000 keys at the same moment, not 3001; read them in parts',
+      message: 'getMany reads at most 3000 keys per call, not 3001; read them in batches',
     })
     const large = Array.from({ length: 6 }, (_, n) => `large/${n}`)
     for (const key of large) await db.put(key, new Uint8Array(1_000_000))

@@ -97,7 +97,7 @@ export function checkKeys(keys: Iterable<string>): readonly string[] {
   if (typeof keys !== 'object' || keys === null || !(Symbol.iterator in keys)) throw invalid('the keys must be a list')
   const list = [...keys]
   if (list.length <= LIMITS.keysMax) return list
-  const message = `getMany reads at most ${LIMITS.keysMax} keys at the same moment, not ${list.length}; read them in parts`
+  const message = `getMany reads at most ${LIMITS.keysMax} keys per call, not ${list.length}; read them in batches`
   throw new DecreeError('limit_exceeded', message)
 }
 

@@ -8,7 +8,7 @@ afterEach(closeAll)
 
 test.each([
   ['syntax_error', ''],
-  ['version_mismatch', 'The export does not tell when entries expire: a node is too old.\n'],
+  ['version_mismatch', 'The export does not include expiry times: a node is too old.\n'],
 ])('entries of servers that do not know expiry are exported all the same: %s', async (code, message) => {
   const store = new Store()
   store.put('a', 1n)
@@ -22,11 +22,11 @@ test.each([
   expect(await run()).toEqual({
     status: 0,
     stdout: '{"key":"a","value":1}\n',
-    stderr: expect.stringMatching(`^The entries are read one after the other, .*\n${message}$`),
+    stderr: expect.stringMatching(`^The entries are read page by page, .*\n${message}$`),
   })
   expect(await run('--format', 'csv')).toEqual({
     status: 0,
     stdout: 'key,value\na,1\n',
-    stderr: expect.stringMatching(`^The entries are read one after the other, .*\n${message}$`),
+    stderr: expect.stringMatching(`^The entries are read page by page, .*\n${message}$`),
   })
 })

@@ -22,7 +22,7 @@ export async function* expiryPages(
     const isOld = error instanceof DecreeError && ['syntax_error', 'version_mismatch'].includes(error.code)
     if (!isOld || hasBegun) throw error
     // If no node supports expiry, no entry can expire, so no warning is needed.
-    if (error.code === 'version_mismatch') say(`The export does not tell when entries expire: ${error.message}.`)
+    if (error.code === 'version_mismatch') say(`The export does not include expiry times: ${error.message}.`)
     yield* scanPages(request, prefix, range)
   }
 }

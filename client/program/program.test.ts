@@ -77,7 +77,7 @@ test('a parameter inside a string is told as that, with a form that works', asyn
   await using db = await openLocal()
   await db.put('user/7', 'ann')
   expect((await failure(db.run(program`return get "user/${'7'}";`))).message).toBe(
-    `$p0, value 1 of the template, stands inside a string, where it is only text; write ("…" + \${value})`,
+    `$p0, value 1 of the template, is inside a string, where it is only text; write ("…" + \${value})`,
   )
   expect((await db.run(program`return get ("user/" + ${'7'});`)).value).toBe('ann')
   const named = await failure(db.run('return get "user/$id";', { id: '7' }))
@@ -91,6 +91,6 @@ test('a parameter inside a string is told as that, with a form that works', asyn
 test('a string in place of a number is told as a string', async () => {
   await using db = await openLocal()
   const scanning = db.scan('', { limit: '2' as never }).next()
-  expect((await failure(scanning)).message).toBe('limit is the string "2"; it must be a whole number from 0')
+  expect((await failure(scanning)).message).toBe('limit is the string "2"; it must be a non-negative integer')
   expect((await failure(db.put('k', 1, { ttlMs: '2' as never }))).message).toContain('ttlMs is the string "2"')
 })

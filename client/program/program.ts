@@ -76,7 +76,7 @@ export function encodeProgram(
     text: checkText(text, 'the program'),
     parameters: Object.entries(parameters).map(([name, value]) => {
       if (!/^[A-Za-z_][A-Za-z0-9_]*$/.test(name)) {
-        throw invalid(`${JSON.stringify(shown(name))} is no parameter name: use letters, digits and _`)
+        throw invalid(`${JSON.stringify(shown(name))} is not a valid parameter name: use letters, digits and _`)
       }
       return { name, value: encodeValue(value, `$${name}`) }
     }),
@@ -107,7 +107,7 @@ export function explainUnused(error: unknown, text: string): unknown {
   const placeholder = /^p(\d+)$/.exec(name)
   const which = placeholder === null ? `$${name}` : `$${name}, value ${Number(placeholder[1]) + 1} of the template,`
   const written = placeholder === null ? `$${name}` : `\${value}`
-  const message = `${which} stands inside a string, where it is only text; write ("…" + ${written})`
+  const message = `${which} is inside a string, where it is only text; write ("…" + ${written})`
   return new DecreeError(error.code, message, { outcome: error.outcome, subject: name, cause: error })
 }
 

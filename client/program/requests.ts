@@ -96,7 +96,7 @@ export async function needing<T>(feature: string, call: Promise<T>): Promise<T> 
     return await call
   } catch (error) {
     if (!(error instanceof DecreeError) || error.code !== 'syntax_error') throw error
-    const message = `the servers are too old for ${feature}; update them`
+    const message = `the servers are too old for ${feature}; upgrade them`
     throw new DecreeError('version_mismatch', message, {
       outcome: error.outcome,
       requestId: error.requestId,
@@ -107,5 +107,5 @@ export async function needing<T>(feature: string, call: Promise<T>): Promise<T> 
 
 /** The error for a response that the library's own program cannot produce. */
 export function unexpected(what: string): DecreeError {
-  return new DecreeError('protocol_error', `${what} was answered with what it cannot give`)
+  return new DecreeError('protocol_error', `${what} received an unexpected response`)
 }

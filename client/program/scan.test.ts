@@ -166,7 +166,7 @@ test('older servers can scan, but not in reverse or between bounds', async () =>
   const db = await join(server)
   const expected = {
     code: 'version_mismatch',
-    message: 'the servers are too old for scans with from, to or reverse; update them',
+    message: 'the servers are too old for scans with from, to or reverse; upgrade them',
   }
   expect(await keysOf(db.scan('k', { reverse: false }))).toEqual(['k'])
   for (const range of [{ from: 'a' }, { to: 'a' }, { reverse: true }]) {

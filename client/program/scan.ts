@@ -138,7 +138,7 @@ export function checkRange(prefix: unknown, { from, to, after, reverse, limit }:
     throw invalid(`reverse is ${shownArgument(reverse)}; it must be true or false`)
   }
   if (limit !== undefined && !(Number.isSafeInteger(limit) && limit >= 0)) {
-    throw invalid(`limit is ${shownArgument(limit)}; it must be a whole number from 0`)
+    throw invalid(`limit is ${shownArgument(limit)}; it must be a non-negative integer`)
   }
 }
 

@@ -30,7 +30,7 @@ export interface ChangeOptions extends CallOptions, TtlOption {}
 /** Throws `invalid_argument` unless `ttlMs` is an integer of at least `min`. */
 export function checkTtl(ttlMs: unknown, min = 1): void {
   if (Number.isSafeInteger(ttlMs) && Number(ttlMs) >= min) return
-  const message = `ttlMs is ${shownArgument(ttlMs)}; it must be a whole number of milliseconds from ${min}`
+  const message = `ttlMs is ${shownArgument(ttlMs)}; it must be a whole number of milliseconds, at least ${min}`
   throw invalid(message)
 }
 
@@ -38,7 +38,7 @@ export function checkTtl(ttlMs: unknown, min = 1): void {
 export function ttlFor({ ttlMs, owner }: Pick<PutOptions, 'ttlMs' | 'owner'> = {}): number | string | undefined {
   if (ttlMs !== undefined) checkTtl(ttlMs)
   if (owner === undefined) return ttlMs
-  if (ttlMs !== undefined) throw invalid('a key with an owner has no ttlMs: it ends with its owner')
+  if (ttlMs !== undefined) throw invalid('a key with an owner cannot have a ttlMs: it is deleted with its owner')
   if (typeof owner !== 'string') throw invalid(`owner is ${shownArgument(owner)}; it must be a key`)
   return owner
 }

@@ -136,8 +136,8 @@ export function failureOf(call: Call, code: ErrorCode, why: string, cause?: unkn
   const requestId = requestIdOf(call)
   const effect =
     call.kind.$case === 'outcome'
-      ? `it is not known how request ${requestId} ended`
-      : `it may have had its effect (request ${requestId})`
+      ? `the outcome of request ${requestId} is unknown`
+      : `it may have taken effect (request ${requestId})`
   return new DecreeError(code, `${why}; ${effect}`, { outcome, requestId, cause })
 }
 

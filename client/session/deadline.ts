@@ -94,7 +94,7 @@ export class Deadline {
   }
 
   #timeout(): DecreeError {
-    return new DecreeError('timeout', `not done within ${this.timeoutMs} ms; it had no effect`)
+    return new DecreeError('timeout', `not completed within ${this.timeoutMs} ms; it had no effect`)
   }
 
   #cancelled(): DecreeError {

@@ -82,7 +82,7 @@ export function isTooLate({ kind, uncertain, deadlineMs }: Call, answerMs = 0): 
 
 /** The error for a call that waited until it was too late to send it. `answerMs` is the current response time. */
 export function tooMany(call: Call, answerMs: number): DecreeError {
-  const why = 'more calls wait here than the cluster answers in time'
+  const why = 'more calls are queued than the cluster can answer in time'
   const { code, message, outcome, requestId } = failureOf(call, 'overloaded', why)
   return new DecreeError(code, message, { outcome, requestId, retryAfterMs: answerMs })
 }

@@ -16,7 +16,7 @@ it('a server that takes a connection and says nothing is given up, and certainly
     line.write({ hello: { protocolVersion: 1 }, session: 0, acked: 0, requests: [] })
   })
   expect(ending).toMatchObject({ fatal: false, arrived: false })
-  expect(ending.error.message).toBe(`127.0.0.1:${port} cannot be reached: nobody answers there`)
+  expect(ending.error.message).toBe(`127.0.0.1:${port} cannot be reached: connection timed out`)
   channel.close()
   server.close()
   for (const socket of sockets) socket.destroy()

@@ -132,7 +132,7 @@ export function explain(address: string, cause: Status | undefined, isTaken = tr
       return { error, fatal: true, arrived: isTaken }
     }
     default: {
-      const why = details === '' ? 'ended the stream' : `cannot be reached: ${plainTrouble(details)}`
+      const why = details === '' ? 'closed the stream' : `cannot be reached: ${plainTrouble(details)}`
       const error = new DecreeError('unreachable', `${address} ${why}`, { cause })
       return { error, fatal: false, arrived: wasSent }
     }

@@ -29,7 +29,7 @@ test('a client finds a server whose name gets known only after it was asked for'
   const [host = '', port = ''] = server.address.split(':')
   const notes: string[] = []
   const connected = connectSession({ servers: `late:${port}`, timeoutMs: 20_000 }, (note) => notes.push(note))
-  await vi.waitFor(() => expect(notes).toContainEqual(expect.stringMatching(/no host of this name is known/)))
+  await vi.waitFor(() => expect(notes).toContainEqual(expect.stringMatching(/unknown host/)))
   names.set('late', host)
   const knownAtMs = performance.now()
   const db = new Database(await connected)

@@ -2,15 +2,15 @@ import { tlsTrouble } from '../../proto/transport/tls/trouble.ts'
 
 /** Error messages of the operating system and grpc-js, with plain explanations. */
 const REASONS: readonly (readonly [RegExp, string])[] = [
-  [/ECONNREFUSED/, 'nothing listens there'],
-  [/Name resolution failed|ENOTFOUND|EAI_AGAIN/, 'no host of this name is known'],
-  [/established in time|ETIMEDOUT/, 'nobody answers there'],
-  [/Last error: (?:null|undefined|)\./, 'the connection ended before a word'],
-  [/EHOSTUNREACH|ENETUNREACH/, 'no way leads there'],
-  [/protocol error|HTTP\/2/i, 'what listens there is no Decree node'],
+  [/ECONNREFUSED/, 'connection refused'],
+  [/Name resolution failed|ENOTFOUND|EAI_AGAIN/, 'unknown host'],
+  [/established in time|ETIMEDOUT/, 'connection timed out'],
+  [/Last error: (?:null|undefined|)\./, 'the connection closed before the server responded'],
+  [/EHOSTUNREACH|ENETUNREACH/, 'no route to host'],
+  [/protocol error|HTTP\/2/i, 'the server is not a Decree node'],
   [
     /Failed to connect|ECONNRESET|socket hang up/,
-    'what listens there ends the connection before a word: it is stopping, or no Decree node',
+    'the server closed the connection without responding: it is stopping, or is not a Decree node',
   ],
 ]
 

@@ -30,7 +30,7 @@ export class Routes {
     this.#named = new Set(addresses)
     this.all = addresses.map(this.#streamTo)
     const [first] = this.all
-    if (first === undefined) throw new Error('no server is named')
+    if (first === undefined) throw new Error('no server was specified')
     this.leader = first
   }
 

@@ -179,7 +179,7 @@ describe('connecting', () => {
     const nobody = await freeAddress()
     const error = await failure(connect({ servers: nobody, timeoutMs: 200 }))
     expect(error).toMatchObject({ code: 'unreachable', outcome: 'none' })
-    expect(error.message).toContain(`${nobody} cannot be reached: nothing listens there`)
+    expect(error.message).toContain(`${nobody} cannot be reached: connection refused`)
   })
 
   test('succeeds when a server answers that nobody leads', async () => {

@@ -183,7 +183,7 @@ export class Session implements StreamOwner {
         this.#redirected(call, stream, kind.value)
         break
       case undefined:
-        this.#fail(call, failureOf(call, 'protocol_error', `${stream.address} gave an answer of no known kind`))
+        this.#fail(call, failureOf(call, 'protocol_error', `${stream.address} sent a response of an unknown type`))
         break
       default:
         kind satisfies never
@@ -237,7 +237,7 @@ export class Session implements StreamOwner {
 
   #opened(call: Call, stream: Stream, session: number): void {
     if (!isOpening(call) || session < 1) {
-      return this.#fail(call, failureOf(call, 'protocol_error', `the server opened session ${session} unasked`))
+      return this.#fail(call, failureOf(call, 'protocol_error', `the server opened session ${session} without a request`))
     }
     for (const waiting of this.#cluster.opened(session)) this.#window.enqueue(waiting)
     this.#leads(stream, call)
@@ -347,7 +347,7 @@ export class Session implements StreamOwner {
       if (!call.isUnderWay) this.#sendLater(call)
       return
     }
-    const leader = this.#follow(address, `${stream.address} says that ${address} leads`)
+    const leader = this.#follow(address, `${stream.address} reports that ${address} is the leader`)
     if (call.askedOn.includes(leader)) return
     if (call.tries++ < HOPS_AT_ONCE) this.#send(call, leader)
     else if (!call.isUnderWay) this.#sendLater(call)
@@ -432,7 +432,7 @@ export class Session implements StreamOwner {
     this.#pump()
     const [oldest] = this.#unknown.open
     if (oldest === undefined || this.#unknown.open.size <= LIMITS.doubtsMax) return
-    this.#fail(oldest, failureOf(oldest, 'overloaded', 'too many calls have ended without an answer'))
+    this.#fail(oldest, failureOf(oldest, 'overloaded', 'too many calls have an unknown outcome'))
   }
 
   /** Removes the call everywhere. */

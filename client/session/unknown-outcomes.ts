@@ -24,7 +24,7 @@ export interface RequestName {
 export function parseRequestId(id: unknown): RequestName {
   const [, session, number] = (typeof id === 'string' ? /^([1-9]\d{0,14})\/([1-9]\d{0,14})$/.exec(id) : null) ?? []
   if (session === undefined || number === undefined) {
-    throw invalid('a request id is what an error carries as `requestId`, such as "7/12"')
+    throw invalid('a request id must be the `requestId` of an error, such as "7/12"')
   }
   return { session: Number(session), number: Number(number) }
 }
@@ -58,7 +58,7 @@ export class UnknownOutcomes {
     if (known === undefined) return undefined
     const late = ({ code, cause }: DecreeError) => {
       const details = { outcome: 'unknown', requestId, cause } as const
-      return new DecreeError(code, `it is not known how request ${requestId} ended`, details)
+      return new DecreeError(code, `the outcome of request ${requestId} is unknown`, details)
     }
     return new Deadline(options).wait(() => known, late)
   }

@@ -144,7 +144,7 @@ export class FakeServer {
           call.write({ responses: [{ number: request.number, kind }], members: undefined })
         }
         if (isProbe) {
-          reply(failed('protocol_error', `Request ${request.number} is of no known kind.`))
+          reply(failed('protocol_error', `Request ${request.number} has an unknown type.`))
           continue
         }
         if (!isValid()) {
@@ -152,7 +152,7 @@ export class FakeServer {
           continue
         }
         if (this.isOld && frame.session === 0 && request.kind?.$case !== 'open') {
-          reply(failed('protocol_error', `Request ${request.number} names no session; open one first.`))
+          reply(failed('protocol_error', `Request ${request.number} has no session; open one first.`))
           continue
         }
         this.behave({

@@ -224,11 +224,11 @@ export class Attempt implements Transaction {
   #conflict(): DecreeError {
     // If the function catches this error, `isChanged` still makes the attempt fail.
     this.isChanged = true
-    return new DecreeError('conflict', 'what this transaction has read was changed by others; it is run again')
+    return new DecreeError('conflict', 'another client changed data that this transaction read; it will be retried')
   }
 
   #check(key: unknown): void {
-    if (this.#isOver) throw invalid('the transaction has ended: nothing can be done in it')
+    if (this.#isOver) throw invalid('the transaction has ended and can no longer be used')
     if (typeof key !== 'string') throw new DecreeError('invalid_key', 'a key must be a string')
   }
 }

@@ -56,7 +56,7 @@ export async function transact<T>(
 
 function beaten(conflicts: number, { timeoutMs }: Deadline, cause?: DecreeError): DecreeError {
   const times = conflicts === 1 ? 'once' : `${conflicts} times`
-  const message = `what it had read was changed by others ${times} within ${timeoutMs} ms; it had no effect`
+  const message = `the transaction conflicted with other writes ${times} within ${timeoutMs} ms; it had no effect`
   return new DecreeError('conflict', message, { cause })
 }
 

@@ -135,7 +135,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       if (responses > before.responses || ownBytes >= LIMITS.watchPartBytes) return lookAfter(server, new Silence())
       silence.add(LIMITS.watchLookMs, server.arrivedBytes - before.allBytes - ownBytes)
       if (silence.ms < LIMITS.watchSilentMs) return lookAfter(server, silence)
-      const message = `${server.address} has sent no changes and no sign of life for ${LIMITS.watchSilentMs / 1_000} s`
+      const message = `${server.address} has sent no changes or heartbeats for ${LIMITS.watchSilentMs / 1_000} s`
       lost(server, { error: new DecreeError('unreachable', message), fatal: false, arrived: true })
     }, LIMITS.watchLookMs)
   }

@@ -59,7 +59,7 @@ function firstBatch(feed: Feed, prefix: string): Promise<WholeBatch> {
           stop()
           resolve(whole)
         } else if (parts.bytes > BYTES_MAX) {
-          end(new DecreeError('limit_exceeded', `the entries have more than ${Math.floor(BYTES_MAX / 2 ** 20)} MiB`))
+          end(new DecreeError('limit_exceeded', `the entries exceed ${Math.floor(BYTES_MAX / 2 ** 20)} MiB`))
         }
       },
       progressed: () => {},

@@ -51,7 +51,7 @@ export function checkWatch(prefix: unknown, options: WatchOptions): void {
   if (bytes > limits.keyBytesMax) {
     throw invalid(`the prefix has ${bytes} bytes, but keys have at most ${limits.keyBytesMax}`)
   }
-  if (prefix.includes('\0')) throw invalid('the prefix has a U+0000, which no key has')
+  if (prefix.includes('\0')) throw invalid('the prefix contains U+0000, which is not allowed in keys')
   const { after, previous = false } = options
   if (typeof previous !== 'boolean') throw invalid('previous must be true or false')
   if (after === undefined) return

@@ -40,7 +40,7 @@ export function serversOf(connection: Pick<Connection, 'routes'>) {
       refusals.clear()
       if (error.code !== 'version_mismatch') return error
       const names = all.map(({ address }) => address).join(', ')
-      const message = `watches need newer software on the servers; none of them has it: ${names}`
+      const message = `watches require Decree 0.2.0; none of these servers supports them: ${names}`
       return new DecreeError('version_mismatch', message, { cause: error })
     },
   }

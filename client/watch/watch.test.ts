@@ -167,7 +167,7 @@ describe('a watch', () => {
     expect(await refusal(7)).toBe('the prefix must be a string')
     expect(await refusal('\ud800')).toBe('the prefix is a string with a lone surrogate')
     expect(await refusal('é'.repeat(513))).toBe('the prefix has 1026 bytes, but keys have at most 1024')
-    expect(await refusal('a\0')).toBe('the prefix has a U+0000, which no key has')
+    expect(await refusal('a\0')).toBe('the prefix contains U+0000, which is not allowed in keys')
     expect(await refusal('', 7)).toBe('the options must be an object, not a number')
     expect(await refusal('', { signal: 7 })).toBe('signal is a number; it must be an AbortSignal')
     for (const after of [-1, 1.5, Number.NaN, 2n ** 60n, '7', null]) {
@@ -652,7 +652,7 @@ describe('the server of the watches', () => {
     const error = await failure(ended)
     expect([error.code, error.message]).toEqual([
       'version_mismatch',
-      'watches need newer software on the servers; none of them has it: a:1, b:1, c:1',
+      'watches require Decree 0.2.0; none of these servers supports them: a:1, b:1, c:1',
     ])
     expect(nodes.calls.length).toBe(6)
     // The servers may have been updated.

@@ -80,7 +80,7 @@ export class Watches {
 }
 
 function tooMany(): DecreeError {
-  const message = `a connection can have ${LIMITS.watchesMax} watches; open another one for more`
+  const message = `a connection can have up to ${LIMITS.watchesMax} watches; open another one for more`
   return new DecreeError('limit_exceeded', message)
 }
 

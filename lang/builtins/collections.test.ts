@@ -24,7 +24,7 @@ test('set replaces an element of a list', () => {
 test.each([-1n, 1n, 2n ** 63n - 1n, -(2n ** 63n)])('a list of one element has none at %d to be set', (index) => {
   expect(faultOf('set', [['a'], index, 'b'])).toMatchObject({
     code: 'invalid_argument',
-    message: `set(x, k, v): the index ${index} is outside a list of 1 element`,
+    message: `set(x, k, v): the index ${index} is out of range for a list of 1 element`,
   })
 })
 

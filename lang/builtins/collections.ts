@@ -7,7 +7,7 @@ import { collisionWeight, entriesWeight, weights } from './weights.ts'
 
 const append = define(
   'append(list, x)',
-  'the list with x behind it',
+  'the list with x appended',
   ([list = null, x = null], call) => {
     const elements = call.list(list, 'list')
     call.buildElements(elements.length + 1, weights.element)
@@ -49,13 +49,13 @@ const unset = define('unset(map, k)', 'the map without the key k', ([map = null,
   return rest
 })
 
-const keys = define('keys(map)', 'the list of its keys, in their order', ([map = null], call) => {
+const keys = define('keys(map)', 'the keys of the map, in order', ([map = null], call) => {
   const entries = call.map(map, 'map')
   call.buildElements(entries.size, weights.taken)
   return [...entries.keys()]
 })
 
-const values = define('values(map)', 'the list of its values, in the order of their keys', ([map = null], call) => {
+const values = define('values(map)', 'the values of the map, in key order', ([map = null], call) => {
   const entries = call.map(map, 'map')
   call.buildElements(entries.size, weights.taken)
   return [...entries.values()]
@@ -75,7 +75,7 @@ const remove = define(
 
 const merge = define(
   'merge(a, b)',
-  'the map with the entries of both; where both have a key, with the value of b',
+  'a map with the entries of both; b takes precedence for duplicate keys',
   ([a = null, b = null], call) => {
     const [first, second] = [call.map(a, 'a'), call.map(b, 'b')]
     call.weigh(2 * entriesWeight(first.size + second.size) + collisionWeight(first, second))
@@ -95,7 +95,7 @@ function withElement(
   mayChange: boolean,
 ): readonly Value[] {
   if (index < 0n || index >= BigInt(list.length)) {
-    throw call.invalid(`the index ${index} is outside a list of ${elements(list.length)}`)
+    throw call.invalid(`the index ${index} is out of range for a list of ${elements(list.length)}`)
   }
   if (mayChange) {
     const changed = list as Value[]

@@ -38,6 +38,6 @@ function decoded(x: Value, call: Call): string {
     throw call.typeError(`x must be a string, number, bool or bytes, not ${typeName(x)}; write ${advice}`)
   }
   call.build(x.byteLength)
-  if (!isUtf8(x)) throw call.invalid('the bytes are no UTF-8')
+  if (!isUtf8(x)) throw call.invalid('the bytes are not valid UTF-8')
   return Buffer.from(x.buffer, x.byteOffset, x.byteLength).toString('utf8')
 }

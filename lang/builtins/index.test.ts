@@ -50,7 +50,7 @@ test.each<[string, readonly Value[], string]>([
   ['max', [1n, null], 'max(a, b, ...): the arguments must be numbers, strings or bytes, not null'],
   ['sum', [['1']], 'sum(list): the elements must be numbers, not string'],
   ['floor', ['1.5'], 'floor(x): x must be a number, not string'],
-  ['int', [true], 'int(x): x must be a number or number text, not bool'],
+  ['int', [true], 'int(x): x must be a number or numeric string, not bool'],
   ['append', [null, 1n], 'append(list, x): list must be a list, not null; write a ?? [] where a may be absent'],
   ['keys', [null], 'keys(map): map must be a map, not null; write a ?? {} where a may be absent'],
   ['trim', [null], 'trim(s): s must be a string, not null; write a ?? "" where a may be absent'],

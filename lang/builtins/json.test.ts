@@ -81,27 +81,27 @@ test.each<[string, string]>([
   ['"😀" 😁', 'at offset 4, expected the end of the text, found "😁"'],
   ['"a', 'at offset 2, expected a closing quote, found the end of the text'],
   ['"\n"', 'at offset 1, expected an escape, found "\\n"'],
-  ['"\\', 'at offset 1, this is no escape of JSON'],
-  ['"\\x"', 'at offset 1, this is no escape of JSON'],
-  ['"\\u12G4"', 'at offset 1, this is no escape of JSON'],
-  ['"\\u123', 'at offset 1, this is no escape of JSON'],
-  ['[0,"\\ud800"]', 'at offset 3, an escape in this string is half of a surrogate pair, which is no character'],
-  ['"\\ude00\\ud83d"', 'at offset 0, an escape in this string is half of a surrogate pair, which is no character'],
-  ['{"\\udc00":1}', 'at offset 1, an escape in this string is half of a surrogate pair, which is no character'],
-  ['{"a":1,"\\u0061":2}', 'at offset 7, the key "a" is twice in an object'],
-  ['{"__proto__":1,"__proto__":1}', 'at offset 15, the key "__proto__" is twice in an object'],
-  ['[{"$bytes":"*"}]', 'at offset 1, "$bytes" is followed by no base64'],
-  ['{"$bytes":"AA"}', 'at offset 0, "$bytes" is followed by no base64'],
-  ['{"$bytes":"AB=="}', 'at offset 0, "$bytes" is followed by no base64'],
+  ['"\\', 'at offset 1, invalid JSON escape'],
+  ['"\\x"', 'at offset 1, invalid JSON escape'],
+  ['"\\u12G4"', 'at offset 1, invalid JSON escape'],
+  ['"\\u123', 'at offset 1, invalid JSON escape'],
+  ['[0,"\\ud800"]', 'at offset 3, an escape in this string is half of a surrogate pair, which is not a character'],
+  ['"\\ude00\\ud83d"', 'at offset 0, an escape in this string is half of a surrogate pair, which is not a character'],
+  ['{"\\udc00":1}', 'at offset 1, an escape in this string is half of a surrogate pair, which is not a character'],
+  ['{"a":1,"\\u0061":2}', 'at offset 7, the key "a" appears twice in an object'],
+  ['{"__proto__":1,"__proto__":1}', 'at offset 15, the key "__proto__" appears twice in an object'],
+  ['[{"$bytes":"*"}]', 'at offset 1, "$bytes" must be followed by base64'],
+  ['{"$bytes":"AA"}', 'at offset 0, "$bytes" must be followed by base64'],
+  ['{"$bytes":"AB=="}', 'at offset 0, "$bytes" must be followed by base64'],
 ])('json(%j) fails: %s', (text, sentence) => {
   expect(faultOf('json', [text])).toMatchObject({ code: 'invalid_argument', message: `json(text): ${sentence}` })
 })
 
 test.each<[string, string]>([
-  ['[9223372036854775808]', 'at offset 1, "9223372036854775808" is beyond the range of int, 64 bits'],
-  ['-9223372036854775809', 'at offset 0, "-9223372036854775809" is beyond the range of int, 64 bits'],
+  ['[9223372036854775808]', 'at offset 1, "9223372036854775808" is beyond the range of a 64-bit int'],
+  ['-9223372036854775809', 'at offset 0, "-9223372036854775809" is beyond the range of a 64-bit int'],
   ['1e400', 'at offset 0, "1e400" is beyond the range of float'],
-  ['9'.repeat(500_000), `at offset 0, "${'9'.repeat(30)}…" is beyond the range of int, 64 bits`],
+  ['9'.repeat(500_000), `at offset 0, "${'9'.repeat(30)}…" is beyond the range of a 64-bit int`],
 ])('a number out of range overflows', (text, sentence) => {
   expect(faultOf('json', [text])).toMatchObject({ code: 'overflow', message: `json(text): ${sentence}` })
 })

@@ -108,13 +108,13 @@ test.each([
   '١',
   '1n',
   '1\n',
-])('%j is no number', (text) => {
+])('%j is not a number', (text) => {
   expect(faultOf('int', [text])).toMatchObject({ code: 'invalid_argument' })
-  expect(faultOf('float', [text]).message).toBe(`float(x): ${JSON.stringify(text)} is no number`)
+  expect(faultOf('float', [text]).message).toBe(`float(x): ${JSON.stringify(text)} is not a number`)
 })
 
 test('a long text in a message is cut', () => {
-  expect(faultOf('int', ['😀'.repeat(1000)]).message).toBe(`int(x): "${'😀'.repeat(30)}…" is no number`)
+  expect(faultOf('int', ['😀'.repeat(1000)]).message).toBe(`int(x): "${'😀'.repeat(30)}…" is not a number`)
 })
 
 test('the text of a number is read back as the number', () => {

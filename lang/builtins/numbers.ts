@@ -6,12 +6,12 @@ import { readFloat, readNumber, toInt } from './number-text.ts'
 import { orderOf } from './order.ts'
 import { weights } from './weights.ts'
 
-const int = define('int(x)', 'an int: a float or number text, truncated toward zero', ([x = null], call) => {
+const int = define('int(x)', 'a float or numeric string as an int, truncated toward zero', ([x = null], call) => {
   const number = numberOf(x, call)
   return typeof number === 'bigint' ? number : toWhole(Math.trunc(number), call)
 })
 
-const float = define('float(x)', 'a float: the nearest to an int or number text', ([x = null], call) =>
+const float = define('float(x)', 'an int or numeric string as the nearest float', ([x = null], call) =>
   // Ints beyond 2^53 are rounded. Strings may have more digits than an int can hold.
   Number(typeof x === 'string' ? numberIn(x, readFloat, 'float', call) : numberOf(x, call)),
 )
@@ -36,17 +36,17 @@ const round = define(
   },
 )
 
-const abs = define('abs(x)', 'x without its sign', ([x = null], call) => {
+const abs = define('abs(x)', 'the absolute value of x', ([x = null], call) => {
   const number = call.number(x, 'x')
   if (typeof number === 'number') return Math.abs(number)
   return inRange(number < 0n ? -number : number, call)
 })
 
-const min = define('min(a, b, ...)', 'the least of the arguments, or of one list', (args, call) =>
+const min = define('min(a, b, ...)', 'the smallest of the arguments, or of one list', (args, call) =>
   extreme(args, -1, call),
 )
 
-const max = define('max(a, b, ...)', 'the greatest of the arguments, or of one list', (args, call) =>
+const max = define('max(a, b, ...)', 'the largest of the arguments, or of one list', (args, call) =>
   extreme(args, 1, call),
 )
 
@@ -88,7 +88,7 @@ function totalOf(numbers: readonly Value[], call: Call): bigint | number {
 /** The number itself, or the number that a string contains. */
 function numberOf(x: Value, call: Call): bigint | number {
   if (typeof x === 'bigint' || typeof x === 'number') return x
-  if (typeof x !== 'string') throw call.wrongType('x', 'a number or number text', x, '0')
+  if (typeof x !== 'string') throw call.wrongType('x', 'a number or numeric string', x, '0')
   return numberIn(x, readNumber, /[.eE]/.test(x) ? 'float' : 'int, 64 bits', call)
 }
 
@@ -96,7 +96,7 @@ function numberOf(x: Value, call: Call): bigint | number {
 function numberIn(text: string, read: typeof readNumber, range: string, call: Call): bigint | number {
   call.weigh(text.length * 4)
   const number = read(text)
-  if (number === undefined) throw call.invalid(`${JSON.stringify(shown(text))} is no number`)
+  if (number === undefined) throw call.invalid(`${JSON.stringify(shown(text))} is not a number`)
   if (number === 'overflow') throw call.overflow(`${JSON.stringify(shown(text))} is beyond the range of ${range}`)
   return number
 }
@@ -130,7 +130,7 @@ function toWhole(float: number, call: Call): bigint {
 /** `written` is the number that the error shows. */
 function inRange(integer: bigint, call: Call, written: bigint | number = integer): bigint {
   const int = toInt(integer)
-  if (int === 'overflow') throw call.overflow(`${written} is beyond the range of int, 64 bits`)
+  if (int === 'overflow') throw call.overflow(`${written} is beyond the range of a 64-bit int`)
   return int
 }
 

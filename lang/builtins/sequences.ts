@@ -25,7 +25,7 @@ const contains = define(
 
 const slice = define(
   'slice(x, from, to?)',
-  'the part of a string, bytes or list from one index up to, without, the other; negative ones count from the end',
+  'the part of a string, bytes or list between two indexes, excluding the second; negative indexes count from the end',
   ([given = null, from = null, to], call) => {
     const x = opened(given)
     const isSequence = typeof x === 'string' || x instanceof Uint8Array || isList(x)
@@ -49,7 +49,7 @@ const slice = define(
 
 const range = define(
   'range(from?, to)',
-  'the list of the ints from one, or 0, up to, without, the other',
+  'the ints from a start, which defaults to 0, up to but excluding an end',
   ([first = null, second], call) => {
     const [from, to] =
       second === undefined ? [0n, call.int(first, 'to')] : [call.int(first, 'from'), call.int(second, 'to')]

@@ -8,7 +8,7 @@ import { weights } from './weights.ts'
 /** The sort is stable. */
 const sort = define(
   'sort(list, k?)',
-  'the list in ascending order; with k, of x[k] of each element x, or of value[k] of each entry of a scan',
+  'the list in ascending order; with k, sorted by that field of each element, or of each value of a scan',
   ([list = null, k], call) => {
     const given = call.list(list, 'list')
     call.buildElements(given.length, weights.visit)
@@ -16,7 +16,7 @@ const sort = define(
   },
 )
 
-const reverse = define('reverse(list)', 'the list from its end to its beginning', ([list = null], call) => {
+const reverse = define('reverse(list)', 'the list in reverse order', ([list = null], call) => {
   const given = call.list(list, 'list')
   call.buildElements(given.length, weights.element)
   return given.toReversed()

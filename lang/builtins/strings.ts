@@ -23,7 +23,7 @@ const trim = define('trim(s)', 's without white space at both ends', ([s = null]
 
 const split = define(
   'split(s, sep)',
-  'the list of the parts of s between occurrences of sep; of its characters if sep is empty',
+  'the parts of s between occurrences of sep, or its characters if sep is empty',
   ([s = null, sep = null], call) => {
     const text = call.string(s, 's')
     const separator = call.string(sep, 'sep')
@@ -33,7 +33,7 @@ const split = define(
 
 const join = define(
   'join(list, sep)',
-  'the strings of a list as one, sep between them',
+  'the strings of a list, joined with sep',
   ([list = null, sep = null], call) => {
     const strings = call.list(list, 'list')
     const separator = call.string(sep, 'sep')
@@ -55,7 +55,7 @@ const ends = define('ends(s, a)', 'whether s ends with a', ([s = null, a = null]
 
 const replace = define(
   'replace(s, a, b)',
-  's with b in the place of every a',
+  's with every a replaced by b',
   ([s = null, a = null, b = null], call) => {
     const [text, old, replacement] = [call.string(s, 's'), call.string(a, 'a'), call.string(b, 'b')]
     if (old === '') throw call.invalid('a must not be empty')

@@ -23,14 +23,14 @@ const time = define(
     call.weigh(weights.date)
     const [, day, clock = '00:00:00', fraction = '', sign = '+', hours = '0', minutes = '0'] = TIME.exec(text) ?? []
     if (day === undefined) {
-      throw call.invalid(`${JSON.stringify(shown(text))} has no form like "2026-12-31" or "2026-12-31T23:59:59Z"`)
+      throw call.invalid(`${JSON.stringify(shown(text))} is not in a format such as "2026-12-31" or "2026-12-31T23:59:59Z"`)
     }
     const exact = `${day}T${clock}.${fraction.slice(0, 3).padEnd(3, '0')}Z`
     const ms = Date.parse(exact)
     // JavaScript would roll February 30 over to March 2.
     const isPossible = !Number.isNaN(ms) && new Date(ms).toISOString() === exact
     if (!isPossible || Number(hours) > 23 || Number(minutes) > 59) {
-      throw call.invalid(`there is no time ${JSON.stringify(text)}`)
+      throw call.invalid(`${JSON.stringify(text)} is not a valid time`)
     }
     const offsetMs = (Number(hours) * 60 + Number(minutes)) * 60_000
     return BigInt(sign === '-' ? ms + offsetMs : ms - offsetMs)

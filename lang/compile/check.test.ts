@@ -13,31 +13,31 @@ describe('names', () => {
   test.each([
     [
       'total = 1; return totl;',
-      'the variable "totl" is assigned nowhere in the program; did you mean total? (line 1, column 19)',
+      'the variable "totl" is never assigned in the program; did you mean total? (line 1, column 19)',
     ],
     [
       'x = len;',
-      'the variable "len" is assigned nowhere in the program; to call the function, write len(x) (line 1, column 5)',
+      'the variable "len" is never assigned in the program; to call the function, write len(x) (line 1, column 5)',
     ],
     ['x = lenn("a");', 'there is no function lenn; did you mean len? (line 1, column 5)'],
     ['x = frobnicate("a");', 'there is no function frobnicate; see docs/reference/functions.md (line 1, column 5)'],
     [
       `x = ${'y'.repeat(3_000)};`,
-      `the variable "${'y'.repeat(30)}…" is assigned nowhere in the program; a string needs quotes, and a parameter begins with $ (line 1, column 5)`,
+      `the variable "${'y'.repeat(30)}…" is never assigned in the program; a string needs quotes, and a parameter begins with $ (line 1, column 5)`,
     ],
     [
       'put a "x";',
-      'the variable "a" is assigned nowhere in the program; a literal key is written in quotes: "a" (line 1, column 5)',
+      'the variable "a" is never assigned in the program; a literal key is written in quotes: "a" (line 1, column 5)',
     ],
     [
       'x = scan user limit 5;',
-      'the variable "user" is assigned nowhere in the program; a literal key is written in quotes: "user" (line 1, column 10)',
+      'the variable "user" is never assigned in the program; a literal key is written in quotes: "user" (line 1, column 10)',
     ],
     [
       'total = 1; get totl;',
-      'the variable "totl" is assigned nowhere in the program; did you mean total? (line 1, column 16)',
+      'the variable "totl" is never assigned in the program; did you mean total? (line 1, column 16)',
     ],
-    ['x = None;', 'the variable "None" is assigned nowhere in the program; write null (line 1, column 5)'],
+    ['x = None;', 'the variable "None" is never assigned in the program; write null (line 1, column 5)'],
     ['x = length("a");', 'there is no function length; write len(x) (line 1, column 5)'],
   ])('that are unknown: %j', (text, message) => {
     expect(said(text)).toEqual(['unknown_name', message])

@@ -368,7 +368,7 @@ class Checker {
     const advice = this.#adviceOnVariable(name, at)
     return new TokenError(
       'unknown_name',
-      `the variable "${shown(name)}" is assigned nowhere in the program${advice}`,
+      `the variable "${shown(name)}" is never assigned in the program${advice}`,
       at,
     )
   }

@@ -137,9 +137,9 @@ describe('expressions', () => {
     ['x = "a"; return {a: 1, (x): 2};', 'this map has the key "a" twice (line 1, column 24)'],
     [
       'if null { }',
-      'the condition of if must be a bool, not null; write x != null to ask whether it exists, or x ?? false if it is a bool (line 1, column 4)',
+      'the condition of if must be a bool, not null; write x != null to test whether it exists, or x ?? false if it is a bool (line 1, column 4)',
     ],
-    ['x = 9223372036854775807 + 1;', '9223372036854775807 + 1 is beyond the range of int, 64 bits (line 1, column 25)'],
+    ['x = 9223372036854775807 + 1;', '9223372036854775807 + 1 is beyond the range of a 64-bit int (line 1, column 25)'],
     ['x = 1 / 0.0;', 'cannot divide 1 by zero (line 1, column 7)'],
   ])('of %j the error is', (text, message) => {
     expect(said(text)).toBe(message)
@@ -184,16 +184,16 @@ describe('for', () => {
   test.each([
     [
       'for x in null { }',
-      'for goes over a list or a map, not null; write a ?? [] where a may be absent (line 1, column 10)',
+      'for iterates over a list or a map, not null; write a ?? [] where a may be absent (line 1, column 10)',
     ],
-    ['for x in "abc" { }', 'for goes over a list or a map, not string (line 1, column 10)'],
+    ['for x in "abc" { }', 'for iterates over a list or a map, not string (line 1, column 10)'],
     [
       'for a, b in [[1]] { }',
-      'for with two names goes over a map, or lists of two elements; element 0 is a list of 1 (line 1, column 13)',
+      'for with two names iterates over a map, or lists of two elements; element 0 is a list of 1 (line 1, column 13)',
     ],
     [
       'for a, b in [[1, 2], 5] { }',
-      'for with two names goes over a map, or lists of two elements; element 1 is int (line 1, column 13)',
+      'for with two names iterates over a map, or lists of two elements; element 1 is int (line 1, column 13)',
     ],
   ])('of %j the error is', (text, message) => {
     expect(said(text)).toBe(message)

@@ -98,14 +98,14 @@ export function compileBool(expression: Expression, scope: Scope, role: string):
 /** Returns advice for a non-bool condition, which was probably meant to test whether a value exists. */
 function adviceOnBool(value: Value, role: string): string {
   if (role.endsWith('||')) {
-    const other = typeof value === 'string' ? '+ to join texts' : 'compare it, as in x != null'
-    return `; write ?? for another value in place of null, or ${other}`
+    const other = typeof value === 'string' ? '+ to join strings' : 'compare it, as in x != null'
+    return `; write ?? to replace null with a default, or ${other}`
   }
   const sign = role.endsWith('!') ? '==' : '!='
   if (typeof value === 'bigint' || typeof value === 'number') return `; compare it, as in n ${sign} 0`
   if (typeName(value) === 'list') return `; compare it, as in len(x) ${sign === '==' ? '==' : '>'} 0`
   const absent = value === null ? ', or x ?? false if it is a bool' : ''
-  return `; write x ${sign} null to ask whether it ${sign === '==' ? 'is absent' : 'exists'}${absent}`
+  return `; write x ${sign} null to test whether it ${sign === '==' ? 'is absent' : 'exists'}${absent}`
 }
 
 /** Compiles an expression that is used as a key. */

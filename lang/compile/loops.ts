@@ -38,7 +38,7 @@ export function itemsOf(source: Value, names: number, at: number): Iterable<Valu
   if (isList(value)) return value
   if (isMap(value)) return names === 1 ? value.keys() : value
   const advice = value === null ? '; write a ?? [] where a may be absent' : ''
-  throw new TokenError('type_error', `for goes over a list or a map, not ${typeName(value)}${advice}`, at)
+  throw new TokenError('type_error', `for iterates over a list or a map, not ${typeName(value)}${advice}`, at)
 }
 
 /** Returns a function that assigns an item to the one or two variables of a loop. */
@@ -55,7 +55,7 @@ export function compileLoopNames(
     const item = opened(pair)
     if (!isList(item) || item.length !== 2) {
       const found = `element ${index} is ${isList(item) ? `a list of ${item.length}` : typeName(item)}`
-      throw new TokenError('type_error', `for with two names goes over a map, or lists of two elements; ${found}`, at)
+      throw new TokenError('type_error', `for with two names iterates over a map, or lists of two elements; ${found}`, at)
     }
     frame.variables[first] = item[0] ?? null
     frame.variables[second] = item[1] ?? null

@@ -76,11 +76,11 @@ function countOf(value: Value, at: number): number {
     throw new TokenError('type_error', `the limit of a scan must be an int, not ${typeName(value)}`, at)
   }
   if (value < 0n)
-    throw new TokenError('invalid_argument', `the limit of a scan must not be negative, as ${value} is`, at)
+    throw new TokenError('invalid_argument', `the limit of a scan must not be negative, but is ${value}`, at)
   return Number(value)
 }
 
 function tooMany(entries: string, asked: number, bound: number, at: number): TokenError {
-  const advice = `; read them in parts by limit ${bound}, and go on behind the last key by after`
+  const advice = `; read them in pages with limit ${bound}, and use after to continue from the last key`
   return exceeded('scanEntriesMax', `a scan of ${entries}`, asked, at, { bound, advice })
 }

@@ -67,5 +67,5 @@ const CONTEXT_TOKENS = 24
 const NUMBER_MARKS: readonly string[] = [MARKS.int, MARKS.float, MARKS.lowest]
 const COMPARISONS: ReadonlySet<string> = new Set(['==', '!=', '<', '<=', '>', '>=', 'in'])
 const LOWEST = '9223372036854775808'
-const BEYOND_INT = `${LOWEST} is beyond the range of int, 64 bits, unless it directly follows a minus sign`
+const BEYOND_INT = `${LOWEST} is beyond the range of a 64-bit int, unless it directly follows a minus sign`
 const CHAINED = 'comparisons do not chain; put one in parentheses, or join them with &&'

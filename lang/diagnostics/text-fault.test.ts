@@ -46,7 +46,7 @@ describe('an escape', () => {
 })
 
 describe('what is not a valid number is whole in the sentence, from its first digit', () => {
-  const general = 'a number is digits, and for a float a point or an exponent'
+  const general = 'a number consists of digits, with a decimal point or an exponent for a float'
 
   test.each([
     ['x = 1a;', `1a is not a valid number: ${general}`],
@@ -76,7 +76,7 @@ test.each([
   ['😀', 'the character 😀 (U+1F600) is allowed only in strings and comments'],
   ['\u000b', 'the character U+000B is allowed only in strings and comments'],
   ['“', 'strings need straight quotes'],
-  ['\ud83d', 'the program contains half of a surrogate pair, which is no character'],
+  ['\ud83d', 'the program contains half of a surrogate pair, which is not a character'],
 ])('of %j: %s', (character, sentence) => {
   expect(said(`x = ${character}1;`)).toEqual([sentence, 4])
 })

@@ -55,8 +55,8 @@ export function noNumber(written: string, at: number): TextFault {
   const reason = PADDED.test(written)
     ? 'it begins with 0'
     : TIME.test(written)
-      ? 'a time is a whole number with ms, s, m, h or d, such as 90m'
-      : 'a number is digits, and for a float a point or an exponent'
+      ? 'a duration is a whole number with ms, s, m, h or d, such as 90m'
+      : 'a number consists of digits, with a decimal point or an exponent for a float'
   return syntax(`${shown(written)} is not a valid number: ${reason}`, at)
 }
 
@@ -66,7 +66,7 @@ export function unclosedComment(at: number): TextFault {
 
 /** `what` describes the text that contains a lone surrogate. */
 export function halfCharacter(what: string, at: number): TextFault {
-  return syntax(`${what} contains half of a surrogate pair, which is no character`, at)
+  return syntax(`${what} contains half of a surrogate pair, which is not a character`, at)
 }
 
 function syntax(message: string, at: number): TextFault {

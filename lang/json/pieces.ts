@@ -54,7 +54,7 @@ export class JsonPieces {
   /** Returns what is left at the end of the text: nothing, if the text was complete. */
   end(): readonly JsonPiece[] {
     const pieces: JsonPiece[] = []
-    const fault = this.#isOver ? 'this comes after the end of the JSON text' : 'the file ends within this value'
+    const fault = this.#isOver ? 'unexpected text after the JSON value' : 'the file ends within this value'
     this.#cut(this.#text.length, pieces, fault)
     // A file that was cut off between two pieces looks complete otherwise.
     const isCut = pieces.length === 0 && this.#level === 1 && !this.#isOver

@@ -141,7 +141,7 @@ class JsonReader<Made> {
     this.#meter?.add(weights.jsonKey)
     const start = this.#scanner.at
     const key = this.#string()
-    if (map.has(key)) throw this.#reading.fault(`the key ${JSON.stringify(shown(key))} is twice in an object`, start)
+    if (map.has(key)) throw this.#reading.fault(`the key ${JSON.stringify(shown(key))} appears twice in an object`, start)
     this.#scanner.colon()
     return key
   }
@@ -149,7 +149,7 @@ class JsonReader<Made> {
   #bytes(base64: string, start: number): Uint8Array {
     this.#meter?.add(base64.length * 2)
     const bytes = decodeBase64(base64)
-    if (bytes === undefined) throw this.#reading.fault('"$bytes" is followed by no base64', start)
+    if (bytes === undefined) throw this.#reading.fault('"$bytes" must be followed by base64', start)
     return new Uint8Array(bytes)
   }
 
@@ -161,7 +161,7 @@ class JsonReader<Made> {
     this.#meter?.add((scanner.at - 1 - start) * weights.escaped)
     const text = scanner.stringFrom(start, true)
     if (this.#reading.allowsHalfPairs || isWellFormed(text)) return text
-    throw this.#reading.fault('an escape in this string is half of a surrogate pair, which is no character', start)
+    throw this.#reading.fault('an escape in this string is half of a surrogate pair, which is not a character', start)
   }
 
   #open(depth: number): void {

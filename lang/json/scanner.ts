@@ -110,7 +110,7 @@ export class JsonScanner {
     const unit = this.units[at + 1]
     if (unit !== undefined && SHORT_ESCAPES.has(unit)) return 2
     if (unit === U && this.#areHexDigits(at + 2, at + 6)) return 6
-    throw this.#faults.fault('this is no escape of JSON', at)
+    throw this.#faults.fault('invalid JSON escape', at)
   }
 
   #areHexDigits(start: number, end: number): boolean {

@@ -72,7 +72,7 @@ function checkLength(text: string, bounds: Bounds): void {
 /** The number is a lower bound, because counting stops at the limit. */
 function tooManyTokens(tokens: number, bounds: Bounds, at: number): TextFault {
   const what = `a ${bounds.noun} of ${tokens} tokens or more`
-  const advice = bounds === MODULE ? '; split it into several modules' : '; data is better passed in parameters'
+  const advice = bounds === MODULE ? '; split it into several modules' : '; pass data in parameters instead'
   return new TextFault(exceeded(bounds.tokens, what, tokens, undefined, { advice }), at)
 }
 
@@ -218,8 +218,8 @@ class Scanner {
     const value = BigInt(written) * unitMs
     const hasUnit = start + written.length < end
     if (value > LOWEST || (hasUnit && value === LOWEST)) {
-      const advice = hasUnit ? ' of milliseconds' : '; with .0 it is a float'
-      const message = `${shown(this.#text.slice(start, end))} is beyond the range of int, 64 bits${advice}`
+      const advice = hasUnit ? ' of milliseconds' : '; add .0 to make it a float'
+      const message = `${shown(this.#text.slice(start, end))} is beyond the range of a 64-bit int${advice}`
       throw new TextFault({ code: 'overflow', message }, start)
     }
     this.#addLiteral(value, value === LOWEST ? MARKS.lowest : MARKS.int, start, end, 'int')

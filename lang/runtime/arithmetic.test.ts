@@ -102,11 +102,11 @@ describe('subtraction, multiplication, division', () => {
   })
 
   test.each<[string, () => Value, string]>([
-    ['the greatest int', () => sum(greatest, 1n), '9223372036854775807 + 1 is beyond the range of int, 64 bits'],
-    ['the least int', () => subtract(least, 1n, 0), '-9223372036854775808 - 1 is beyond the range of int, 64 bits'],
-    ['a product', () => multiply(2n ** 62n, 2n, 0), '4611686018427387904 * 2 is beyond the range of int, 64 bits'],
-    ['a quotient', () => divide(least, -1n, 0), '-9223372036854775808 / -1 is beyond the range of int, 64 bits'],
-    ['a negation', () => negate(least, 0), '-(-9223372036854775808) is beyond the range of int, 64 bits'],
+    ['the greatest int', () => sum(greatest, 1n), '9223372036854775807 + 1 is beyond the range of a 64-bit int'],
+    ['the least int', () => subtract(least, 1n, 0), '-9223372036854775808 - 1 is beyond the range of a 64-bit int'],
+    ['a product', () => multiply(2n ** 62n, 2n, 0), '4611686018427387904 * 2 is beyond the range of a 64-bit int'],
+    ['a quotient', () => divide(least, -1n, 0), '-9223372036854775808 / -1 is beyond the range of a 64-bit int'],
+    ['a negation', () => negate(least, 0), '-(-9223372036854775808) is beyond the range of a 64-bit int'],
     ['a float product', () => multiply(1e200, 1e200, 0), '1e+200 * 1e+200 is beyond the range of float'],
     ['a float quotient', () => divide(1e200, 1e-200, 0), '1e+200 / 1e-200 is beyond the range of float'],
   ])('overflow beyond %s', (_what, act, message) => {
@@ -126,11 +126,11 @@ describe('subtraction, multiplication, division', () => {
 
   test.each<[() => Value, string]>([
     [() => subtract(null, 1n, 0), 'cannot subtract int from null; write a ?? 0 where a may be absent'],
-    [() => subtract('5', 1n, 0), 'cannot subtract int from string; write int(s) or float(s) for the number in a text'],
-    [() => multiply([1n], 2n, 0), 'cannot multiply list by int; it takes numbers'],
-    [() => divide(true, 0n, 0), 'cannot divide bool by int; it takes numbers'],
+    [() => subtract('5', 1n, 0), 'cannot subtract int from string; write int(s) or float(s) to convert a string to a number'],
+    [() => multiply([1n], 2n, 0), 'cannot multiply list by int; the operands must be numbers'],
+    [() => divide(true, 0n, 0), 'cannot divide bool by int; the operands must be numbers'],
     [() => remainder(1n, null, 0), 'cannot take the remainder of int by null; write a ?? 0 where a may be absent'],
-    [() => negate('a', 0), 'cannot negate string; write int(s) or float(s) for the number in a text'],
+    [() => negate('a', 0), 'cannot negate string; write int(s) or float(s) to convert a string to a number'],
   ])('take numbers, and say so: %s', (act, message) => {
     expect(faultOf(act)).toMatchObject({ code: 'type_error', message })
   })

@@ -72,7 +72,7 @@ export function remainder(left: Value, right: Value, at: number): Value {
   if (!isNumber(left) || !isNumber(right)) {
     const sentence = `cannot take the remainder of ${typeName(left)} by ${typeName(right)}`
     if (typeof left === 'string' && left.includes('%')) {
-      throw new TokenError('type_error', `${sentence}; write + and str(n) to build a text`, at)
+      throw new TokenError('type_error', `${sentence}; write + and str(n) to build a string`, at)
     }
     throw noNumbers(sentence, left, right, at)
   }
@@ -86,7 +86,7 @@ export function negate(value: Value, at: number): Value {
   if (typeof value === 'bigint') {
     const negated = -value
     if (BigInt.asIntN(64, negated) === negated) return negated
-    throw new TokenError('overflow', `-(${value}) is beyond the range of int, 64 bits`, at)
+    throw new TokenError('overflow', `-(${value}) is beyond the range of a 64-bit int`, at)
   }
   // Adding zero turns negative zero into zero.
   if (typeof value === 'number') return -value + 0
@@ -134,7 +134,7 @@ export function joinLists(
 
 function int(result: bigint, left: bigint, operator: string, right: bigint, at: number): bigint {
   if (BigInt.asIntN(64, result) === result) return result
-  throw new TokenError('overflow', `${left} ${operator} ${right} is beyond the range of int, 64 bits`, at)
+  throw new TokenError('overflow', `${left} ${operator} ${right} is beyond the range of a 64-bit int`, at)
 }
 
 function float(result: number, left: bigint | number, operator: string, right: bigint | number, at: number): number {
@@ -173,8 +173,8 @@ function noNumbers(sentence: string, left: Value, right: Value, at: number): Tok
 function adviceOnNumbers(left: Value, right: Value): string {
   if (left === null || right === null) return '; write a ?? 0 where a may be absent'
   if (typeof left === 'string' || typeof right === 'string')
-    return '; write int(s) or float(s) for the number in a text'
-  return '; it takes numbers'
+    return '; write int(s) or float(s) to convert a string to a number'
+  return '; the operands must be numbers'
 }
 
 /** Smaller strings cost less than one unit. */

@@ -60,10 +60,10 @@ test('strings that begin differently take no time in proportion to their lengths
 
 test.each<[Value, Value, string]>([
   [null, 1n, 'cannot order null and int; write a ?? 0 where a may be absent'],
-  ['5', 1n, 'cannot order string and int; write int(s) or float(s) for the number in a text'],
-  [true, false, 'cannot order bool and bool; order is defined among numbers, among strings, among bytes'],
-  [[1n], [2n], 'cannot order list and list; order is defined among numbers, among strings, among bytes'],
-  ['a', new Uint8Array(), 'cannot order string and bytes; order is defined among numbers, among strings, among bytes'],
+  ['5', 1n, 'cannot order string and int; write int(s) or float(s) to convert a string to a number'],
+  [true, false, 'cannot order bool and bool; both operands must be numbers, strings or bytes'],
+  [[1n], [2n], 'cannot order list and list; both operands must be numbers, strings or bytes'],
+  ['a', new Uint8Array(), 'cannot order string and bytes; both operands must be numbers, strings or bytes'],
 ])('%o and %o have no order', (left, right, message) => {
   expect(faultOf(() => compareValues(left, right, 3, () => {}))).toMatchObject({ code: 'type_error', message, at: 3 })
 })

@@ -102,7 +102,7 @@ describe('scan', () => {
     }
     const error = errorOf(() => store.run('return len(scan "k");'))
     expect(error.limit).toEqual({ name: 'scanEntriesMax', bound: 4_000, asked: 4_001 })
-    expect(error.message).toContain('read them in parts by limit 4000, and go on behind the last key by after')
+    expect(error.message).toContain('read them in pages with limit 4000, and use after to continue from the last key')
     const first = keysOf(store.run('return scan "k" limit 4000;').value)
     expect(first).toEqual(keys.slice(0, limits.scanEntriesMax))
     expect(keysOf(store.run('return scan "k" after $last;', { last: first.at(-1) ?? '' }).value)).toEqual([keys.at(-1)])
@@ -129,10 +129,10 @@ describe('scan', () => {
     [
       'x = scan "" limit 4001;',
       'limit_exceeded',
-      /^a scan of 4001 entries exceeds scanEntriesMax, which is 4000; read them in parts .*column 19/,
+      /^a scan of 4001 entries exceeds scanEntriesMax, which is 4000; read them in batches .*column 19/,
     ],
     ['x = scan "" limit -1;', 'syntax_error', /./],
-    ['x = scan "" limit (-1);', 'invalid_argument', /^the limit of a scan must not be negative, as -1 is/],
+    ['x = scan "" limit (-1);', 'invalid_argument', /^the limit of a scan must not be negative, but is -1 is/],
     ['x = scan "" limit 1.0;', 'type_error', /^the limit of a scan must be an int, not float/],
     ['x = scan "" limit null;', 'type_error', /^the limit of a scan must be an int, not null/],
     ['x = scan "" after 5;', 'invalid_key', /^the key after "after" must be a string, not int/],
@@ -245,5 +245,5 @@ test('now() is the time that was given, uuid() a new id at each call', () => {
     { nowMs: 5, uuid: () => `id${next++}` },
   )
   expect(value).toEqual([5n, 'id0', 5n, 'id1'])
-  expect(errorOf(() => new Memory().run('x = uuid();')).message).toBe('uuid() gives nothing here (line 1, column 5)')
+  expect(errorOf(() => new Memory().run('x = uuid();')).message).toBe('uuid() is not available here (line 1, column 5)')
 })

@@ -97,7 +97,7 @@ export class Frame implements CallContext {
 
   /** Ends the program with this value. */
   end(value: Value, hasAborted: boolean, at: number): void {
-    if (valueBytes(value) === Number.POSITIVE_INFINITY) throw tooDeep('the value given back', at)
+    if (valueBytes(value) === Number.POSITIVE_INFINITY) throw tooDeep('the returned value', at)
     this.value = value
     this.hasAborted = hasAborted
   }
@@ -122,7 +122,7 @@ export class Frame implements CallContext {
   }
 
   uuid(): string {
-    if (this.#uuid === undefined) throw new TokenError('invalid_argument', 'uuid() gives nothing here', this.#at)
+    if (this.#uuid === undefined) throw new TokenError('invalid_argument', 'uuid() is not available here', this.#at)
     return this.#uuid()
   }
 
@@ -442,7 +442,7 @@ const SMALL_OWNERS_KEYS = 1_000
 const PROGRESS_UNITS = 4_000
 
 const DOES_TOO_MUCH = ': the program does too much; split it into several transactions'
-const READS_TOO_MUCH = ': the program reads too much; read fewer entries at a time, by scan prefix after key limit n'
+const READS_TOO_MUCH = ': the program reads too much; read fewer entries at a time, with scan prefix after key limit n'
 
 function recreatedTooSoon(owner: string, at: number): TokenError {
   const problem = `${JSON.stringify(owner)} cannot be written again, because this transaction deletes too many owned keys`

@@ -79,7 +79,7 @@ describe('a key with an owner', () => {
   test.each([
     ['put "x" 1 ttl "absent";', 'there is no key "absent" that could own "x"'],
     ['put "x" 1 ttl "24h";', 'write ttl 24h, without quotes'],
-    ['put "x" 1 ttl "a";', '"a" cannot own "x": it is owned itself'],
+    ['put "x" 1 ttl "a";', '"a" cannot own "x": it has an owner itself'],
     ['put "c" 1 ttl "c";', '"c" cannot own "c"'],
     ['put "session" 1 ttl "c";', '"session" owns keys, so it cannot be owned'],
   ])('cannot be had by %s', (text, message) => {

@@ -29,7 +29,7 @@ export class Ownership {
     }
     // Otherwise deleting one key could take any number of steps.
     if (owner === key || entry.owner !== undefined) {
-      throw new TokenError('invalid_argument', `${own} cannot own ${owned}: it is owned itself`, at)
+      throw new TokenError('invalid_argument', `${own} cannot own ${owned}: it has an owner itself`, at)
     }
     for (const _ of this.of(key)) {
       throw new TokenError('invalid_argument', `${owned} owns keys, so it cannot be owned`, at)

@@ -51,14 +51,14 @@ function missing(
   const near = nearestName(name, others)
   const told = near === undefined ? others : [near]
   const verb = told.length === 1 ? 'was' : 'were'
-  const advice = told.length === 0 ? '' : `; ${dollars(told)} ${verb} given, which the program does not name`
-  return new TokenError('missing_parameter', `the parameter $${shown(name)} is not given${advice}`, at)
+  const advice = told.length === 0 ? '' : `; ${dollars(told)} ${verb} given, which the program does not use`
+  return new TokenError('missing_parameter', `the parameter $${shown(name)} is missing${advice}`, at)
 }
 
 function unknown(name: string, parameters: ReadonlyMap<string, number>): TokenError {
   const near = nearestName(name, parameters.keys())
   const known = near === undefined ? [...parameters.keys()] : [near]
-  const advice = known.length === 0 ? '; it names none' : `; it names ${dollars(known)}`
+  const advice = known.length === 0 ? '; it takes no parameters' : `; it takes ${dollars(known)}`
   return new TokenError('unknown_parameter', `the program names no parameter $${shown(name)}${advice}`, undefined).withParameter(name)
 }
 
@@ -78,7 +78,7 @@ function canonicalValue(value: Value, name: string, depth: number): Value {
       return value
     case 'string':
       if (isWellFormed(value)) return value
-      throw invalid(`${named(name)} contains half of a surrogate pair, which is no character`)
+      throw invalid(`${named(name)} contains half of a surrogate pair, which is not a character`)
     case 'bigint':
       if (BigInt.asIntN(64, value) === value) return value
       throw invalid(`${named(name)} contains an int beyond 64 bits`)
@@ -92,7 +92,7 @@ function canonicalValue(value: Value, name: string, depth: number): Value {
       if (isMap(value)) return canonicalMap(value, name, depth)
       break
   }
-  throw invalid(`${named(name)} is, or contains, what is no value of the language`)
+  throw invalid(`${named(name)} contains a value of an unsupported type`)
 }
 
 function canonicalList(list: readonly Value[], name: string, depth: number): readonly Value[] {
@@ -115,7 +115,7 @@ function canonicalMap(map: ReadonlyMap<string, Value>, name: string, depth: numb
   let isOrdered = true
   let last: string | undefined
   for (const [key, item] of map) {
-    if (typeof key !== 'string') throw invalid(`${named(name)} contains a map with a key that is no string`)
+    if (typeof key !== 'string') throw invalid(`${named(name)} contains a map with a key that is not a string`)
     canonicalValue(key, name, depth)
     if (last !== undefined && compareKeys(last, key) > 0) isOrdered = false
     last = key

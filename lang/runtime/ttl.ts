@@ -21,19 +21,19 @@ export function isKeep(ttl: Expression): boolean {
 /** Interprets the operand of `ttl`: a duration in ms or an owner key. Throws a TokenError if it is invalid. */
 export function ttlOf(value: Value, at: number): Exclude<Lifetime, 'keep'> {
   if (value === null) return null
-  if (typeof value === 'string') return { owner: checkedKey(value, keyProblem, 'the key behind ttl', at), at }
+  if (typeof value === 'string') return { owner: checkedKey(value, keyProblem, 'the key after ttl', at), at }
   if (typeof value !== 'bigint') {
     const advice = typeof value === 'number' ? '; write int(x)' : ''
-    const what = 'a ttl is an int, the time to live in ms, or the key with which this one ends'
+    const what = 'a ttl must be a duration in ms, as an int, or the key of an owner'
     throw new TokenError('type_error', `${what}, not ${typeName(value)}${advice}`, at)
   }
   if (value < 1n) {
     const advice = '; ttl null keeps the key without expiry, and delete removes it'
-    throw new TokenError('invalid_argument', `a ttl is at least 1 ms, not ${value}${advice}`, at)
+    throw new TokenError('invalid_argument', `a ttl must be at least 1 ms, not ${value}${advice}`, at)
   }
   if (value > TTL_MS_MAX) {
     const advice = '; it counts from now(), and without ttl the key never expires'
-    throw new TokenError('invalid_argument', `a ttl is at most 10 years, ${TTL_MS_MAX} ms, not ${value}${advice}`, at)
+    throw new TokenError('invalid_argument', `a ttl must be at most 10 years, ${TTL_MS_MAX} ms, not ${value}${advice}`, at)
   }
   return Number(value)
 }

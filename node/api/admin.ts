@@ -92,7 +92,7 @@ function reply<T>(response: Promise<T>, send: sendUnaryData<T>): void {
 }
 
 function decodeRequest({ add, replaces, remove }: ChangeMembersRequest): MemberRequest {
-  if (add === undefined && remove === '') throw new Error('The request names nobody to add or to remove.')
+  if (add === undefined && remove === '') throw new Error('The request specifies no member to add or remove.')
   if (add === undefined) return { type: 'remove', address: remove }
   if (add.address === '') throw new Error('The new member has no address.')
   const member = { id: decodeNodeId(add.id, 'id of the new member'), address: add.address }
@@ -101,13 +101,13 @@ function decodeRequest({ add, replaces, remove }: ChangeMembersRequest): MemberR
 
 /** Throws an Error with a one-sentence message if the token is invalid. */
 function decodeTokenRequest({ token, hash }: AddTokenRequest): TokenRequest {
-  if (token === undefined || hash.length !== HASH_BYTES) throw new Error('The request has no token, or no hash of it.')
+  if (token === undefined || hash.length !== HASH_BYTES) throw new Error('The request contains no token or token hash.')
   const { name, read, write, call, admin, expiresMs } = token
   if (!NAME.test(name)) {
-    throw new Error('The name of a token has 1 to 64 letters, digits and characters of ".@:+-_".')
+    throw new Error('The name of a token must consist of 1 to 64 letters, digits and characters of ".@:+-_".')
   }
   for (const prefixes of [read, write]) {
-    if (prefixes.length > PREFIXES_MAX) throw new Error(`A token has at most ${PREFIXES_MAX} prefixes of each kind.`)
+    if (prefixes.length > PREFIXES_MAX) throw new Error(`A token can have at most ${PREFIXES_MAX} prefixes of each kind.`)
     for (const prefix of prefixes) checkPrefix(prefix)
   }
   if (call.length > GRANTS_MAX) throw new Error(`A token can have at most ${GRANTS_MAX} call grants.`)
@@ -169,5 +169,5 @@ export async function modulesResponse(leader: string, response: Response): Promi
 function refusalIn(response: Response): { readonly why: string; readonly temporary: boolean } {
   if (response.type === 'committed') return { why: '', temporary: false }
   if (response.type === 'failed') return { why: response.message, temporary: response.code === 'overloaded' }
-  return { why: 'This node does not lead.', temporary: true }
+  return { why: 'This node is not the leader.', temporary: true }
 }

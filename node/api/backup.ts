@@ -45,7 +45,7 @@ async function drained(call: BackupCall): Promise<void> {
   const settled = new AbortController()
   const { signal } = settled
   const stalled = pause(STALLED_MS_MAX, undefined, { signal }).then(() => {
-    throw new Error(`the client has taken nothing for ${STALLED_MS_MAX / 1_000} s`)
+    throw new Error(`the client has read nothing for ${STALLED_MS_MAX / 1_000} s`)
   })
   try {
     await Promise.race([once(call, 'drain', { signal }), once(call, 'cancelled', { signal }), stalled])

@@ -48,7 +48,7 @@ function partsOf(within: ReturnType<typeof REGISTRY.get>): readonly { readonly n
 /** Describes the file, followed by its dependencies. */
 function describe(file: DescFile | undefined): Answer {
   if (file === undefined) {
-    return { $case: 'errorResponse', value: { errorCode: status.NOT_FOUND, errorMessage: 'There is no such thing.' } }
+    return { $case: 'errorResponse', value: { errorCode: status.NOT_FOUND, errorMessage: 'Not found.' } }
   }
   const files = new Set([file])
   for (const { dependencies } of files) for (const needed of dependencies) files.add(needed)

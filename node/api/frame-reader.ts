@@ -111,7 +111,7 @@ export class FrameReader {
       // A program without a session is accepted here: only the node that compiles it knows whether it writes and thus
       // needs one.
       if (session === 0 && kind.type === 'outcome') {
-        throw broken(`Request ${head.number} names no session; open one first.`)
+        throw broken(`Request ${head.number} has no session; open one first.`)
       }
       if (head.number === 0) throw broken('A request has no number; requests are numbered from 1.')
     }
@@ -129,7 +129,7 @@ export class FrameReader {
     this.#reader.pos = start
     switch (kind) {
       case null:
-        throw broken(`Request ${number} is of no known kind.`)
+        throw broken(`Request ${number} has an unknown type.`)
       case 'program':
         return readProgram(this.#reader, end)
       case 'open':
@@ -141,7 +141,7 @@ export class FrameReader {
             number: readSoleField(this.#reader, end, OutcomeTag.number, () => this.#reader.count()),
           }
         } catch (error) {
-          throw broken(`The question for an outcome cannot be decoded: ${reasonOf(error)}.`)
+          throw broken(`The outcome query cannot be decoded: ${reasonOf(error)}.`)
         }
       default:
         return kind satisfies never

@@ -155,7 +155,7 @@ export class Gate {
       if (nowMs - (this.#restores.get(name) ?? Number.NEGATIVE_INFINITY) < RESTORE_LOGGED_MS) return
       this.#restores.set(name, nowMs)
     }
-    this.#log.info({ token: name, method: path.slice(path.lastIndexOf('/') + 1) }, 'an administrator has called')
+    this.#log.info({ token: name, method: path.slice(path.lastIndexOf('/') + 1) }, 'administrative request')
   }
 
   /**
@@ -170,7 +170,7 @@ export class Gate {
         this.#needsTokens = false
         this.#log.warn(
           {},
-          'with --tls-clients token, but no tokens, whoever reaches this node can read and change all data',
+          'with --tls-clients token but no tokens, anyone who can reach this node can read and change all data',
         )
       }
       return
@@ -273,7 +273,7 @@ const CHANGED: Refusal = {
 /** This status makes clients try another node. */
 const CUT_OFF: Refusal = {
   code: status.UNAVAILABLE,
-  details: 'This node hears no leader, and does not know the access token.',
+  details: 'This node cannot reach a leader, and does not know the access token.',
   metadata: Metadata.fromHttp2Headers({ [SUBJECT_TRAILER]: TOKEN_SUBJECT }),
 }
 const NO_ADMIN: Refusal = {

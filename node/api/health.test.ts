@@ -37,7 +37,7 @@ test('the node and its store are healthy exactly while the node says so, and wat
   health.setServing(false)
   expect(await both()).toEqual(['NOT_SERVING', 'NOT_SERVING'])
   await expect.poll(() => watched).toEqual(['NOT_SERVING', 'SERVING', 'NOT_SERVING'])
-  await expect(check('x'.repeat(100_000))).rejects.toThrow('a question of 100004 bytes')
+  await expect(check('x'.repeat(100_000))).rejects.toThrow('a request of 100004 bytes')
 
   const asIs = (bytes: Buffer) => bytes
   const refused = new Promise((resolve) => {

@@ -71,7 +71,7 @@ function toResult(response: Response): Result {
     case 'redirect':
       return ofRedirect(response)
     case 'opened':
-      throw new Error('A request that opens no session was answered by one.')
+      throw new Error('A request that does not open a session received a session as its response.')
     default:
       return response satisfies never
   }

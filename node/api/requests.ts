@@ -63,7 +63,7 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
     if (tag === ProgramTag.parameters) {
       count += 1
       // Each parameter takes at least one token of the text.
-      if (count > limits.programTokensMax) throw broken('A request has more parameters than any program can name.')
+      if (count > limits.programTokensMax) throw broken('A request has more parameters than any program can use.')
       readParameter(reader, reader.partEnd(end), values, parameters)
       continue
     }

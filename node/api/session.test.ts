@@ -216,12 +216,12 @@ describe('a session', () => {
   })
 
   test.each<[string, WireRequest, Partial<ClientFrame>, RegExp]>([
-    ['without a kind', { number: 1, timeoutMs: 0, kind: undefined }, { session: 1 }, /is of no known kind/],
+    ['without a kind', { number: 1, timeoutMs: 0, kind: undefined }, { session: 1 }, /has an unknown type/],
     [
       'how another one ended, without a session',
       { number: 2, timeoutMs: 0, kind: { $case: 'outcome', value: { number: 1 } } },
       {},
-      /^Request 2 names no session; open one first\.$/,
+      /^Request 2 has no session; open one first\.$/,
     ],
     ['without a number', program(0, ''), { session: 1 }, /has no number/],
     [
@@ -340,7 +340,7 @@ describe('a session', () => {
         expect.stringMatching(/^5 protocol_error: The program cannot be decoded: /),
         expect.stringMatching(/^6 protocol_error: The program cannot be decoded: /),
         '7 protocol_error: The parameter "p" cannot be read: a value without a kind.',
-        '8 protocol_error: A request has more parameters than any program can name.',
+        '8 protocol_error: A request has more parameters than any program can use.',
         'committed',
         '10 limit_exceeded: the parameter $p with 100001 elements or more exceeds elementsMax, which is 100000',
       ])

@@ -192,7 +192,7 @@ export class SessionStream implements AnswerStreamOwner {
       return false
     }
     if (this.#answers.underWay >= LIMITS.clientRequestsMax) {
-      const refusal = failed('overloaded', `More than ${LIMITS.clientRequestsMax} requests are under way.`)
+      const refusal = failed('overloaded', `More than ${LIMITS.clientRequestsMax} requests are in progress.`)
       this.#answers.send(number, { ...refusal, retryAfterMs: RETRY_AFTER_MS })
       return false
     }

@@ -10,7 +10,7 @@ import { type Intake, requestUnits } from './intake.ts'
 export function short<M, D extends { readonly requestDeserialize: (message: Buffer) => M }>(method: D): D {
   const requestDeserialize = (message: Buffer): M => {
     if (message.length <= LIMITS.clientAtOnceBytesMax) return method.requestDeserialize(message)
-    throw new Error(`a question of ${message.length} bytes, more than ${LIMITS.clientAtOnceBytesMax}`)
+    throw new Error(`a request of ${message.length} bytes, more than ${LIMITS.clientAtOnceBytesMax}`)
   }
   return { ...method, requestDeserialize }
 }

@@ -67,7 +67,7 @@ test('a request with many watches is carried out over several turns', async () =
 })
 
 test.each([
-  ['a watch that exists', { begin: [begin(1, 'a'), begin(1, 'b')], end: [] }, 'The call has a watch 1 already.'],
+  ['a watch that exists', { begin: [begin(1, 'a'), begin(1, 'b')], end: [] }, 'The call already has a watch 1 already.'],
   [
     'a prefix that no key can have',
     { begin: [begin(1, 'a\0')], end: [] },
@@ -81,7 +81,7 @@ test.each([
   [
     'too many watches',
     { begin: Array.from({ length: LIMITS.callWatchesMax + 1 }, (_, id) => begin(id, '')), end: [] },
-    `The request cannot be decoded: it begins more than ${LIMITS.callWatchesMax} watches.`,
+    `The request cannot be decoded: it starts more than ${LIMITS.callWatchesMax} watches.`,
   ],
 ])('%s is refused', async (_, request, details) => {
   const client = open()

@@ -149,7 +149,7 @@ function* take(
         }
         reader.ends(end)
       } else reader.pass(tag, message.length)
-      if (begins.length > LIMITS.callWatchesMax) throw new Error(`it begins more than ${LIMITS.callWatchesMax} watches`)
+      if (begins.length > LIMITS.callWatchesMax) throw new Error(`it starts more than ${LIMITS.callWatchesMax} watches`)
       yield
     }
     reader.ends(message.length)
@@ -163,10 +163,10 @@ function* take(
   for (const { id, prefix, after: known = null, cluster = watches.cluster, exact, previous } of begins) {
     // Revisions from another cluster, such as a lost one at the same address, are meaningless in this one.
     const after = known !== null && cluster !== watches.cluster ? 0 : known
-    const problem = stream.has(id) ? `The call has a watch ${id} already.` : problemOf(prefix)
+    const problem = stream.has(id) ? `The call already has a watch ${id}.` : problemOf(prefix)
     if (problem !== null) return problem
     if (stream.size >= LIMITS.callWatchesMax)
-      return `A call can have ${LIMITS.callWatchesMax} watches; open another one.`
+      return `A call can have up to ${LIMITS.callWatchesMax} watches; open another one.`
     if (mayWatch(prefix)) watches.begin(stream, id, prefix, after, { exact: exact && after === known, previous })
     else stream.deny(id, `the access token may not read all keys that start with ${JSON.stringify(prefix)}`)
     yield

@@ -62,7 +62,7 @@ export function decodeConfig(record: RecordConfig | undefined, what = 'configura
   for (const [index, member] of members.entries()) {
     const before = members[index - 1]
     if (before !== undefined && before.id >= member.id) {
-      throw new ProtocolError(`The ${what} lists ${member.id} after ${before.id}; members are sorted, each once.`)
+      throw new ProtocolError(`The ${what} lists ${member.id} after ${before.id}; members must be sorted and unique.`)
     }
   }
   const { cluster, version, change } = record
@@ -106,7 +106,7 @@ export function decodeDecree(record: RecordDecree | undefined, what = 'decree'):
   if (header === undefined) throw new ProtocolError(`The ${what} has no header.`)
   if (header.format !== DECREE_FORMAT && header.format !== CHANGE_FORMAT) {
     throw new ProtocolError(
-      `The ${what} has format ${header.format}; this software reads formats up to ${CHANGE_FORMAT}.`,
+      `The ${what} has format ${header.format}; this node reads formats up to ${CHANGE_FORMAT}.`,
     )
   }
   const config = decodedConfig(header.config, `configuration of the ${what}`)

@@ -27,7 +27,7 @@ export function crashTests(create: () => CrashSubject | Promise<CrashSubject>): 
 }
 
 const TESTS: Readonly<Record<string, (subject: CrashSubject) => Promise<void>>> = {
-  'after a crash, the log has all durable records, and perhaps some of those that came next': async (subject) => {
+  'after a crash, the log contains all durable records, and possibly some later ones': async (subject) => {
     let { storage } = subject
     const first = await OpenSubject.open(storage)
     const start = await first.begin()
@@ -40,8 +40,8 @@ const TESTS: Readonly<Record<string, (subject: CrashSubject) => Promise<void>>> 
         records,
         records.map((_, index) => index + 1),
       )
-      assert.ok(records.length >= durable, `${durable} records were durable, and ${records.length} are there`)
-      assert.ok(records.length <= begun, `${begun} records were written, and ${records.length} are there`)
+      assert.ok(records.length >= durable, `${durable} records were durable, but ${records.length} were found`)
+      assert.ok(records.length <= begun, `${begun} records were written, but ${records.length} were found`)
       durable = records.length
       begun = durable + 10
       let isOver = false
@@ -65,10 +65,10 @@ const TESTS: Readonly<Record<string, (subject: CrashSubject) => Promise<void>>> 
       const opened = await OpenSubject.open(storage)
       const values = new Set(opened.rows('entries').map((row) => Number(row.replace(/^.*=/, ''))))
       const count = opened.opened.tables.count('entries')
-      assert.ok(values.size <= 1, `a commit is there in part: the rows have the values ${[...values].join(', ')}`)
-      assert.ok(count === 0 || count === keys.length, `a commit is there in part: ${count} of ${keys.length} rows`)
+      assert.ok(values.size <= 1, `a commit was partially applied: the rows have the values ${[...values].join(', ')}`)
+      assert.ok(count === 0 || count === keys.length, `a commit was partially applied: ${count} of ${keys.length} rows`)
       const [found = 0] = values
-      assert.ok(found >= durable && found <= begun, `commit ${durable} was durable, and ${found} is there`)
+      assert.ok(found >= durable && found <= begun, `commit ${durable} was durable, but ${found} was found`)
       durable = found
       begun = found
       let isOver = false
@@ -91,7 +91,7 @@ const TESTS: Readonly<Record<string, (subject: CrashSubject) => Promise<void>>> 
     }
     await close(storage)
   },
-  'a store that crashes keeps everything that it has reported, and no half of a write': async (subject) => {
+  'a store that crashes keeps every acknowledged write, and no partial write': async (subject) => {
     let { storage } = subject
     const model = new StoreModel()
     for (const turns of MOMENTS) {

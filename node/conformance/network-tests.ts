@@ -115,7 +115,7 @@ const TESTS: Readonly<
       b.numbers,
     )
   },
-  'a node that is not there is reported as unreachable, once': async (connect, [one, two]) => {
+  'an absent node is reported as unreachable, once': async (connect, [one, two]) => {
     const a = await connect(one)
     await until(() => {
       a.link.send(two, bytesOf(1), 'liveness')
@@ -136,7 +136,7 @@ const TESTS: Readonly<
       await until(() => {
         a.link.send(two, bytesOf(1), 'liveness')
         return a.unreachable.length >= times
-      }, 'its end is not reported')
+      }, 'its departure is not reported')
       assert.deepEqual(a.unreachable, Array(times).fill(two))
     }
   },

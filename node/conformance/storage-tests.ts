@@ -55,7 +55,7 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
       const rows = names.map((name) => `${name}=${name}`)
       assert.deepEqual([subject.rows('entries'), subject.rows('expiries')], [rows, rows])
     }),
-  'rows are read in the order of the bytes of their keys, from any place': (storage) =>
+  'rows are read in byte order of their keys, starting at any key': (storage) =>
     using(storage, async (subject) => {
       const keys = ['a', 'a\0', 'a\xff', 'aa', 'ab', 'b', '\x7f', '\x80', '\xff', '\xff\xff']
       await subject.commit([...keys].reverse().map((key) => put(key, '')))
@@ -94,7 +94,7 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
       ])
       snapshot.release()
     }),
-  'a snapshot stays as it is': (storage) =>
+  'a snapshot does not change': (storage) =>
     using(storage, async (subject) => {
       await subject.commit([put('a', '1'), put('b', '1'), put('c', '1')])
       const { tables } = subject.opened
@@ -147,7 +147,7 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
       assert.ok(log.bytes >= before[1] + numbers.reduce((sum, number) => sum + recordOf(number).length, 0))
       await new Promise<void>((resolve) => log.whenQuiet(resolve))
     }),
-  'everything that was durable is there when the storage is opened again': async (storage) => {
+  'all durable data survives reopening the storage': async (storage) => {
     const start = await using(storage, async (subject) => {
       const position = await subject.begin()
       await subject.commit([put('a', '1'), put('b', '1')])
@@ -166,7 +166,7 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
       })
     }
   },
-  'the log can be read behind each position, also when it was truncated there': async (storage) => {
+  'the log can be read after each position, even if it was truncated there': async (storage) => {
     const position = await using(storage, async (subject) => {
       await subject.begin()
       for (const number of [1, 2]) await subject.append(recordOf(number))

@@ -133,7 +133,7 @@ describe('the connections of a server', () => {
     }
     expect(await callDirectly(StoreService.session.path, GREETING)).toEqual({
       code: status.UNAVAILABLE,
-      details: 'It serves 4 connections, as many as its limit on open files has room for.',
+      details: 'It serves 4 connections, the maximum that its limit on open files allows.',
     })
     const hello = { protocolVersion: 1, address: '127.0.0.9:1', liveness: true }
     const frame = PeerFrame.encode({ hello, messages: [] }).finish()
@@ -184,7 +184,7 @@ describe('the connections of a server', () => {
     const others = await openClients(CLIENTS_MAX)
     const refused = (await execute(newClient())) as ServiceError
     expect(refused.code).toBe(status.UNAVAILABLE)
-    expect(refused.details).toBe('It serves 4 connections, as many as its limit on open files has room for.')
+    expect(refused.details).toBe('It serves 4 connections, the maximum that its limit on open files allows.')
     expect(full).toBe(1)
     expect(countClients()).toBe(CLIENTS_MAX)
     others[0]?.close()

@@ -113,7 +113,7 @@ function route(call: Arrival, carrier: Socket, { admission, tasks, clientsMax, s
     return call.serve()
   }
   if (admission.isRefused(carrier) && OF_CLIENTS.has(call.path)) {
-    const details = `It serves ${clientsMax} connections, as many as its limit on open files has room for.`
+    const details = `It serves ${clientsMax} connections, the maximum that its limit on open files allows.`
     return call.refuse({ code: status.UNAVAILABLE, details })
   }
   tasks.run(call.serve)

@@ -102,13 +102,13 @@ export class Formation {
     const pledged = this.#pledge?.members.find(({ address }) => address === news.address)
     if (pledged !== undefined && pledged.id !== news.from) {
       return trouble(
-        `${news.address} lost its data before the cluster was formed (it was node ${pledged.id}, now it is ${news.from}); nothing is lost: stop all nodes, delete their data directories, start them again.`,
+        `${news.address} lost its data before the cluster was formed (it was node ${pledged.id}, now it is ${news.from}); nothing is lost: stop all nodes, delete their data directories, and start them again.`,
       )
     }
     this.#known.set(news.address, news.from)
     if (news.pledge !== null && this.#pledge !== null && news.pledge.cluster !== this.#pledge.cluster) {
       return trouble(
-        `${news.address} has pledged to found another cluster than this node has; nothing is lost: stop all nodes, delete their data directories, start them again.`,
+        `${news.address} has pledged to found a different cluster than this node has; nothing is lost: stop all nodes, delete their data directories, and start them again.`,
       )
     }
     if (news.pledge !== null) this.#pledgedBy.set(news.from, news.pledge.cluster)
@@ -142,7 +142,7 @@ export class Formation {
 
   #stranger({ members }: Config): string {
     const addresses = members.map(({ address }) => address).sort()
-    return `There is a cluster of ${addresses.join(', ')}, and this node is no member. To add it, start it with --join, or run \`client member add ${this.#address}\`.`
+    return `There is a cluster of ${addresses.join(', ')}, and this node is not a member. To add it, start it with --join, or run \`client member add ${this.#address}\`.`
   }
 
   #lostDisk({ id }: Member): string {

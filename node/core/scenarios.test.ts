@@ -121,7 +121,7 @@ describe('the transcripts of the core', () => {
     ['no nodes', '# T\n> tick A 1\n', 'x.txt:2: the first command must be "nodes"'],
     ['an unknown command', '# T\n> nodes 3\n\n> dance A\n', 'x.txt:4: unknown command "dance A"'],
     ['a command too long', '# T\n> nodes 3\n> crash A softly\n', 'x.txt:3: unknown command "crash A softly"'],
-    ['an unknown node', '# T\n> nodes 3\n> tick D 1\n', 'x.txt:3: there is no node "D"'],
+    ['an unknown node', '# T\n> nodes 3\n> tick D 1\n', 'x.txt:3: there is not a node "D"'],
     ['a node that is down', '# T\n> nodes 3\n> crash A\n> tick A 1\n', 'x.txt:4: A is down'],
     ['nothing to deliver', '# T\n> nodes 3\n> deliver A->B accept\n', 'x.txt:3: nothing under way is "A->B accept"'],
     ['an unknown way', '# T\n> nodes 3\n> cut A-B\n', 'x.txt:3: "A-B" is not a way between nodes'],

@@ -48,7 +48,7 @@ describe('the room for data', () => {
     expect(look({ usedBytes: 8.9 * GiB }, 10 * GiB)).toMatchObject({ warning: null, ownShortage: null })
     expect(look({ usedBytes: 9.2 * GiB }, 10 * GiB)).toMatchObject({
       warning:
-        'a:1 is nearly full: its data takes 9.2 GiB, and --max-bytes allows 10 GiB; delete something, or allow more',
+        'a:1 is nearly full: its data takes 9.2 GiB, and --max-bytes allows 10 GiB; delete data, or raise the limit',
       ownShortage: null,
     })
     expect(look({ usedBytes: 10 * GiB }, 10 * GiB).ownShortage).toMatch(/^a:1 is full: its data takes 10 GiB, /)
@@ -57,15 +57,15 @@ describe('the room for data', () => {
   it('ends 256 MiB before the disk does, whatever the setting allows', () => {
     expect(look({ usedBytes: GiB, freeBytes: 100 * GiB }, 500 * GiB).warning).toBeNull()
     expect(look({ usedBytes: GiB, freeBytes: 300 * MiB }, 500 * GiB)).toMatchObject({
-      warning: expect.stringMatching(/^a:1 is nearly full: .* its disk has 300 MiB left, where 256 MiB are kept free;/),
+      warning: expect.stringMatching(/^a:1 is nearly full: .* its disk has 300 MiB left, and 256 MiB are reserved;/),
       ownShortage: null,
     })
-    expect(look({ freeBytes: CAPACITY.freeBytesMin }).ownShortage).toMatch(/is full: .*, or make room there$/)
+    expect(look({ freeBytes: CAPACITY.freeBytesMin }).ownShortage).toMatch(/is full: .*, or free up space there$/)
   })
 
   it('is also what was freed in the data file, however full the disk is of other files', () => {
     const full = { usedBytes: 100 * MiB, freeBytes: 40 * MiB }
-    expect(look(full).ownShortage).toMatch(/ 40 MiB left, .*; delete something, or make room there$/)
+    expect(look(full).ownShortage).toMatch(/ 40 MiB left, .*; delete something, or free up space there$/)
     expect(look({ ...full, usedBytes: 10 * MiB, reusableBytes: 90 * MiB }).warning).toBeNull()
     // Commits need free pages, too.
     expect(look({ ...full, usedBytes: 80 * MiB, reusableBytes: 20 * MiB }).ownShortage).toContain('60 MiB left')
@@ -73,13 +73,13 @@ describe('the room for data', () => {
 
   it('does not grow by deletes while the log has no room, and then nobody is told to delete', () => {
     const full = { freeBytes: 10 * MiB, reusableBytes: 50 * GiB }
-    expect(look({ ...full, logReserveBytes: 16 * MiB }).ownShortage).toMatch(/ 10 MiB left, [^;]*; make room there$/)
+    expect(look({ ...full, logReserveBytes: 16 * MiB }).ownShortage).toMatch(/ 10 MiB left, [^;]*; free up space there$/)
     expect(look({ ...full, logReserveBytes: 32 * MiB }).warning).toBeNull()
   })
 
   it('is three quarters of a small disk', () => {
     expect(look({ freeBytes: 60 * MiB, diskBytes: 64 * MiB }).warning).toBeNull()
-    expect(look({ freeBytes: 16 * MiB, diskBytes: 64 * MiB }).ownShortage).toContain('where 16 MiB are kept free')
+    expect(look({ freeBytes: 16 * MiB, diskBytes: 64 * MiB }).ownShortage).toContain('where 16 MiB are reserved')
   })
 
   it('is not known where the file system does not tell', () => {
@@ -168,9 +168,9 @@ describe('a node', () => {
       return said.splice(0)
     }
     expect(use(50, 89, 90, 91, 89, 95, 85)).toEqual(['warn: nearly full'])
-    expect(use(100, 99, 101, 95, 100)).toEqual(['error: full: writes that grow are refused'])
-    expect(use(79, 60)).toEqual(['info: there is room again'])
-    expect(use(100, 100)).toEqual(['error: full: writes that grow are refused'])
+    expect(use(100, 99, 101, 95, 100)).toEqual(['error: storage is full: writes that add data are rejected'])
+    expect(use(79, 60)).toEqual(['info: storage is no longer full'])
+    expect(use(100, 100)).toEqual(['error: storage is full: writes that add data are rejected'])
   })
 
   it('says that there is ample room within ten seconds, also if a part was deleted after the warning had ended', () => {
@@ -182,7 +182,7 @@ describe('a node', () => {
     expect(node.warning).toBeNull()
     settled = { usedBytes: MiB }
     pass(node, 10 * SECOND)
-    expect(said).toEqual(['error: full: writes that grow are refused', 'info: there is room again'])
+    expect(said).toEqual(['error: storage is full: writes that add data are rejected', 'info: storage is no longer full'])
   })
 
   it('minds every member that is there, and forgets one that is gone', () => {

@@ -132,11 +132,11 @@ export class Capacity {
     const fields = { used: sizeText(usedBytes), room: sizeText(Math.max(0, bytes)) }
     if (SEVERITY[fill] > SEVERITY[this.#told]) {
       this.#told = fill
-      if (fill === 'full') log.error(fields, 'full: writes that grow are refused')
+      if (fill === 'full') log.error(fields, 'storage is full: writes that add data are rejected')
       else log.warn(fields, 'nearly full')
     } else if (this.#told !== 'ample' && usedBytes < CAPACITY.reliefShare * bytes) {
       this.#told = 'ample'
-      log.info(fields, 'there is room again')
+      log.info(fields, 'storage is no longer full')
     }
   }
 }
@@ -183,8 +183,8 @@ function describe(
 ): string {
   const used = sizeText(usedBytes)
   if (leftBytes === null) {
-    return `${fill}: its data takes ${used}, and --max-bytes allows ${sizeText(bytes)}; delete something, or allow more`
+    return `${fill}: its data takes ${used}, and --max-bytes allows ${sizeText(bytes)}; delete data, or raise the limit`
   }
-  const left = `${limitedBy} has ${sizeText(leftBytes)} left, where ${sizeText(keptBytes)} are kept free`
-  return `${fill}: its data takes ${used}, and ${left}; ${growsByDeletes ? 'delete something, or ' : ''}make room there`
+  const left = `${limitedBy} has ${sizeText(leftBytes)} left, and ${sizeText(keptBytes)} are reserved`
+  return `${fill}: its data takes ${used}, and ${left}; ${growsByDeletes ? 'delete data, or ' : ''}free up space there`
 }

@@ -165,7 +165,7 @@ it('reports a key with different values once, on the two nodes that compare it w
   three.slots = 3
   await three.until(() => faultsOf(three).flat().length === 0)
   expect(three.said).toHaveLength(2)
-  expect(three.said[0]).toContain('info: data that was different or damaged is right again {"key":"k7"}')
+  expect(three.said[0]).toContain('info: inconsistent or damaged data has been repaired {"key":"k7"}')
 })
 
 it('forgets a difference from a node that is no member any more', async () => {
@@ -186,7 +186,7 @@ it('replaces a damaged entry durably by that of another node', async () => {
   const three = cluster([await memoryStore(), damaged, await memoryStore()])
   expect(() => damaged.view.get('k7')).toThrow('The record of the entry of "k7"')
   await three.until(() => three.said.length > 0)
-  expect(three.said).toEqual(['2 warn: a damaged record was replaced by that of a peer {"key":"k7","peer":"node3:1"}'])
+  expect(three.said).toEqual(['2 warn: a damaged record was replaced with a copy from a peer {"key":"k7","peer":"node3:1"}'])
   expect(damaged.view.get('k7')).toEqual({ slot: 1, revision: 1, version: 0, value: 'value 7' })
   // Read from the disk alone.
   expect((await (await damaged.snapshot(0)).chunk('ek6', 30)).cursor).toBe('ek7')
@@ -199,7 +199,7 @@ it('asks another member if the next one is away', async () => {
   const three = cluster([await memoryStore(), damaged, await memoryStore()])
   three.away.add(IDS[2] ?? '')
   await three.until(() => three.said.length > 0)
-  expect(three.said).toEqual(['2 warn: a damaged record was replaced by that of a peer {"key":"k7","peer":"node1:1"}'])
+  expect(three.said).toEqual(['2 warn: a damaged record was replaced with a copy from a peer {"key":"k7","peer":"node1:1"}'])
 })
 
 it('replaces nothing while no majority tells what it has accepted', async () => {

@@ -212,7 +212,7 @@ export class Comparison {
     const { merged, log } = this.#options
     merged.restore(at, row)
     const fields = { ...recordAt(at), peer: address }
-    this.#host.checkpoint(() => log.warn(fields, 'a damaged record was replaced by that of a peer'))
+    this.#host.checkpoint(() => log.warn(fields, 'a damaged record was replaced with a copy from a peer'))
   }
 
   /** A sole member has no peer to compare with, but can still detect unreadable records. */

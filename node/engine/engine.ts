@@ -360,7 +360,7 @@ export class Engine {
   /** Validates a membership change and starts it. */
   changeMembers(request: MemberRequest): MemberAnswer {
     this.#wake()
-    if (this.#core === null) return { type: 'refused', why: 'This node belongs to no cluster yet.', isTemporary: true }
+    if (this.#core === null) return { type: 'refused', why: 'This node does not belong to a cluster yet.', isTemporary: true }
     const answer = decide(this.#core, request, this.#host.wallClockMs())
     if (answer.type !== 'accepted' || answer.config === null) return answer
     this.#options.log.info({ version: answer.config.version }, `changing the members: ${changeText(answer.config)}`)

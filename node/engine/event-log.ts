@@ -80,10 +80,10 @@ export class EventLog {
     const isOff = aheadMs !== 0
     if (isOff === this.#isClockOff) return
     this.#isClockOff = isOff
-    if (!isOff) return this.#log.info({}, "this machine's clock is right again")
+    if (!isOff) return this.#log.info({}, "this machine's clock is correct again")
     const seconds = (Math.abs(aheadMs) / 1_000).toFixed(1)
     const where = aheadMs > 0 ? 'ahead of' : 'behind'
-    this.#log.warn({ aheadMs }, `this machine's clock is ${seconds} s ${where} most members'; set it right`)
+    this.#log.warn({ aheadMs }, `this machine's clock is ${seconds} s ${where} most members'; correct it`)
   }
 
   #tickLeader({ tick, phase, leaderHeardAt, config }: Core['state']): void {
@@ -113,6 +113,6 @@ export class EventLog {
   stranger(who: string, cluster: string): void {
     if (this.#strangers.has(who) || this.#strangers.size >= STRANGERS_MAX) return
     this.#strangers.add(who)
-    this.#log.error({ peer: who, cluster }, 'a node of another cluster speaks with this one; it is ignored')
+    this.#log.error({ peer: who, cluster }, 'ignoring messages from a node of another cluster')
   }
 }

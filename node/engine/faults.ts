@@ -57,7 +57,7 @@ export class Faults {
       const isCovered = compareKeys(fault.at, behind) > 0 && (through === '' || compareKeys(fault.at, through) <= 0)
       if (!isCovered || unequal.has(fault.at)) continue
       this.#faults.delete(name)
-      this.#log.info(recordAt(fault.at), 'data that was different or damaged is right again')
+      this.#log.info(recordAt(fault.at), 'inconsistent or damaged data has been repaired')
     }
   }
 

@@ -131,5 +131,5 @@ function notFormed(awaited: readonly string[]): string {
 
 function notAdmitted({ members }: Config): string {
   const addresses = members.map(({ address }) => address).sort()
-  return `The cluster of ${addresses.join(', ')} has not admitted this node yet. That needs a majority of these members, with their data, and no other change of the members in progress.`
+  return `The cluster of ${addresses.join(', ')} has not admitted this node yet. That needs a majority of these members, with their data, and no other membership change in progress.`
 }

@@ -18,13 +18,13 @@ export type MemberAnswer =
 /** Accepts or rejects a membership change on the leader. */
 export function decide(core: Core, request: MemberRequest, nowMs: number): MemberAnswer {
   const { phase } = core.state
-  if (phase.type !== 'leading' || phase.stage !== 'established') return refuse('This node does not lead yet.', true)
+  if (phase.type !== 'leading' || phase.stage !== 'established') return refuse('This node is not the leader yet.', true)
   const config = withoutVain(core, phase.ruling)
   const outdated = config.members.filter(({ id }) => phase.followers.get(id)?.configVersion === 0)
   const old = outdated.filter(({ id }) => (phase.followers.get(id)?.round ?? 0) > 0)
   if (old.length > 0) {
-    const [names, runs] = [listed(old), old.length === 1 ? 'runs an older version' : 'run older versions']
-    return refuse(`${names} ${runs} of Decree, which cannot change members. Update all nodes first.`)
+    const [names, runs] = [listed(old), old.length === 1 ? 'runs version 0.1.0' : 'run version 0.1.0']
+    return refuse(`${names} ${runs} of Decree, which cannot change members. Upgrade all nodes first.`)
   }
   if (phase.requested !== null) return refuse('Another change is about to begin.', true)
   return request.type === 'add' ? decideAdd(config, request, nowMs) : decideRemove(core, config, request.address, nowMs)
@@ -102,7 +102,7 @@ export function removalText({ members, removed = [] }: Config, id: NodeId): stri
   const removal = removed.find((each) => each.id === id)
   const when = removal === undefined ? '' : ` at ${new Date(removal.timeMs).toISOString()}`
   const others = listed(members)
-  return `This node was removed from the cluster of ${others}${when}. To return, delete its data directory and start it with --join.`
+  return `This node was removed from the cluster of ${others}${when}. To rejoin, delete its data directory and start it with --join.`
 }
 
 function inProgress(config: Config): MemberAnswer {
@@ -112,7 +112,7 @@ function inProgress(config: Config): MemberAnswer {
 }
 
 function stranger({ members }: Config, address: string): MemberAnswer {
-  return refuse(`${address} is no member of this cluster. Its members are ${listed(members)}.`)
+  return refuse(`${address} is not a member of this cluster. Its members are ${listed(members)}.`)
 }
 
 function refuse(why: string, isTemporary = false): MemberAnswer {

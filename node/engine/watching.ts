@@ -152,7 +152,7 @@ export class Contact {
     }
     if (tick - this.#heardAt > TICKS_MAX) {
       this.#target = null
-      return 'This node has lost the other nodes.'
+      return 'This node has lost contact with the other nodes.'
     }
     // Many slots may have been chosen while the node was out of contact, so it must first catch up to here.
     this.#target ??= { slot: knownChosen, at: Number.NEGATIVE_INFINITY }

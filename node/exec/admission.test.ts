@@ -30,7 +30,7 @@ describe('a request that cannot be answered in time', () => {
       { type: 'failed', code: 'overloaded', outcome: 'none', retryAfterMs: 200 },
     ])
     expect(refused.responses[0]).toMatchObject({
-      message: 'the requests before it take about 200 ms; try again in 200 ms',
+      message: 'the queued requests will take about 200 ms; try again in 200 ms',
     })
     decreeAfter(cluster, 1)
     expect(typesOf([...second.slice(0, 1), taken])).toEqual([['committed'], ['committed']])

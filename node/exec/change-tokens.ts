@@ -49,7 +49,7 @@ export function changeTokens(
   if (bytes > TOKENS_BYTES_MAX) return answer(failed('limit_exceeded', 'There are too many tokens; revoke some first.'))
   const { building } = layers
   if (building.bytes + bytes > context.batchBytesMax) {
-    return answer(overloaded('The next decree has no room for the tokens', NEXT_BATCH_MS))
+    return answer(overloaded('The tokens do not fit into the next decree', NEXT_BATCH_MS))
   }
   const version = tokens === null ? 0 : (layers.get(ACCESS_KEY)?.version ?? 0) + 1
   building.revision += 1
@@ -76,7 +76,7 @@ function added(
   if (namesake !== undefined) {
     return failed(
       'invalid_argument',
-      `There is a token ${JSON.stringify(token.name)} already; revoke it, or choose another name.`,
+      `A token ${JSON.stringify(token.name)} already exists; revoke it, or choose another name.`,
     )
   }
   const createdMs = context.timeMs()
@@ -85,7 +85,7 @@ function added(
   }
   if (all.length > 0) return [...all, { ...token, createdMs }]
   if (!token.isAdmin || token.expiresMs !== null) {
-    const why = 'From the first token on, every request needs one'
+    const why = 'Once a token exists, every request needs one'
     return failed(
       'invalid_argument',
       `${why}. So the first one must allow administration and never expire: use --admin without --expires.`,

@@ -377,7 +377,7 @@ const RESULT_BYTES_ALWAYS = 256
 
 const OVERFULL = failed(
   'overloaded',
-  'too many results of this session are held; its client must say which ones it has received',
+  'too many results of this session are held; its client must acknowledge those that it has received',
 )
 
 /** A result up to this size does not count as growth, because every request records one, even a delete. */

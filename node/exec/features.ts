@@ -38,8 +38,8 @@ export function refusalOfFeature(feature: Feature, view: ReadView, memberBelow: 
   const { address, isOutdated, isAway } = member
   if (isAway) return null
   return isOutdated
-    ? failed('version_mismatch', `${address} runs a version without ${feature.name}; update all nodes first`)
-    : overloaded(`${address} has not said yet whether its version has ${feature.name}`, HEARD_MS)
+    ? failed('version_mismatch', `${address} runs a version without ${feature.name}; upgrade all nodes first`)
+    : overloaded(`${address} has not yet reported whether it supports ${feature.name}`, HEARD_MS)
 }
 
 /** Returns a failure if the cluster cannot store these entries yet, otherwise null. */

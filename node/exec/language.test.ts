@@ -45,7 +45,7 @@ test('a parameter that is missing or not named is refused at once, in the words 
   expect(missing).toMatchObject([
     {
       code: 'missing_parameter',
-      message: 'the parameter $x is not given (line 2, column 9)',
+      message: 'the parameter $x is missing (line 2, column 9)',
       outcome: 'none',
       position: { line: 2, column: 9 },
     },

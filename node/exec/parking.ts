@@ -54,7 +54,7 @@ export class ParkedWork {
     if (this.#underWay !== null) return null
     for (const [turn, [first = '']] of this.#turns) {
       const shape = this.#shapes.get(first)
-      if (shape === undefined) throw new Error('a session waits for a shape that nobody waits for')
+      if (shape === undefined) throw new Error('a session is waiting for a shape that has no parse job')
       this.#underWay = { job: shape.job, text: shape.waiting[0]?.text ?? '', turn }
       return shape.job
     }
@@ -67,7 +67,7 @@ export class ParkedWork {
    */
   end(): { readonly job: ParseJob; readonly text: string; readonly waiting: readonly Parked[] } {
     const ended = this.#underWay
-    if (ended === null) throw new Error('a parser ended a job that it was not given')
+    if (ended === null) throw new Error('a parser finished a job that it was not given')
     this.#underWay = null
     const { shape } = ended.job
     const waiting = this.#shapes.get(shape)?.waiting ?? []

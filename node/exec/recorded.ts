@@ -65,12 +65,12 @@ function decodeRecorded(result: Uint8Array): Response {
 
 const SETTLED = failed(
   'settled',
-  'the client has said that it knows how this request ended; its result is no longer held',
+  'the client has acknowledged this request, so its result is no longer held',
   'unknown',
 )
 
 const EXPIRED = failed(
   'session_expired',
-  'the session does not exist, or was dropped after too long without a request',
+  'the session does not exist, or has expired through inactivity',
   'unknown',
 )

@@ -21,7 +21,7 @@ export function refusalOf(work: Work): Failure | null {
   const failure = kind.type === 'program' && program !== null ? parameterFailure(program, kind.parameters) : null
   const hasSession = session !== '' && !isOfKind('reads', session)
   if (failure !== null || hasSession || kind.type === 'open' || isRead(work)) return failure
-  return failed('protocol_error', `Request ${number} names no session; open one first.`)
+  return failed('protocol_error', `Request ${number} has no session; open one first.`)
 }
 
 /** `waitMs`: the expected time until a retry can succeed; 0 if unknown. */
@@ -32,7 +32,7 @@ export function overloaded(why: string, waitMs: number): Failure {
 
 export const UNPARSED = failed(
   'internal',
-  'the program could not be parsed: the parser of this node ended before it was done',
+  'the program could not be parsed: the parser of this node exited unexpectedly',
 )
 
 /**
@@ -69,5 +69,5 @@ export function refusalByPace(
   const waitMs = term.pace.expectedMs(waiting)
   const answerMs = term.pace.expectedMs(executed + waiting)
   if (waitMs <= waitMsMax && answerMs <= Math.max(0, deadlineMs - nowMs) * SHARE_OF_TIME) return null
-  return overloaded(`the requests before it take about ${Math.ceil(answerMs)} ms`, answerMs)
+  return overloaded(`the queued requests will take about ${Math.ceil(answerMs)} ms`, answerMs)
 }

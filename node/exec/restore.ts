@@ -91,7 +91,7 @@ export function restorePiece(term: Term, piece: RestorePiece, respond: Respond, 
   if (refusal !== null) return answer(refusal)
   const { building } = layers
   if (bytes > limits.batchBytesMax) {
-    return answer(failed('limit_exceeded', `A piece of ${bytes} bytes does not fit into a decree.`))
+    return answer(failed('limit_exceeded', `A chunk of ${bytes} bytes does not fit into a decree.`))
   }
   if (building.bytes + bytes > limits.batchBytesMax) return answer(NO_ROOM)
   if (current === null) {
@@ -156,20 +156,20 @@ export function refusalByRestore({ restore }: Pick<Term, 'restore'>): Failure | 
   const { restored, entries, undoing } = restore
   const state = undoing
     ? `undone, ${restored} entries are left`
-    : `completed, ${restored} of ${entries} entries are there`
+    : `completed, ${restored} of ${entries} entries are restored`
   return overloaded(`no program can run until the restore of a backup is ${state}`, RESTORED_MS)
 }
 
 function occupied({ restored, entries, undoing }: Restore): Failure {
   const why = undoing
     ? 'A restore is being undone. Finish that first with `client restore --undo`.'
-    : `Another backup is being restored: ${restored} of ${entries} entries are there. Repeat the command that has begun it, or undo it with \`client restore --undo\`.`
+    : `Another backup is being restored: ${restored} of ${entries} entries are restored. Repeat the command that started it, or undo it with \`client restore --undo\`.`
   return failed('invalid_argument', why)
 }
 
 const OCCUPIED = failed(
   'invalid_argument',
-  'The cluster has entries. A backup can only be restored into a cluster without entries, such as a new one. To bring back deleted entries here, name the prefix of their keys.',
+  'The cluster has entries. A backup can only be restored into a cluster without entries, such as a new one. To bring back deleted entries here, specify the prefix of their keys.',
 )
 const HAS_MODULES = failed(
   'invalid_argument',
@@ -180,8 +180,8 @@ const RESTORED = failed(
   'This backup was restored here before, and the cluster has entries. Nothing was changed. To restore it again, use a cluster without entries.',
 )
 const UNDONE = failed('invalid_argument', 'The restore was undone by another command.')
-const NOTHING_TO_UNDO = failed('invalid_argument', 'No restore is unfinished, so there is nothing to undo.')
-const NO_ROOM = overloaded('The next decree has no room for this piece', NEXT_BATCH_MS)
+const NOTHING_TO_UNDO = failed('invalid_argument', 'No restore is in progress, so there is nothing to undo.')
+const NO_ROOM = overloaded('This chunk does not fit into the next decree', NEXT_BATCH_MS)
 
 function restoredTo(restored: number, revision: number): Response {
   return { type: 'committed', revision, reads: new Map(), value: BigInt(restored), complete: true }

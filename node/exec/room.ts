@@ -48,7 +48,7 @@ export class WaitingRoom {
     this.#count -= 1
     this.#bytes -= bytes
     const own = this.#shares.get(session)
-    if (own === undefined) throw new Error(`a request of ${session} left the room that it was not in`)
+    if (own === undefined) throw new Error(`a request of ${session} released queue space that it had not reserved`)
     own.count -= 1
     own.bytes -= bytes
     if (own.count === 0) this.#shares.delete(session)

@@ -44,7 +44,7 @@ export function run(
 ): Ran {
   try {
     const ran = program.run(view, parameters, options)
-    if (valueBytes(ran.value) === Number.POSITIVE_INFINITY) return ended(tooDeep('the value given back'))
+    if (valueBytes(ran.value) === Number.POSITIVE_INFINITY) return ended(tooDeep('the returned value'))
     const value = toEncoded(ran.value)
     const reads = mapValues(ran.reads, toEncoded)
     if (ran.status === 'aborted') return ended(noted({ type: 'aborted', value, reads }, ran))

@@ -63,6 +63,6 @@ export const NEVER_EXECUTED = failed('cancelled', 'the request was never execute
 
 const NARROWED = failed(
   'session_expired',
-  'the session is from a time when the access token allowed to write; open another one',
+  'the session was opened while the access token could still write; open another one',
   'unknown',
 )

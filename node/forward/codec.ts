@@ -58,7 +58,7 @@ export function decodePassed(
   { session, lane, acked, request, token, node, promised, fromEtcd }: ForwardedRequest,
   nowMs: number,
 ): Request {
-  if (request === undefined) throw new ProtocolError('What was passed on is no request.')
+  if (request === undefined) throw new ProtocolError('The forwarded message is not a request.')
   return {
     session: lane === 0 ? session : sessionName('reads', lane),
     number: request.number,
@@ -160,7 +160,7 @@ function decodeKind({ kind }: WireRequest): Request['kind'] {
     case 'outcome':
       return { type: 'outcome', number: kind.value.number }
     case undefined:
-      throw new ProtocolError('What was passed on is of no known kind.')
+      throw new ProtocolError('The forwarded request has an unknown type.')
     default:
       return kind satisfies never
   }

@@ -95,14 +95,14 @@ export class Forwarder implements RequestForwarder {
 
   #pass(passed: Passed, address: string): void {
     if (this.#count >= LIMITS.forwardedRequestsMax || this.#bytes >= LIMITS.forwardedBytesMax) {
-      return passed.respond(failed('overloaded', 'too many requests wait for the leader; try again'))
+      return passed.respond(failed('overloaded', 'too many requests are waiting for the leader; try again'))
     }
     const stream = this.#streamTo(address)
     try {
       this.#wait(stream.send(passed, this.#node.backing))
     } catch (error) {
       const why = reasonOf(error)
-      return passed.respond(failed('limit_exceeded', `The request cannot be passed on to the leader: ${why}.`))
+      return passed.respond(failed('limit_exceeded', `The request cannot be forwarded to the leader: ${why}.`))
     }
   }
 

@@ -75,7 +75,7 @@ function servePassed(
     const { id } = wire
     if (answers.isClosing || handler.stopping) return answers.send(id, ELSEWHERE)
     if (answers.underWay >= LIMITS.forwardedRequestsMax) {
-      const why = `More than ${LIMITS.forwardedRequestsMax} requests are under way.`
+      const why = `More than ${LIMITS.forwardedRequestsMax} requests are in progress.`
       return answers.send(id, failed('overloaded', why))
     }
     let request: Request
@@ -98,7 +98,7 @@ function servePassed(
     }
     if (!isGreeted) {
       if (frame.protocolVersion !== FORWARD_PROTOCOL_VERSION) {
-        const spoken = `This node takes what is passed on by version ${FORWARD_PROTOCOL_VERSION} of the protocol`
+        const spoken = `This node supports version ${FORWARD_PROTOCOL_VERSION} of the forwarding protocol`
         return answers.refuse(status.FAILED_PRECONDITION, `${spoken}, not ${frame.protocolVersion}.`)
       }
       isGreeted = true

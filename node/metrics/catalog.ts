@@ -18,7 +18,7 @@ const ROLES = ['forming', 'follower', 'candidate', 'leader'] as const
 export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
   build_info: {
     type: 'gauge',
-    help: 'Always 1; the label has the version of the software.',
+    help: 'Always 1; the label contains the version of Decree.',
     label: 'version',
     read: ({ status }) => new Map([[status.version, 1]]),
   },
@@ -34,7 +34,7 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
     (r) => r.status.ballot,
   ),
   members: gauge('Members of the cluster; 0 until it is formed.', ({ status }) => status.members.length),
-  members_reachable: gauge('Members that the node reaches, with itself.', ({ status }) => reachable(status)),
+  members_reachable: gauge('Members that the node can reach, including itself.', ({ status }) => reachable(status)),
   peer_reachable: {
     type: 'gauge',
     help: 'Whether the node reaches this other member: 1 or 0.',
@@ -46,11 +46,11 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
   lag_slots: gauge('Chosen slots that the node knows of and has not completed.', ({ lagSlots }) => lagSlots),
   revision: gauge('Number of the last write transaction that the node has merged.', ({ status }) => status.revision),
   clock_ahead_seconds: gauge(
-    "How far the machine's clock is ahead of most members' clocks; 0 if it is right to within a second.",
+    "How far the machine's clock is ahead of most members' clocks; 0 if it is accurate to within a second.",
     ({ status }) => status.clockAheadMs / 1_000,
   ),
   time_ahead_seconds: gauge(
-    "How far the cluster's time is ahead of most members' clocks; 0 if it is right to within a second.",
+    "How far the cluster's time is ahead of most members' clocks; 0 if it is accurate to within a second.",
     ({ status }) => status.timeAheadMs / 1_000,
   ),
   data_faults: gauge(
@@ -77,10 +77,10 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
   keys: gauge('Keys that have a value.', ({ status }) => status.held.entries),
   tombstones: gauge('Records of deleted keys.', ({ status }) => status.held.tombstones),
   sessions: gauge("Records of clients' sessions.", ({ status }) => status.held.sessions),
-  streams: gauge("Open streams of clients' sessions.", ({ streams }) => streams),
+  streams: gauge("Open client session streams.", ({ streams }) => streams),
   watches: gauge('Open watches of clients.', ({ status }) => status.held.watches),
   connections: gauge("Clients' connections.", ({ status }) => status.process?.clients ?? null),
-  connections_max: gauge("Clients' connections that the limit on open files allows.", ({ status }) =>
+  connections_max: gauge("Maximum number of client connections under the limit on open files.", ({ status }) =>
     finite(status.process?.clientsMax),
   ),
   certificate_expiry_timestamp_seconds: gauge("When the node's TLS certificate expires.", ({ status }) => {
@@ -90,10 +90,10 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
   data_bytes: gauge('Size of the data, which --max-bytes limits.', ({ status }) => status.held.usedBytes),
   data_max_bytes: gauge('Maximum size of the data, if --max-bytes sets one.', ({ maxBytes }) => finite(maxBytes)),
   data_full: gauge(
-    'Whether the node has no room, so that the cluster refuses writes that grow: 1 or 0.',
+    'Whether the node is full, so that the cluster rejects writes that add data: 1 or 0.',
     ({ status }) => flag(status.held.isFull),
   ),
-  data_files_bytes: gauge('Size of all data files, the journal included.', ({ status }) => status.held.fileBytes),
+  data_files_bytes: gauge('Size of all data files, including the write-ahead log.', ({ status }) => status.held.fileBytes),
   journal_bytes: gauge('Size of the write-ahead log with its spare files.', ({ disk }) => disk?.journalBytes ?? null),
   disk_free_bytes: gauge('Free space on the file system of the data.', ({ disk }) => disk?.freeBytes ?? null),
   disk_size_bytes: gauge('Size of the file system of the data.', ({ disk }) => disk?.sizeBytes ?? null),

@@ -42,11 +42,11 @@ export async function createExporter() {
     'slot_duration_seconds',
     'Time from the proposal of a slot by this leader until it was chosen.',
   )
-  const syncs = histogram('disk_sync_duration_seconds', 'Time until a write to the journal was on the disk.')
+  const syncs = histogram('disk_sync_duration_seconds', 'Time until a write to the write-ahead log was durable.')
   const roundTrips = histogram('peer_round_trip_seconds', 'Round trips to the other members.', ['peer'])
   const leaderships = new Counter({
     name: `${PREFIX}leader_changes_total`,
-    help: 'Times that this node became the leader. planned="true": the leader before has handed over.',
+    help: 'Times that this node became the leader. planned="true": after a handoff.',
     labelNames: ['planned'],
     registers,
   })

@@ -35,7 +35,7 @@ export async function servePages(address: string, pages: Pages, onError: (error:
     pageFor(request, pages)
       .catch((error: unknown): Page => {
         onError(error)
-        return { status: 500, text: 'This page could not be made; the log of the node says why.\n' }
+        return { status: 500, text: 'This page could not be generated; see the log of the node.\n' }
       })
       .then((page) => send(response, page))
   })

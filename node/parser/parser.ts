@@ -71,7 +71,7 @@ export class Parser {
     worker.on('exit', (code) => {
       if (worker !== this.#worker) return
       this.#worker = null
-      this.#onDeath(why ?? new Error(`it ended with the code ${code}`))
+      this.#onDeath(why ?? new Error(`it exited with code ${code}`))
       this.#finish(null)
     })
     // Last, because adding a listener undoes `unref`.

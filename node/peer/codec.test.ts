@@ -226,7 +226,7 @@ describe('refused with a sentence:', () => {
     [
       'a decree of a newer format',
       wire({ $case: 'chosen', value: { slot: 1, decree: { header: { ...header, format: 3 }, body } } }),
-      /^The decree has format 3; this software reads formats up to 2\.$/,
+      /^The decree has format 3; this node reads formats up to 2\.$/,
     ],
     [
       'a decree without a configuration',
@@ -249,7 +249,7 @@ describe('refused with a sentence:', () => {
           config: { ...goodConfig, members: [...goodConfig.members, ...goodConfig.members] },
         },
       }),
-      /members are sorted, each once\.$/,
+      /members must be sorted and unique\.$/,
     ],
     [
       'missing credentials',
@@ -260,7 +260,7 @@ describe('refused with a sentence:', () => {
     [
       'a request for a snapshot behind a key that nobody has',
       syncRequest(`e${'k'.repeat(2_000)}`),
-      /^The cursor has 2001 bytes; no key is as long\.$/,
+      /^The cursor has 2001 bytes; no key can be that long\.$/,
     ],
     [
       'a piece of a snapshot that ends nowhere',

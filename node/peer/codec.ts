@@ -241,7 +241,7 @@ function decodeCursor(cursor: string): string {
     throw new ProtocolError(`The cursor is ${JSON.stringify(cursor.slice(0, 40))}, which begins with neither e nor s.`)
   }
   const bytes = Buffer.byteLength(cursor)
-  if (bytes > CURSOR_BYTES_MAX) throw new ProtocolError(`The cursor has ${bytes} bytes; no key is as long.`)
+  if (bytes > CURSOR_BYTES_MAX) throw new ProtocolError(`The cursor has ${bytes} bytes; no key can be that long.`)
   return cursor
 }
 
@@ -260,6 +260,6 @@ function decodeAcceptedDecree(wire: AcceptedDecree): Accepted {
 }
 
 function decodeCredentials(wire: WireCredentials | undefined): Credentials {
-  if (wire === undefined) throw new ProtocolError('A question before an election has no credentials.')
+  if (wire === undefined) throw new ProtocolError('A pre-vote request has no credentials.')
   return { ...wire, acceptedBallot: decodeBallot(wire.acceptedBallot, 'ballot of the credentials') }
 }

@@ -34,7 +34,7 @@ export function grpcPeers(
     let closing: Promise<unknown> | null = null
     const exchange: handleBidiStreamingCall<Buffer, PeerAck> = (call) => {
       if (closing === null) incoming.accept(call)
-      else call.emit('error', { code: status.UNAVAILABLE, details: 'This node does not speak with its peers now.' })
+      else call.emit('error', { code: status.UNAVAILABLE, details: 'This node is not accepting peer connections.' })
     }
     server.addService(RAW_PEER_SERVICE, { exchange })
     return {

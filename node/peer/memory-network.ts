@@ -10,7 +10,7 @@ export function createMemoryNetwork(): Network {
   return {
     connect: (address, events) => {
       if (nodes.has(address))
-        throw new Error(`There is a node at ${address} already. Each cluster needs a network of its own.`)
+        throw new Error(`There is already a node at ${address}. Each cluster needs a separate network.`)
       /** Messages that are sent but not yet delivered, in order. */
       const underWay: { readonly [T in Traffic]: Message[] } = { liveness: [], bulk: [] }
       /** Whether each node was there at the last attempt or event. */

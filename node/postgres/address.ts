@@ -20,7 +20,7 @@ export function addressIn(text: string): string {
   if (url === null || !/^postgres(ql)?:$/.test(url.protocol)) {
     throw new PostgresRefusal(
       'invalid_argument',
-      'This is no address of a PostgreSQL server. It should look like postgres://user:password@host:5432/database.',
+      'This is not the address of a PostgreSQL server. It should look like postgres://user:password@host:5432/database.',
     )
   }
   return `postgres://${url.host || url.searchParams.get('host') || 'localhost'}${url.pathname}`

@@ -55,7 +55,7 @@ function encodeRows(rows: readonly Row[]): Uint8Array {
   return encodedBy((writer) => {
     for (const row of rows) {
       const { key, value } = row
-      if (!Buffer.isBuffer(key) || !Buffer.isBuffer(value)) throw new Error('an entry in the database is no bytea')
+      if (!Buffer.isBuffer(key) || !Buffer.isBuffer(value)) throw new Error('an entry in the database is not a bytea')
       writer.uint32(BackupPieceTag.entries).fork().uint32(BackupEntryTag.slot).uint64(SLOT)
       writeState(writer, row)
       writer.uint32(BackupEntryTag.key).bytes(key).join()

@@ -421,6 +421,6 @@ function keyed(row: Readonly<Record<string, unknown>>) {
 }
 
 function namedSession({ id, record }: Readonly<Record<string, unknown>>): readonly [string, Session] {
-  if (!Buffer.isBuffer(record)) throw new Error('a session in the database is no bytea')
+  if (!Buffer.isBuffer(record)) throw new Error('a session in the database is not a bytea')
   return [toName(id), decodeSession(record)]
 }

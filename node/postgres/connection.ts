@@ -92,10 +92,10 @@ export function connectionBy(
     check: ({ store, reading }: Row = {}): void => {
       if (reading === true && acceptsWrites) {
         lose()
-        throw new ConnectionLost(`${data.address} accepts no writes any more`)
+        throw new ConnectionLost(`${data.address} no longer accepts writes`)
       }
       if (storeIdOf(store) === data.store) return
-      throw new PostgresRefusal('closed', `${data.address} has other data than before. Connect anew to use it.`)
+      throw new PostgresRefusal('closed', `${data.address} now contains a different store. Reconnect to use it.`)
     },
     /** Keeps an idle connection alive. Call it often. */
     keepAlive: (): void => {

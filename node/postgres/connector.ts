@@ -180,7 +180,7 @@ export class Connector {
     if (standby === true) throw this.#refusal('unreachable', ' is a standby server. Connect to the primary server.')
     if (reading === 'on' && mayWrite) {
       const why = 'default_transaction_read_only is on. Turn it off for this user'
-      throw this.#refusal('invalid_argument', ` accepts no writes: ${why}.`)
+      throw this.#refusal('invalid_argument', ` does not accept writes: ${why}.`)
     }
     // A pooler reports a fake process id to its clients.
     const told = (client as Client & { readonly processID: number | null }).processID
@@ -192,7 +192,7 @@ export class Connector {
     if (commit === 'off') await client.query('SET synchronous_commit = on')
     if (fsync === 'off' && this.#store === null) {
       const why = 'fsync is off. A crash can lose all data'
-      this.#options.warn?.(`${this.address} does not write to its disk in time: ${why}.`)
+      this.#options.warn?.(`${this.address} does not make commits durable: ${why}.`)
     }
     return reading !== 'on'
   }
@@ -230,7 +230,7 @@ export class Connector {
       }
       // Do not silently recreate tables that have disappeared.
       if (this.#store !== null) {
-        throw new PostgresRefusal('closed', `The tables in ${this.address} are gone. Restore them, or connect anew.`)
+        throw new PostgresRefusal('closed', `The tables in ${this.address} are gone. Restore them, or reconnect.`)
       }
       try {
         for (const text of statements.create) await connection.run({ text, query_timeout: SCHEMA_CHANGE_MS_MAX })
@@ -246,7 +246,7 @@ export class Connector {
     if (Number(format) <= MODULES_FORMAT) return storeIdOf(store)
     throw new PostgresRefusal(
       'version_mismatch',
-      `The tables in ${this.address} have the format ${format}, and this version knows formats up to ${MODULES_FORMAT}. Use a newer version.`,
+      `The tables in ${this.address} have the format ${format}, and this server supports formats up to ${MODULES_FORMAT}. Use a newer version.`,
     )
   }
 
@@ -260,13 +260,13 @@ export class Connector {
     const why = reasonOfFailure(error)
     const refusal = (code: PostgresRefusal['code'], what: string) => this.#refusal(code, what, error)
     if (state?.startsWith('28') === true || /password/i.test(why)) {
-      return refusal('not_allowed', ` refuses the user: ${why}. Check the URL.`)
+      return refusal('not_allowed', ` rejected the user: ${why}. Check the URL.`)
     }
     if (state === '3D000') return refusal('invalid_argument', `: ${why}. Create it first.`)
     if (state === NOT_ALLOWED) return refusal('not_allowed', `: ${why}. Grant the user CONNECT on it.`)
     if (isOfTls(error)) {
       const remedy = 'Correct the certificates, or sslmode and sslrootcert in the URL'
-      return refusal('not_allowed', ` cannot be reached by TLS: ${why}. ${remedy}.`)
+      return refusal('not_allowed', ` cannot be reached over TLS: ${why}. ${remedy}.`)
     }
     if (state !== null && failureKindOf(error) === 'failed') {
       return refusal('invalid_argument', ` refuses the connection: ${why}.`)

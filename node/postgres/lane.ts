@@ -64,7 +64,7 @@ export function openLane(
   let isClosed = false
   let begun = 0
   /** Why the last attempt failed. */
-  let trouble = 'the requests before it took too long'
+  let trouble = 'the request waited too long in the queue'
 
   const work = (): void => {
     working ??= workOff().finally(() => {
@@ -144,7 +144,7 @@ export function openLane(
       return
     }
     host.troubled(error)
-    const failure = failed('internal', `the database could not do this: ${trouble}`)
+    const failure = failed('internal', `the database reported an error: ${trouble}`)
     const response: Response = mayBeCommitted ? { ...failure, outcome: 'unknown' } : failure
     for (const { respond } of works) host.answer({ respond, response })
     for (const task of tasks) task.failed(trouble)

@@ -22,7 +22,7 @@ export function toBytes(name: string): Buffer {
 }
 
 export function toName(bytes: unknown): string {
-  if (!Buffer.isBuffer(bytes)) throw new Error('a name in the database is no bytea')
+  if (!Buffer.isBuffer(bytes)) throw new Error('a name in the database is not a bytea')
   return bytes.toString('utf8')
 }
 

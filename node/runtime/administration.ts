@@ -16,7 +16,7 @@ export function administer(engine: Engine, store: Store, log: Log): AdminHandler
   return {
     transfer: (to) => transfer(engine, to, log),
     changeMembers: (request) => {
-      if (engine.core?.role !== 'leader') return { leader: leader(), why: 'This node does not lead.', temporary: true }
+      if (engine.core?.role !== 'leader') return { leader: leader(), why: 'This node is not the leader.', temporary: true }
       const answer = engine.changeMembers(request)
       if (answer.type !== 'refused') return { leader: leader(), why: '', temporary: false }
       return { leader: leader(), why: answer.why, temporary: answer.isTemporary }
@@ -44,12 +44,12 @@ export function administer(engine: Engine, store: Store, log: Log): AdminHandler
 async function transfer(engine: Engine, to: string, log: Log): Promise<HandOffResponse> {
   const own = engine.leader?.address ?? ''
   const refuse = (why: string): HandOffResponse => ({ leader: engine.leader?.address ?? '', why })
-  if (engine.core?.role !== 'leader') return refuse('This node does not lead.')
+  if (engine.core?.role !== 'leader') return refuse('This node is not the leader.')
   const members = engine.config?.members ?? []
   const member = members.find(({ address }) => address === to)
   const addresses = members.map(({ address }) => address).sort()
   if (to !== '' && member === undefined) {
-    return refuse(`${to} is no member of this cluster. Its members are ${addresses.join(', ')}.`)
+    return refuse(`${to} is not a member of this cluster. Its members are ${addresses.join(', ')}.`)
   }
   if (to === own) return { leader: own, why: '' }
   engine.handOff(member?.id)
@@ -57,7 +57,7 @@ async function transfer(engine: Engine, to: string, log: Log): Promise<HandOffRe
     const which = to === '' ? 'No other member can take over now: each' : `${to} cannot take over now: it`
     return refuse(`${which} is unreachable, behind the others, or slow. See \`client status\`.`)
   }
-  log.info({ to: to === '' ? undefined : to }, 'handing over the leadership, as an operator has asked')
+  log.info({ to: to === '' ? undefined : to }, 'handing off leadership at the request of an operator')
   const untilMs = performance.now() + TRANSFER_MS_MAX
   while (performance.now() < untilMs) {
     const { leader } = engine

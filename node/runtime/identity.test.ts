@@ -28,7 +28,7 @@ describe('the cluster that a data directory is of', () => {
 
   it('is taken for another one when nobody else of it is named', () => {
     expect(() => check('a:1', 'x:1')).toThrow(
-      /belongs to another cluster: --node-ips names a:1 x:1, but .* a:1 b:1 c:1/,
+      /belongs to another cluster: --node-ips lists a:1 x:1, but .* a:1 b:1 c:1/,
     )
   })
 
@@ -39,7 +39,7 @@ describe('the cluster that a data directory is of', () => {
 
   it('is the one that holds when the list is out of date', () => {
     expect(check('a:1', 'b:1', 'x:1')).toEqual([
-      '--node-ips names a:1 b:1 x:1, but the data is of the cluster of a:1 b:1 c:1; the latter holds',
+      '--node-ips lists a:1 b:1 x:1, but the data belongs to the cluster of a:1 b:1 c:1; using the stored members',
     ])
   })
 })

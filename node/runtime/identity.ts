@@ -28,11 +28,11 @@ export function checkMembership(
   const known = members.map((member) => member.address).sort()
   const strangers = addresses.filter((each) => each !== address && !known.includes(each))
   if (strangers.length === 0) return
-  const said = `--node-ips names ${addresses.join(' ')}, but the data is of the cluster of ${known.join(' ')}`
+  const said = `--node-ips lists ${addresses.join(' ')}, but the data belongs to the cluster of ${known.join(' ')}`
   const hasCommon = known.some((each) => each !== self.address && addresses.includes(each))
   // A sole member has no other members to list, and if this node has moved, the others may have moved too.
   if (!hasCommon && members.length > 1 && self.address === address) {
     throw new Error(`This data belongs to another cluster: ${said}.`)
   }
-  log.warn({}, `${said}; the latter holds`)
+  log.warn({}, `${said}; using the stored members`)
 }

@@ -244,7 +244,7 @@ export class LocalNode {
       if (damage !== null && typeof place === 'string') noteDamage(place, damage)
       if (run() === this.#run) await this.#end(cause)?.crash(cause)
     })
-    letGo.catch((trouble: unknown) => log.error({ err: trouble }, 'what a failed node held cannot be let go'))
+    letGo.catch((trouble: unknown) => log.error({ err: trouble }, 'could not release the resources of a failed node'))
   }
 }
 

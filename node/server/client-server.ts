@@ -56,7 +56,7 @@ export class ClientServer {
   /** Serves a call from another thread of this process like a network call. Call `serve` first. */
   accept(threadCall: ThreadCall): void {
     const clients = this.#clients
-    if (clients === null) throw new Error('a call came before anybody serves it')
+    if (clients === null) throw new Error('a call arrived before its handler was registered')
     const call = new ServedThreadCall(threadCall)
     // The first frames may arrive before the token is known here.
     call.pause()
@@ -76,14 +76,14 @@ export class ClientServer {
   /** Starts listening for clients. Returns a function that counts their connections. */
   async admit({ address, connectionsMax, protection, id }: Entrance): Promise<() => number> {
     const log = this.#log
-    const onFull = () => log.warn({ connections: connectionsMax }, 'no room for more clients; they are refused')
+    const onFull = () => log.warn({ connections: connectionsMax }, 'connection limit reached; rejecting new clients')
     const countClients = takeConnections(this.server, connectionsMax, onFull, protection)
     await listen(this.server, address)
     this.#health.setServing(true)
     log.info(id === undefined ? { address } : { address, id }, 'listening')
     if (protection?.certifiesClients === false) this.#gate.needTokens()
     if (protection === null && isExposed(address)) {
-      log.warn({}, 'without TLS, whoever reaches this node can read and change all data')
+      log.warn({}, 'without TLS, anyone who can reach this node can read and change all data')
     }
     return countClients
   }

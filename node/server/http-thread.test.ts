@@ -28,7 +28,7 @@ describe('the thread that serves HTTP', () => {
     const { thread, said } = threadOf(`${LISTENING}setTimeout(() => { throw new Error('broken') }, 1)`)
     await thread.open()
     await until(() => {
-      expect(said).toContain('the thread that serves HTTP has died; it is restarted')
+      expect(said).toContain('the thread that serves HTTP has died; restarting it')
       expect(said).toContain('serving HTTP again')
     })
     await thread.close()

@@ -90,9 +90,9 @@ export class HttpThread {
       worker.on('exit', (status) => {
         this.#worker = null
         if (this.#isClosing) return
-        const error = why ?? new Error(`the thread ended with the status ${status}`)
+        const error = why ?? new Error(`the thread exited with status ${status}`)
         if (!isListening) return reject(error)
-        this.#log.error({ err: error }, `the thread that serves ${this.#face.name} has died; it is restarted`)
+        this.#log.error({ err: error }, `the thread that serves ${this.#face.name} has died; restarting it`)
         this.#restart(RESTART_MS)
       })
     })

@@ -31,5 +31,5 @@ it('a server does not wait for ever for a name that nobody knows', async () => {
   vi.useFakeTimers({ toFake: ['performance'] })
   const listening = listen(new NodeServer(), 'nobody:1')
   vi.advanceTimersByTime(5_000)
-  await expect(listening).rejects.toThrow('Cannot listen on nobody:1: no host of this name is known.')
+  await expect(listening).rejects.toThrow('Cannot listen on nobody:1: unknown host.')
 })

@@ -36,8 +36,8 @@ function describeListenError(address: string, error: unknown): string {
     return `Another process uses ${address}; stop it, or choose another address or port with --my-ip or --listen.`
   }
   const cannot = `Cannot listen on ${address}`
-  if (code === 'EADDRNOTAVAIL') return `${cannot}: this machine has no such address; --listen takes one of its own.`
-  if (code === 'EACCES') return `${cannot}: this user may not; choose a port above 1023.`
-  if (code === 'ENOTFOUND' || code === 'EAI_AGAIN') return `${cannot}: no host of this name is known.`
+  if (code === 'EADDRNOTAVAIL') return `${cannot}: this machine has no such address; --listen needs a local address.`
+  if (code === 'EACCES') return `${cannot}: permission denied; choose a port above 1023.`
+  if (code === 'ENOTFOUND' || code === 'EAI_AGAIN') return `${cannot}: unknown host.`
   return `${cannot}: ${reasonOf(error)}.`
 }

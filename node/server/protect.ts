@@ -20,7 +20,7 @@ export function protect(
   if (tls === null) return { protection: null, credentials: PLAIN_CREDENTIALS }
   const { files, isOptional, certifiesClients } = tls
   const identity = identityOf(files, log)
-  const reports = new Reports((address, why) => log.warn({ address, why }, 'no connection by TLS'))
+  const reports = new Reports((address, why) => log.warn({ address, why }, 'TLS connection failed'))
   const credentials = credentialsFor({
     tls: () => identity.context,
     token: null,

@@ -242,7 +242,7 @@ export class ServerRun {
   /** Restarts the node in this process after its deleted files have been restored. */
   async #startAgain(timeMs: number): Promise<void> {
     this.#deletedFiles = { timeMs, saved: true, why: '' }
-    this.#log.warn({}, 'the deleted files are there again; the node starts again with them')
+    this.#log.warn({}, 'the deleted files were rewritten; restarting the node')
     const released = this.#release(this.#stopNode)
     this.#stopNode = () => released
     try {

@@ -69,6 +69,6 @@ function stopWhenTold({ exitsWithStdin }: Settings, signals: StopSignals, log: L
   }
   signals.listen(stop)
   if (!exitsWithStdin) return
-  process.stdin.on('end', () => stop('standard input ended'))
+  process.stdin.on('end', () => stop('standard input was closed'))
   process.stdin.resume()
 }

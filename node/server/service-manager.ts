@@ -16,7 +16,7 @@ export async function notifyReady(serves: Promise<void>, log: Log): Promise<void
   try {
     await promisify(execFile)('systemd-notify', ['--ready'], { timeout: NOTIFY_MS_MAX })
   } catch (error) {
-    log.error({ err: error }, 'systemd could not be told that the node serves')
+    log.error({ err: error }, 'could not notify systemd that the node is ready')
   }
 }
 

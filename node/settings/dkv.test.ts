@@ -84,20 +84,20 @@ describe('the variables of DKV', () => {
   })
 
   it.each([
-    [{ DKV_CLUSTER: '' }, /^error: DKV_NODE_ID is set, but DKV_CLUSTER is not; it names all nodes, such as a@/],
+    [{ DKV_CLUSTER: '' }, /^error: DKV_NODE_ID is set, but DKV_CLUSTER is not; it must list all nodes, such as a@/],
     [{ DKV_CLUSTER: '127.0.0.1:7070' }, /DKV_CLUSTER: use a list of id@host:port, .*, not "127\.0\.0\.1:7070"/],
     [{ DKV_CLUSTER: 'b@127.0.0.1' }, /DKV_CLUSTER: use a list of id@host:port, .*, not "b@127\.0\.0\.1"/],
-    [{ DKV_CLUSTER: 'b@127.0.0.1:99999' }, /DKV_CLUSTER: "127\.0\.0\.1:99999" is no node address/],
+    [{ DKV_CLUSTER: 'b@127.0.0.1:99999' }, /DKV_CLUSTER: "127\.0\.0\.1:99999" is not a node address/],
     [{ DKV_CLUSTER: 'b@127.0.0.1:1,b@127.0.0.1:2' }, /DKV_CLUSTER names two nodes "b"/],
     [{ DKV_CLUSTER: 'a@127.0.0.1:1,b@127.0.0.1:1' }, /DKV_CLUSTER names two nodes at 127\.0\.0\.1:1/],
-    [{ DKV_NODE_ID: '' }, /DKV_NODE_ID is missing; it says which node of DKV_CLUSTER this is: a, b, c/],
+    [{ DKV_NODE_ID: '' }, /DKV_NODE_ID is missing; it specifies which node of DKV_CLUSTER this is: a, b, c/],
     [{ DKV_NODE_ID: 'd' }, /DKV_NODE_ID: DKV_CLUSTER has no node "d", but a, b, c/],
     [{ DKV_RPC_PORT: '0' }, /DKV_RPC_PORT: use a port from 1 to 65535, not "0"/],
     [{ DKV_REST_PORT: ':8081' }, /DKV_REST_PORT: use a port from 1 to 65535, not ":8081"/],
     [{ DKV_REST_PORT: '8080' }, /DKV_REST_PORT: the node itself listens on 127\.0\.0\.1:8080; use another port/],
     [{ DKV_LOG_LEVEL: 'loud' }, /DKV_LOG_LEVEL: use fatal, error, .*, not "loud"/],
     [{ DKV_DB_PATH: '~/b.db' }, /DKV_DB_PATH: "~\/b\.db" begins with ~/],
-    [{ DKV_REST_PROT: '8081' }, /DKV_REST_PROT in the environment is no setting; did you mean DKV_REST_PORT\?/],
+    [{ DKV_REST_PROT: '8081' }, /DKV_REST_PROT in the environment is not a setting; did you mean DKV_REST_PORT\?/],
   ])('are refused with one sentence: %j', (environment, message) => {
     const said = refusal({ ...DKV, ...environment })
     expect(said).toMatch(message)
@@ -109,7 +109,7 @@ describe('the variables of DKV', () => {
     try {
       const file = join(directory, 'b.db')
       writeFileSync(file, 'data')
-      expect(refusal({ ...DKV, DKV_DB_PATH: file })).toMatch(/b\.db is a file, .*; name another path, and copy/)
+      expect(refusal({ ...DKV, DKV_DB_PATH: file })).toMatch(/b\.db is a file, .*; choose another path, and copy/)
       expect(parseSettings(['--data-dir', 'c.db'], { ...DKV, DKV_DB_PATH: file }).dataDirectory).toBe('c.db')
     } finally {
       rmSync(directory, { recursive: true })

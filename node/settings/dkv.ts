@@ -25,7 +25,7 @@ export function readDkvVariables(
   const cluster = variableIn(environment, 'DKV_CLUSTER')
   if (cluster === undefined) {
     if (variableIn(environment, 'DKV_NODE_ID') === undefined) return null
-    throw usage(`DKV_NODE_ID is set, but DKV_CLUSTER is not; it names all nodes, such as ${EXAMPLE}.`)
+    throw usage(`DKV_NODE_ID is set, but DKV_CLUSTER is not; it must list all nodes, such as ${EXAMPLE}.`)
   }
   const warnings = checkVariables(environment, 'DKV_', KNOWN)
   const nodes = nodesIn(cluster)
@@ -66,9 +66,9 @@ function nodesIn(cluster: string): ReadonlyMap<string, string> {
 
 function ownAddress(nodes: ReadonlyMap<string, string>, id: string | undefined): string {
   const ids = [...nodes.keys()].join(', ')
-  if (id === undefined) throw usage(`DKV_NODE_ID is missing; it says which node of DKV_CLUSTER this is: ${ids}.`)
+  if (id === undefined) throw usage(`DKV_NODE_ID is missing; it specifies which node of DKV_CLUSTER this is: ${ids}.`)
   const address = nodes.get(id)
-  if (address === undefined) throw usage(`DKV_NODE_ID: DKV_CLUSTER has no node ${JSON.stringify(id)}, but ${ids}.`)
+  if (address === undefined) throw usage(`DKV_NODE_ID: DKV_CLUSTER has no node ${JSON.stringify(id)}, only ${ids}.`)
   return address
 }
 
@@ -92,8 +92,8 @@ function directoryIn(environment: Environment): string | undefined {
   const path = variableIn(environment, 'DKV_DB_PATH')
   if (path === undefined) return undefined
   if (existsSync(path) && statSync(path).isFile()) {
-    const remedy = 'name another path, and copy the entries from a running DKV through its REST API'
-    throw usage(`DKV_DB_PATH: ${path} is a file, as DKV itself makes it, and Decree needs a directory; ${remedy}.`)
+    const remedy = 'choose another path, and copy the entries from a running DKV through its REST API'
+    throw usage(`DKV_DB_PATH: ${path} is a file, which is how DKV stores its data, but Decree needs a directory; ${remedy}.`)
   }
   return path
 }

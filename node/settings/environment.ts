@@ -32,7 +32,7 @@ export function checkVariables(
   })
   for (const name of strange) {
     const meant = nearestName(name, known)
-    if (meant !== undefined) throw usage(`${name} in the environment is no setting; did you mean ${meant}?`)
+    if (meant !== undefined) throw usage(`${name} in the environment is not a setting; did you mean ${meant}?`)
   }
-  return strange.map((name) => `${name} in the environment is no setting; it has no effect`)
+  return strange.map((name) => `${name} in the environment is not a setting; it has no effect`)
 }

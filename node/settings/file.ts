@@ -43,12 +43,12 @@ function parse(file: string, text: string): unknown {
   try {
     return parseSettingsJson(text)
   } catch (error) {
-    throw usage(`${file} is no JSON: ${reasonOf(error)}.`)
+    throw usage(`${file} is not valid JSON: ${reasonOf(error)}.`)
   }
 }
 
 function unknownKey(file: string, key: string): string {
   const meant = nearestName(key, SETTING_NAMES)
   const hint = meant === undefined ? '--help lists them.' : `did you mean "${meant}"?`
-  return `${JSON.stringify(key)} in ${file} is no setting; ${hint}`
+  return `${JSON.stringify(key)} in ${file} is not a setting; ${hint}`
 }

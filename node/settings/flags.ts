@@ -58,5 +58,5 @@ function remark(otherwise: Otherwise): string {
 const EXAMPLE: SettingName = 'my-ip'
 
 const EPILOGUE = `
-Each of them can also be set in the environment (${variableOf(EXAMPLE)} for --${EXAMPLE}) or
+Each option can also be set in the environment (${variableOf(EXAMPLE)} for --${EXAMPLE}) or
 in the file ("${EXAMPLE}"). Flags win over the environment, which wins over the file.`

@@ -61,10 +61,10 @@ describe('the settings of a server', () => {
       ['--my-ip', '10.0.0.9', '--node-ips', '10.0.0.1'],
       /--node-ips must contain this node's own address, 10\.0\.0\.9:50051/,
     ],
-    [['--my-ip', '10.0.0.1:99999', '--node-ips', '10.0.0.1'], /is no node address/],
+    [['--my-ip', '10.0.0.1:99999', '--node-ips', '10.0.0.1'], /is not a node address/],
     [[...BASE, '--rotate', 'never'], /use a time/],
     [[...BASE, '--suspect', '60ms'], /at least twice --heartbeat/],
-    [[...BASE, '--memory', '--data-dir', 'x'], /exclude each other/],
+    [[...BASE, '--memory', '--data-dir', 'x'], /cannot be used together/],
     [[...BASE, '--store', 'redis://h', '--data-dir', 'x'], /--data-dir and --store exclude each other/],
     [[...BASE, '--store', 'redis://h', '--memory'], /--memory and --store exclude each other/],
     [[...BASE, '--forwards'], /unknown option '--forwards'/],
@@ -72,7 +72,7 @@ describe('the settings of a server', () => {
     [[...BASE, '--rotat', '5s'], /unknown option '--rotat' \(Did you mean --rotate\?\)/],
     [[...BASE, '--data-dir', ''], /--data-dir: use a path/],
     [[...BASE, '--data-dir', '~/data'], /--data-dir: "~\/data" begins with ~/],
-    [[...BASE, '--config', '$HOME/decree.json'], /--config: "\$HOME\/decree\.json" names a variable/],
+    [[...BASE, '--config', '$HOME/decree.json'], /--config: "\$HOME\/decree\.json" contains an unexpanded variable/],
     [
       [...BASE, '--max-bytes', '10'],
       /--max-bytes: use a size of 16MiB or more, such as 500MB or 10GiB, or off, not "10"/,
@@ -82,9 +82,9 @@ describe('the settings of a server', () => {
     [[...BASE, '--max-bytes', '1e9GiB'], /--max-bytes: use a size/],
     [[...BASE, '--max-bytes', '99999999TiB'], /--max-bytes: use a size/],
     [['--my-ip', '10.0.0.1,10.0.0.2', '--node-ips', '10.0.0.1'], /--my-ip: use one address/],
-    [[...BASE, '--listen', '10.0.0.1:99999'], /--listen: .*is no node address/],
+    [[...BASE, '--listen', '10.0.0.1:99999'], /--listen: .*is not a node address/],
     [[...BASE, '--metrics', '10.0.0.1'], /--metrics: use one address with its port, .*, not "10\.0\.0\.1"/],
-    [[...BASE, '--metrics', ':9464'], /--metrics: ":9464" is no node address/],
+    [[...BASE, '--metrics', ':9464'], /--metrics: ":9464" is not a node address/],
     [[...BASE, '--metrics', '10.0.0.1:50051'], /--metrics: the node itself listens on 10\.0\.0\.1:50051; use another/],
   ])('refuse %j with one sentence', (args, message) => {
     const said = refusal(args)
@@ -121,7 +121,7 @@ describe('the environment', () => {
   })
 
   it.each([
-    [{ DECREE_ROTAET: '5s' }, /DECREE_ROTAET in the environment is no setting; did you mean DECREE_ROTATE\?/],
+    [{ DECREE_ROTAET: '5s' }, /DECREE_ROTAET in the environment is not a setting; did you mean DECREE_ROTATE\?/],
     [{ DECREE_CONFIGS: 'x' }, /did you mean DECREE_CONFIG\?/],
     [{ DECREE_DATA_DIR: '"/srv/data"' }, /DECREE_DATA_DIR: ".*" has quotes that would become part of the name/],
     [{ DECREE_DATA_DIR: '/srv/data\r' }, /DECREE_DATA_DIR: "\/srv\/data\\r" ends with a carriage return/],
@@ -138,7 +138,7 @@ describe('the environment', () => {
   it('may hold what is not meant for servers: a warning tells of what no part of Decree reads', () => {
     const environment = { ...BASE_VARIABLES, DECREE_SERVER_IP: 'x', DECREE_PORT: 'tcp://10.0.0.1:1', OTHER: '' }
     const { warnings } = parseSettings([], environment)
-    expect(warnings).toEqual(['DECREE_PORT in the environment is no setting; it has no effect'])
+    expect(warnings).toEqual(['DECREE_PORT in the environment is not a setting; it has no effect'])
   })
 })
 
@@ -188,8 +188,8 @@ describe('a server on PostgreSQL', () => {
   })
 
   it('has no settings of consensus', () => {
-    expect(refusal(['--store', URL, '--rotate', '5s'])).toMatch(/^error: --rotate is for nodes/)
-    expect(refusal(['--store', URL, '--join'])).toMatch(/^error: --join is for nodes/)
+    expect(refusal(['--store', URL, '--rotate', '5s'])).toMatch(/^error: --rotate applies only to cluster nodes/)
+    expect(refusal(['--store', URL, '--join'])).toMatch(/^error: --join applies only to cluster nodes/)
   })
 
   it.each(['postgres://:geheim@h', 'postgres://:ge/heim@h/db', 'postgresql:geheim'])('refuses %s', (url) => {
@@ -308,7 +308,7 @@ describe('a file of settings', () => {
     ['{"rotate": 5}', /"rotate" in .*decree\.json: use a time from 10ms to 3600s.*, not "5"/],
     ['{"node-ips": [1]}', /must be a string or a list of strings, not a list/],
     ['{"rotate": null}', /must be a string or a number, not null/],
-    ['{\n"rotate": ,\n}', /decree\.json is no JSON: expected a value, found , \(line 2\)\.$/],
+    ['{\n"rotate": ,\n}', /decree\.json is not valid JSON: expected a value, found , \(line 2\)\.$/],
     ['{"memory": true//\n"rotate": 1}', /expected "," or "}", found "rotate" \(line 2\)/],
     ['{"rotate": 5s}', /expected a value, found 5s \(line 1\)/],
     ['{\r\n  // why\r\n  rotate: "5s"\r\n}', /expected a name in double quotes, found rotate \(line 3\)/],

@@ -93,7 +93,7 @@ const ONLY_NODES = [
 function checkGateway(given: SourcedSettings): void {
   for (const name of ONLY_NODES) {
     const { rank, from } = given[name]
-    if (rank === given.store.rank) throw usage(`${from} is for nodes; a server on PostgreSQL is none.`)
+    if (rank === given.store.rank) throw usage(`${from} applies only to cluster nodes, not to a server on PostgreSQL.`)
   }
 }
 
@@ -155,7 +155,7 @@ function placeOfData(
   const all = [...(memory.value ? [memory] : []), directory, store].filter(({ value }) => value !== undefined)
   const rank = Math.max(...all.map((given) => given.rank))
   const [chosen, other] = all.filter((given) => given.rank === rank)
-  if (chosen !== undefined && other !== undefined) throw usage(`${chosen.from} and ${other.from} exclude each other.`)
+  if (chosen !== undefined && other !== undefined) throw usage(`${chosen.from} and ${other.from} cannot be used together.`)
   if (chosen === memory) return { dataDirectory: null, store: null }
   if (chosen === store && store.value !== undefined) return { dataDirectory: null, store: store.value }
   const usual = `./data/${address.replace(/[[\]]/g, '').replaceAll(':', '-')}`

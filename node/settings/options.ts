@@ -97,7 +97,7 @@ export function readOptions(options: SettingOptions): Settings {
 
 function unknown(key: string, known: readonly string[]): UsageError {
   const meant = nearestName(key, known)
-  return usage(`${key} is no option of a server${meant === undefined ? '' : `; did you mean ${meant}?`}`)
+  return usage(`${key} is not a server option${meant === undefined ? '' : `; did you mean ${meant}?`}`)
 }
 
 /** Rewrites a command-line message to use option names instead of flags. */

@@ -95,7 +95,7 @@ function settle(name: SettingName, setting: Setting<unknown>, sources: readonly 
   const from = `--${name}`
   switch (otherwise.type) {
     case 'required':
-      throw usage(`${from} is missing; ${variableOf(name)} or "${name}" in a --config file would do as well.`)
+      throw usage(`${from} is missing; you can also set ${variableOf(name)}, or "${name}" in a --config file.`)
     case 'default':
       return { value: read(kind, [otherwise.text], from), from, rank: 0 }
     case 'derived':

@@ -36,7 +36,7 @@ export const SETTINGS = {
   'my-ip': required(ADDRESS, "this node's address for other nodes and clients (default port 50051)"),
   'node-ips': required(
     ADDRESSES,
-    'addresses of all nodes, this one included, separated by spaces or commas; with --join, some are enough',
+    'addresses of all nodes, including this one, separated by spaces or commas; with --join, a subset is enough',
   ),
   join: optional(
     SWITCH,
@@ -52,7 +52,7 @@ export const SETTINGS = {
   store: derived(
     STORE_URL,
     'none',
-    'keep the data in a Redis of its own instead: redis://[user:password@]host[:port], or rediss:// for TLS; or serve a PostgreSQL database: postgres://[user:password@]host[:port]/database, without --node-ips',
+    'keep the data in a dedicated Redis instead: redis://[user:password@]host[:port], or rediss:// for TLS; or serve a PostgreSQL database: postgres://[user:password@]host[:port]/database, without --node-ips',
   ),
   memory: optional(
     SWITCH,
@@ -62,7 +62,7 @@ export const SETTINGS = {
   'max-bytes': optional(
     SIZE_OR_OFF,
     'off',
-    'maximum size of the data; beyond it, writes that store more than before are refused',
+    'maximum size of the data; beyond it, writes that add data are rejected',
   ),
   'history-time': derived(
     TIME_OR_OFF,
@@ -70,11 +70,11 @@ export const SETTINGS = {
     'how long replaced values are kept in memory, for reads at earlier revisions',
   ),
   'history-bytes': optional(SIZE_OR_OFF, '64MiB', 'maximum memory for the history; beyond it, the history is shorter'),
-  rotate: optional(TIME_OR_OFF, '5s', 'how long a node leads before it hands over'),
+  rotate: optional(TIME_OR_OFF, '5s', 'how long a node leads before it hands off'),
   forward: optional(
     SWITCH,
     'false',
-    'pass requests on to the leader instead of redirecting: for callers that reach only this node, or are far from the leader',
+    'forward requests to the leader instead of redirecting: for callers that reach only this node, or are far from the leader',
   ),
   leader: optional(
     choice('any', 'nearest'),
@@ -85,30 +85,30 @@ export const SETTINGS = {
   suspect: optional(
     TIME,
     '150ms',
-    'silence after which a leader is taken for failed, plus a random part of a heartbeat; at least two heartbeats',
+    'how long the leader may be silent before it is suspected, plus a random part of a heartbeat; at least two heartbeats',
   ),
   'log-level': optional(
     choice('fatal', 'error', 'warn', 'info', 'debug', 'silent'),
     'info',
     'lowest level that is logged',
   ),
-  'log-format': optional(choice('pretty', 'json'), 'pretty', 'lines for people, or one JSON object a line'),
+  'log-format': optional(choice('pretty', 'json'), 'pretty', 'human-readable lines, or one JSON object per line'),
   'tls-cert': derived(PATH, 'none', "connect over TLS: the file with this node's certificate, which names its address"),
   'tls-key': derived(PATH, 'none', 'the file with the private key of the certificate'),
   'tls-ca': derived(
     PATH,
     'none',
-    'the file with the authorities that certificates of nodes and clients must come from',
+    'the file with the certificate authorities for nodes and clients',
   ),
   tls: optional(
     choice('required', 'optional'),
     'required',
-    'with the above: whether connections without TLS are refused; optional is for the change to TLS',
+    'whether connections must use TLS; use optional while migrating to TLS',
   ),
   'tls-clients': optional(
     choice('certificate', 'token'),
     'certificate',
-    'with the above: what clients prove who they are by; with token, they need no certificate',
+    'how clients authenticate over TLS; with token, they need no certificate',
   ),
   metrics: derived(
     ADDRESS_WITH_PORT,
@@ -119,10 +119,10 @@ export const SETTINGS = {
   'http-origin': derived(
     ORIGINS,
     'none',
-    'origins of further web pages that may use the HTTP API, and of proxies through which browsers reach it',
+    'origins of additional web pages that may use the HTTP API, and of proxies through which browsers reach it',
   ),
   etcd: derived(ADDRESS_WITH_PORT, 'none', "address on which to serve etcd's clients; the same port on all nodes"),
-  'exit-with-stdin': optional(SWITCH, 'false', 'end when standard input ends'),
+  'exit-with-stdin': optional(SWITCH, 'false', 'exit when standard input is closed'),
 } as const
 
 export type SettingName = keyof typeof SETTINGS

@@ -24,7 +24,7 @@ export function* mergeScans<T>(scans: readonly Iterable<Keyed<T>>[], isReverse =
       // For equal keys the earlier scan wins: it is the upper layer.
       for (const head of open) if (sign * compare(head, first) < 0) first = head
       const entry = first?.next
-      if (entry === undefined) throw new Error('a scan that has ended was not taken away')
+      if (entry === undefined) throw new Error('a finished scan was not removed from the merge')
       yield entry
       for (let index = 0; index < open.length; ) {
         const head = open[index]

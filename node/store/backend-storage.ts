@@ -88,7 +88,7 @@ async function readPairs(place: string, { pairs }: OpenBackend) {
     const table = TABLES[bytes[0] ?? RECORD]
     if (table !== undefined) tables.apply([{ table, key: bytes.subarray(1), value }])
     else if (bytes[0] !== RECORD || bytes.length !== RECORD_KEY_BYTES) {
-      throw new StoreError('unusable', `In ${place} there is other data than that of a node, such as the key ${key}.`)
+      throw new StoreError('unusable', `Found data in ${place} that does not belong to a node, such as the key ${key}.`)
     } else if (value === null) numbered.delete(Number(bytes.readBigUInt64BE(1)))
     else numbered.set(Number(bytes.readBigUInt64BE(1)), value)
   }

@@ -75,7 +75,7 @@ export function* readChunk(
 export function decodeChunk(bytes: Uint8Array): Chunk {
   const { format, revision, timeMs, entries, sessions } = WireChunk.decode(bytes)
   if (!isKnownFormat(format))
-    throw new Error(`a chunk of format ${format}; this software knows formats up to ${LATEST_FORMAT}`)
+    throw new Error(`a chunk of format ${format}; this node reads formats up to ${LATEST_FORMAT}`)
   return {
     revision,
     timeMs,

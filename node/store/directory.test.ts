@@ -124,6 +124,6 @@ describe('a directory for data', () => {
     // Like some network file systems, /proc reports no sizes.
     if (existsSync('/proc/self')) expect(lackOfRoom('/proc')).toBe('')
     disk.freeKiB = 3
-    expect(lackOfRoom(parent)).toMatch(/^, with 3 KiB left on its file system; make room/)
+    expect(lackOfRoom(parent)).toMatch(/^, with 3 KiB left on its file system; free up space/)
   })
 })

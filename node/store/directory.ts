@@ -144,7 +144,7 @@ export function refuseFull(directory: string): void {
   try {
     writeFileSync(file, Buffer.alloc(ROOM_BYTES), { mode: OWNER_ONLY_FILE })
   } catch (thrown) {
-    const message = `The data directory ${directory} has no room for ${ROOM_BYTES / 1024} KiB: ${reasonOf(thrown)}.`
+    const message = `The data directory ${directory} has no space for ${ROOM_BYTES / 1024} KiB: ${reasonOf(thrown)}.`
     throw new StoreError('unusable', message, thrown)
   } finally {
     rmSync(file, { force: true })
@@ -178,5 +178,5 @@ export function lackOfRoom(directory: string): string {
   // A failing disk may also fail to report its free space, which then counts as infinite.
   const { freeBytes } = roomAt(directory)
   if (freeBytes >= ROOM_BYTES_MIN) return ''
-  return `, with ${Math.floor(freeBytes / 1024)} KiB left on its file system; make room and start the node again`
+  return `, with ${Math.floor(freeBytes / 1024)} KiB left on its file system; free up space and start the node again`
 }

@@ -260,7 +260,7 @@ export class DurableStore {
   async #saveUntilDone(): Promise<void> {
     if (this.#closing !== null || this.#hasFailed) return
     if (await this.#isSaved())
-      return this.fail(new RewrittenError(`The deleted files in ${this.#place} are there again.`))
+      return this.fail(new RewrittenError(`The deleted files in ${this.#place} were rewritten.`))
     this.#afterPause(() => void this.#saveUntilDone())
   }
 

@@ -252,7 +252,7 @@ export class Ledger {
         this.settle()
         if (table === 'entries') return this.#entries.rows(after)
         if (table === 'sessions') return this.#sessions.rows(after)
-        throw new Error(`the rows of ${table} are not told`)
+        throw new Error(`the rows of ${table} are not reported`)
       },
     }
   }
@@ -381,7 +381,7 @@ function prepare(write: Write | IdentityWrite): Prepared {
     return { write, patch: decoded(`The decree of slot ${write.slot}`, () => decodePatch(write.decree.body)) }
   }
   if (write.type === 'chunk') {
-    return { write, chunk: decoded('A piece of a snapshot', () => decodeChunk(write.chunk)) }
+    return { write, chunk: decoded('A chunk of a snapshot', () => decodeChunk(write.chunk)) }
   }
   return { write }
 }

@@ -149,7 +149,7 @@ async function lockByFlock(directory: string): Promise<Lock> {
 function lockedElsewhere(directory: string, name: string): StoreError {
   return new StoreError(
     'locked',
-    `The data directory ${directory} is on a network file system, and may be in use by a node on another machine; if that node has certainly ended, delete the file ${name} there.`,
+    `The data directory ${directory} is on a network file system, and may be in use by a node on another machine; if you are sure that node has stopped, delete the file ${name} there.`,
   )
 }
 

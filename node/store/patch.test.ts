@@ -33,7 +33,7 @@ describe('a patch', () => {
 
   it('of another format is refused', () => {
     const bytes = WirePatch.encode({ ...WirePatch.decode(encodePatch(patch)), format: 6 }).finish()
-    expect(() => decodePatch(bytes)).toThrow('a patch of format 6; this software knows formats up to 5')
+    expect(() => decodePatch(bytes)).toThrow('a patch of format 6; this node reads formats up to 5')
   })
 
   it('that is none at all is refused', () => {

@@ -97,7 +97,7 @@ export function decodePatch(bytes: Uint8Array, readValue = keptValueReader()): P
     return true
   })
   if (!isKnownFormat(format))
-    throw new Error(`a patch of format ${format}; this software knows formats up to ${LATEST_FORMAT}`)
+    throw new Error(`a patch of format ${format}; this node reads formats up to ${LATEST_FORMAT}`)
   return { revision, timeMs, entries, sessions, replaced, isWhole }
 }
 

@@ -42,7 +42,7 @@ export class RecentDecrees {
       this.#kept.set(slot, decree.body.length)
     }
     if (mark === undefined) return
-    if (apart === undefined) throw new Error(`the accepted decree of slot ${mark.slot} is not there`)
+    if (apart === undefined) throw new Error(`the accepted decree of slot ${mark.slot} is missing`)
     this.#accepted = decodeAccepted(mark, decode(apart, mark.slot))
   }
 

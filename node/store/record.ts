@@ -51,7 +51,7 @@ export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | n
 
 /** Decodes one write. `accepted`: the accepted decree at the time of the write. Throws an Error on an invalid write. */
 export function decodeWrite({ write }: LogWrite, accepted: Accepted | null): Write | IdentityWrite {
-  if (write === undefined) throw new Error('a write of no known kind')
+  if (write === undefined) throw new Error('a write of an unknown type')
   switch (write.$case) {
     case 'identity':
       return { type: 'identity', id: decodeNodeId(write.value) }

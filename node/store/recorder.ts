@@ -401,7 +401,7 @@ export function recover(tables: Tables, place: LogPlace): Recovered {
   // The log is written only after the tables refer to it, so records without such a reference mean that tables are
   // lost.
   if (reading === null && place.hasRecords()) {
-    throw new StoreError('corrupt', `The journal in ${tables.place} belongs to a data file that is not there.`)
+    throw new StoreError('corrupt', `The write-ahead log in ${tables.place} belongs to a data file that is missing.`)
   }
   return { ledger, reading, records }
 }

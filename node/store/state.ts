@@ -106,7 +106,7 @@ export function readState(
   if (format > LATEST_STORE_FORMAT) {
     throw new StoreError(
       'newer_format',
-      `${place} was written by newer software, in format ${format}; this one reads formats up to ${LATEST_STORE_FORMAT}.`,
+      `${place} was written by a newer release, in format ${format}; this node reads formats up to ${LATEST_STORE_FORMAT}.`,
     )
   }
   if (format < STORE_FORMAT) throw new Error(`the state is of format ${format}`)

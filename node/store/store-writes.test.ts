@@ -94,7 +94,7 @@ describeStores('a store', (subject) => {
 
     it('is refused after one has failed, and after closing', async () => {
       const broken: Write = { type: 'chunk', after: 0, chunk: result('\u00ff'), sync: null, whole: null }
-      await expect(subject.store.write([broken])).rejects.toThrow(/^A piece of a snapshot cannot be read: /)
+      await expect(subject.store.write([broken])).rejects.toThrow(/^A chunk of a snapshot cannot be read: /)
       await expect(subject.store.write([merge(1)])).rejects.toThrow()
       await subject.reopen()
       await subject.store.close()

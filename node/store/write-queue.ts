@@ -91,7 +91,7 @@ export function writeQueue(
 
   const refuseMore = (): void => {
     const waiting = `${Math.round(waitingBytes / 2 ** 20)} MiB`
-    fail(new WriteError(`${place} is too slow for this cluster: ${waiting} of writes wait for it.`))
+    fail(new WriteError(`${place} is too slow for this cluster: ${waiting} of writes are pending.`))
   }
 
   const run = (): void => {

@@ -39,7 +39,7 @@ export class ChangeBlock {
 
   /** The encoded `KeyChange`. Throws an Error after `forgetValues`. */
   change(index: number): Uint8Array {
-    if (this.#values === null) throw new Error(`the change of revision ${this.revisions[index]} is forgotten`)
+    if (this.#values === null) throw new Error(`the change of revision ${this.revisions[index]} is no longer in memory`)
     const { body, starts, ends } = this.#values
     return body.subarray(starts[index], ends[index])
   }

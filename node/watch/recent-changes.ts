@@ -45,7 +45,7 @@ export class RecentChanges {
   /** Returns the decree of a slot that is greater than `from` and at most `this.slot`. */
   at(slot: number): DecreeChanges {
     const decree = this.#decrees[this.#decrees.length - 1 - (this.slot - slot)]
-    if (decree === undefined || slot <= this.from) throw new Error(`slot ${slot} is not remembered`)
+    if (decree === undefined || slot <= this.from) throw new Error(`slot ${slot} is not in memory`)
     return decree
   }
 

@@ -246,9 +246,9 @@ test('signs of life tell how far the watches have come, unless one is behind', a
 test('calls end when the node has lost the others, and new ones are refused', async () => {
   const node = await TestNode.open()
   const client = new TestClient(node).watch('', null)
-  node.watches.tick('This node has lost the other nodes.')
-  expect(client.why).toBe('This node has lost the other nodes.')
-  expect(() => new TestClient(node)).toThrow('This node has lost the other nodes.')
+  node.watches.tick('This node has lost contact with the other nodes.')
+  expect(client.why).toBe('This node has lost contact with the other nodes.')
+  expect(() => new TestClient(node)).toThrow('This node has lost contact with the other nodes.')
   expect(node.watches.size).toBe(0)
 })
 

@@ -47,7 +47,7 @@ export class Watches implements WatchService {
   readonly #streams: readonly Set<WatchStream>[] = Array.from({ length: BEAT_TICKS }, () => new Set())
   #ticks = 0
   /** Why this node cannot serve watches. */
-  #trouble: string | null = 'This node has not heard of a leader yet.'
+  #trouble: string | null = 'This node does not know a leader yet.'
 
   constructor(host: WatchesHost, options: Partial<WatchOptions> = {}) {
     this.#host = host

@@ -34,7 +34,7 @@ function parseAddress(text: string): string {
   const match = ADDRESS.exec(text)
   const port = match?.[2] === undefined ? DEFAULT_PORT : Number(match[2])
   if (match?.[1] === undefined || port < 1 || port > 65_535) {
-    throw new Error(`${JSON.stringify(text)} is no node address: use ip or ip:port.`)
+    throw new Error(`${JSON.stringify(text)} is not a node address: use ip or ip:port.`)
   }
   return `${match[1]}:${port}`
 }

@@ -7,10 +7,10 @@ export function whyDeaf(address: string, error: unknown): string {
     case 'EADDRNOTAVAIL':
       return `${cannot}: this machine has no such address`
     case 'EACCES':
-      return `${cannot}: this user may not; choose a port above 1023`
+      return `${cannot}: permission denied; choose a port above 1023`
     case 'ENOTFOUND':
     case 'EAI_AGAIN':
-      return `${cannot}: no host of this name is known`
+      return `${cannot}: unknown host`
     default:
       return `${cannot}: ${error instanceof Error ? error.message : String(error)}`
   }

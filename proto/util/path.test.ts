@@ -24,13 +24,13 @@ test.each([
   ['/srv/Z\ufffdrich', 'has characters that are not UTF-8'],
   [' /srv/data', 'begins or ends with a space'],
   ['/srv/data ', 'begins or ends with a space'],
-  ['/srv/data # the big disk', 'goes on with a comment'],
+  ['/srv/data # the big disk', 'is followed by a comment'],
   ['~/data', 'begins with ~'],
   ['~ann/data', 'begins with ~'],
-  ['$HOME/data', 'names a variable'],
-  [`\${HOME}/data`, 'names a variable'],
-  ['/srv/$(POD_NAME)', 'names a variable'],
-  ['%APPDATA%\\decree', 'names a variable'],
+  ['$HOME/data', 'contains an unexpanded variable'],
+  [`\${HOME}/data`, 'contains an unexpanded variable'],
+  ['/srv/$(POD_NAME)', 'contains an unexpanded variable'],
+  ['%APPDATA%\\decree', 'contains an unexpanded variable'],
   ['file:///srv/data', 'is a URL'],
 ])('%j is refused: it %s', (path, what) => {
   expect(() => parsePath(path)).toThrow(`${JSON.stringify(path)} ${what}`)

@@ -1,13 +1,13 @@
 /** Patterns that indicate a mistake in a path, with advice for each. */
 const FAULTS: readonly (readonly [pattern: RegExp, what: string])[] = [
-  [/\r$/, 'ends with a carriage return; save the file that it comes from with Unix line ends'],
+  [/\r$/, 'ends with a carriage return; save the file that it comes from with Unix line endings'],
   [/\p{Cc}/u, 'contains a control character; remove it'],
   [/\ufffd/, 'has characters that are not UTF-8, and cannot be found'],
   [/^["'`‘’“”]|["'`‘’“”]$/, 'has quotes that would become part of the name; leave them out'],
   [/^\s|\s$/, 'begins or ends with a space; leave it out'],
-  [/\s#\s/, 'goes on with a comment; put that on a line of its own'],
-  [/^~/, 'begins with ~, which only a shell replaces, at the beginning of a word; write the whole path'],
-  [/\$[A-Za-z_{(]|%[A-Za-z_]+%/, 'names a variable that nobody has replaced by its value; write the whole path'],
+  [/\s#\s/, 'is followed by a comment; put the comment on a separate line'],
+  [/^~/, 'begins with ~, which only a shell expands; write the full path'],
+  [/\$[A-Za-z_{(]|%[A-Za-z_]+%/, 'contains an unexpanded variable; write the full path'],
   [/^[A-Za-z][A-Za-z+]+:\/\//, 'is a URL; write a path'],
 ]
 

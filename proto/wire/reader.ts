@@ -23,7 +23,7 @@ export class WireReader extends BinaryReader {
   partEnd(end: number): number {
     const length = this.uint32()
     const partEnd = this.pos + length
-    if (partEnd > end) throw new Error('a part is longer than the message that it is in')
+    if (partEnd > end) throw new Error('a field is longer than the message that contains it')
     return partEnd
   }
 
@@ -71,7 +71,7 @@ export class WireReader extends BinaryReader {
 
   /** Checks that a message ends at its declared length. */
   ends(end: number): void {
-    if (this.pos !== end) throw new Error('a message is longer than it says')
+    if (this.pos !== end) throw new Error('a message is longer than its declared length')
   }
 
   /** Reads a uint64 that must be a safe integer. */

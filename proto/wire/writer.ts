@@ -57,7 +57,7 @@ export class WireWriter extends BinaryWriter {
 
   override join(): this {
     const fork = this.#forks.pop()
-    if (fork === undefined) throw new Error('a part ends that has not begun')
+    if (fork === undefined) throw new Error('a nested message was closed without being opened')
     const length = this.#at - this.#start - fork - 1
     if (length < 0x80) {
       this.#buffer[this.#start + fork] = length

@@ -17,7 +17,7 @@ afterAll(() => stage?.close())
 describe('the page Admin', () => {
   it('hands the leadership over', async () => {
     const page = await stage.visit('#/admin/')
-    const button = page.getByRole('button', { name: 'Let it lead' }).first()
+    const button = page.getByRole('button', { name: 'Make leader' }).first()
     const chosen = (await button.getAttribute('aria-label'))?.split(': ')[1]
     await button.click()
     await page.getByText(`${chosen} leads.`).waitFor()
@@ -81,7 +81,7 @@ describe('the page Admin', () => {
     const other = await stage.visit('#/data/')
     await other.getByLabel('Secret').fill('wrong')
     await other.keyboard.press('Enter')
-    await other.getByText('does not accept').waitFor()
+    await other.getByText('is invalid').waitFor()
     await other.getByLabel('Secret').press('Control+V')
     expect(await other.getByLabel('Secret').inputValue()).toBe(secret)
     await other.keyboard.press('Enter')

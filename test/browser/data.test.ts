@@ -162,7 +162,7 @@ describe('the page Data', () => {
     expect(await leftMs()).toBeLessThanOrEqual(600_000)
 
     await page.getByLabel('Expires').fill('soon')
-    await page.getByText('Enter a period').waitFor()
+    await page.getByText('Enter a duration').waitFor()
     await page.getByLabel('Expires').fill('2h')
     await page.getByLabel('Expires').press('Enter')
     await waitFor('the later expiry', async () => (await leftMs()) > 7_000_000)

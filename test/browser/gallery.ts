@@ -23,7 +23,7 @@ const PLACES: readonly Place[] = [
   ['string', '#/data/?key=config/mail/welcome', 'Yours'],
   ['bytes', '#/data/?key=logo.png', '000010'],
   ['programs', '#/programs/', 'increment'],
-  ['watch', '#/watch/', 'Nothing is watched'],
+  ['watch', '#/watch/', 'No watch is running'],
   ['admin', '#/admin/', 'Download a backup'],
 ]
 const PLACES_WITHOUT_MAJORITY: readonly Place[] = PLACES.map(([name, url]) => [`${name}-outage`, url, 'No majority'])

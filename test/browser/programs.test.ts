@@ -99,7 +99,7 @@ it('keeps programs but no parameters in the history, which can be searched and c
   const past = page.getByRole('button', { name: 'put "secret"' })
   await past.waitFor()
   await page.getByLabel('Search the history').fill('other')
-  await page.getByText('No program has these words').waitFor()
+  await page.getByText('No program matches the search').waitFor()
   await page.getByLabel('Search the history').fill('SECRET')
   await past.waitFor()
   await page.getByRole('button', { name: 'Clear the history' }).click()

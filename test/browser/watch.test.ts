@@ -47,7 +47,7 @@ it('begins with all entries if asked to', async () => {
   await stage.db.put('all/a', 1)
   await stage.db.put('all/b', 2)
   const page = await stage.visit('#/watch/')
-  await page.getByText('Nothing is watched').waitFor()
+  await page.getByText('No watch is running').waitFor()
   await page.getByLabel(/Prefix/).fill('all/')
   await page.getByLabel('Begin with all entries').check()
   await page.getByLabel(/Prefix/).press('Enter')

@@ -23,7 +23,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
       'what is drawn; when it happens is up to the machine (default: drawn)',
       wholeNumber(0, 2 ** 32),
     )
-    .option('--rotate <time|off>', 'how long a node leads before it hands over (default: drawn for each round)')
+    .option('--rotate <time|off>', 'how long a node leads before it hands off (default: drawn for each round)')
     .option('--history <file>', 'keep the history there; those of further rounds beside it')
     .allowExcessArguments(false)
     .action(() => {})

@@ -63,7 +63,7 @@ function eventProblem(raw: Raw): string | undefined {
     return `has the type ${JSON.stringify(type)}, not invoke, ok, fail, info or end`
   }
   if (!isName(process)) return 'has no process, which is a number or a string'
-  if (time !== undefined && typeof time !== 'number') return 'has a time that is no number'
+  if (time !== undefined && typeof time !== 'number') return 'has a time that is not a number'
   if (ops !== undefined && !(Array.isArray(ops) && ops.every(isMicroOperation))) {
     return 'has ops that are not a list of append, r, w and cas'
   }

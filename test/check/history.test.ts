@@ -70,7 +70,7 @@ describe('a history', () => {
     ['no object', ['[]'], 'line 1 is not an object'],
     ['an unknown type', ['{"process":0,"type":"done"}'], 'line 1 has the type "done", not invoke'],
     ['no process', ['{"type":"invoke"}'], 'line 1 has no process'],
-    ['a strange time', ['{"process":0,"type":"invoke","time":"noon"}'], 'line 1 has a time that is no number'],
+    ['a strange time', ['{"process":0,"type":"invoke","time":"noon"}'], 'line 1 has a time that is not a number'],
     ['strange ops', ['{"process":0,"type":"invoke","ops":[["inc","x",1]]}'], 'line 1 has ops that are not'],
     ['a strange program', ['{"process":0,"type":"invoke","program":1}'], 'line 1 has a program that is no string'],
     ['strange parameters', ['{"process":0,"type":"invoke","parameters":[]}'], 'line 1 has parameters that are no'],

@@ -309,8 +309,8 @@ describe('a cluster with access tokens', () => {
 
   it('logs what administrators do, with the names of their tokens', async () => {
     const logs = cluster.addresses.map((address) => cluster.output(address)).join('')
-    expect(logs).toMatch(/an administrator has called.*ops.*RevokeToken/)
-    expect(logs).toMatch(/an administrator has called.*data directory of.*AddToken/)
+    expect(logs).toMatch(/administrative request.*ops.*RevokeToken/)
+    expect(logs).toMatch(/administrative request.*data directory of.*AddToken/)
     for (const secret of [admin, app, revoked]) expect(logs).not.toContain(secret)
   })
 })

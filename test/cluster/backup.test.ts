@@ -294,7 +294,7 @@ describe('client restore', () => {
       // One at a time, and the write first: after a rejection, the client itself drops calls that have waited long for a session.
       const options = { timeoutMs: 500 }
       for (const call of [() => db.put('k', 1, options), () => db.get('key 000000001', options)]) {
-        const why = `^no program can run until the restore of a backup is completed, 1000 of ${COUNT} entries are there`
+        const why = `^no program can run until the restore of a backup is completed, 1000 of ${COUNT} entries are restored`
         await expect(call()).rejects.toMatchObject({
           code: 'overloaded',
           outcome: 'none',
@@ -305,7 +305,7 @@ describe('client restore', () => {
       await makeBackup(other, 10)
       const refused = await client(cluster, 'restore', other)
       expect(refused.stderr).toMatch(
-        new RegExp(`^error: Another backup is being restored: 1000 of ${COUNT} entries are there\\. Repeat `),
+        new RegExp(`^error: Another backup is being restored: 1000 of ${COUNT} entries are restored\. Repeat `),
       )
       expect(await done(client(cluster, 'restore', '--undo'))).toBe(
         'the restore is undone, and the cluster has no entries\n',
@@ -327,7 +327,7 @@ describe('client restore', () => {
           writeFileSync(damaged, bytes)
           const { status, stdout, stderr } = await client(cluster, 'restore', damaged)
           expect({ status, stdout }).toEqual({ status: 1, stdout: '' })
-          expect(stderr).toMatch(/^error: \S+ is (incomplete|damaged|no backup)[^\n]+\n$/)
+          expect(stderr).toMatch(/^error: \S+ is (incomplete|damaged|not a backup)[^\n]+\n$/)
         }
         // This write would be rejected if a restore had started.
         await db.put('k', 'mine')

@@ -30,7 +30,7 @@ it.concurrent(
   () =>
     withCluster([], async (cluster, db) => {
       const address = await damageOne(cluster, db, 'garble')
-      const line = 'a damaged record was replaced by that of a peer'
+      const line = 'a damaged record was replaced with a copy from a peer'
       await waitFor('the entry to be replaced', () => cluster.output(address).includes(line), PATIENCE_MS)
       await waitFor('equal states', () => commonState(cluster.addresses))
       expect((await status(cluster)).status).toBe(0)

@@ -70,12 +70,12 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       const leader = await leaderOf(addresses)
       const [first = '', second = ''] = addresses.filter((address) => address !== leader)
       const readyToStop = () => runClient(['--server-ip', leader, 'ready-to-stop', second])
-      expect(await readyToStop()).toEqual({ status: 0, stdout: `the cluster goes on without ${second}\n`, stderr: '' })
+      expect(await readyToStop()).toEqual({ status: 0, stdout: `the cluster stays available without ${second}\n`, stderr: '' })
       await cluster.kill(first)
       const one = await found([leader], 'node-down')
       expect(one).toMatchObject({ exitStatus: 1, status: 'attention', findings: [{ nodes: [first] }] })
       expect(one.findings[0]?.observed).toMatch(
-        /is down: nothing listens there\. .* heard nothing from it for \d+ seconds?\.$/,
+        /is down: connection refused\. .* heard nothing from it for \d+ seconds?\.$/,
       )
       const why = `without ${second}, the cluster would have no majority: ${first} cannot be reached`
       expect(await readyToStop()).toEqual({ status: 1, stdout: '', stderr: `error: ${why}\n` })
@@ -121,7 +121,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       // One of them may notice it before the other.
       await waitFor('both to hear nothing', async () => {
         const { findings } = await found([leader], 'nodes-cut-off')
-        return findings[0]?.observed.includes(`${one} hears nothing from ${other}; ${other} hears nothing from ${one}.`)
+        return findings[0]?.observed.includes(`${one} receives no messages from ${other}; ${other} receives no messages from ${one}.`)
       })
       mend(true)
       await found([leader])

@@ -48,7 +48,7 @@ describe('a node whose data takes as much as it may', () => {
       const { keys, error } = await fill(db)
       expect(keys).toBeGreaterThan(20)
       expect(error).toMatchObject({ code: 'limit_exceeded', outcome: 'none', retryable: false })
-      expect(error.message).toMatch(/^\S+ is full: its data takes .* --max-bytes allows 20 MiB; delete something/)
+      expect(error.message).toMatch(/^\S+ is full: its data takes .* --max-bytes allows 20 MiB; delete data/)
       expect(error.message).toContain(address)
       expect(await db.get(`k${keys}`)).toBeNull()
 
@@ -73,12 +73,12 @@ describe('a node whose data takes as much as it may', () => {
       expect((await statusOf(address, false)).held).toMatchObject({ isFull: false })
       for (let key = 0; key < keys; key += 1) await db.delete(`k${key}`)
       await waitFor('ample room', async () => (await statusOf(address, false)).held?.warning === '')
-      await waitFor('its line in the log', () => cluster.output(address).includes(' there is room again '))
+      await waitFor('its line in the log', () => cluster.output(address).includes(' storage is no longer full '))
       // Each condition is logged once, however long it lasts.
-      expect(cluster.output(address).match(/ full: writes that grow are refused /g)).toHaveLength(1)
-      expect(cluster.output(address).match(/ there is room again /g)).toHaveLength(1)
+      expect(cluster.output(address).match(/ storage is full: writes that add data are rejected /g)).toHaveLength(1)
+      expect(cluster.output(address).match(/ storage is no longer full /g)).toHaveLength(1)
       expect(cluster.output(address)).toMatch(
-        / ERROR: full: writes that grow are refused {2}used="\d+ MiB" {2}room="20 MiB"\n/,
+        / ERROR: storage is full: writes that add data are rejected {2}used="\d+ MiB" {2}room="20 MiB"\n/,
       )
       await db.close()
     } finally {

@@ -14,10 +14,10 @@ it('client handoff transfers the leadership to the member that is named, or to a
     const first = await leaderOf(cluster.addresses)
     const [second = '', third = ''] = cluster.addresses.filter((address) => address !== first)
 
-    expect(await handOff(second)).toMatchObject({ status: 0, stdout: expect.stringContaining(`${second} leads now, `) })
+    expect(await handOff(second)).toMatchObject({ status: 0, stdout: expect.stringContaining(`${second} is now the leader; `) })
     // The old leader responds when it has promised the new ballot. Its successor may still be waiting for a disk.
     expect(await leaderOf(cluster.addresses)).toBe(second)
-    expect(await handOff(second)).toMatchObject({ status: 0, stdout: `${second} leads already\n` })
+    expect(await handOff(second)).toMatchObject({ status: 0, stdout: `${second} is already the leader\n` })
     const { status, stdout } = await handOff('--json')
     const { leader, ...rest } = JSON.parse(stdout) as { leader: string }
     expect([status, rest]).toEqual([0, { status: 'done', from: second, why: null }])
@@ -28,7 +28,7 @@ it('client handoff transfers the leadership to the member that is named, or to a
     const refused = await handOff(stranger)
     expect(refused).toMatchObject({ status: 1, stdout: '' })
     expect(refused.stderr).toBe(
-      `error: ${stranger} is no member of this cluster. Its members are ${[...cluster.addresses].sort().join(', ')}.\n`,
+      `error: ${stranger} is not a member of this cluster. Its members are ${[...cluster.addresses].sort().join(', ')}.\n`,
     )
     isOver = true
     await load

@@ -79,7 +79,7 @@ describe('HTTP with TLS', () => {
     const plain = await get(url.replace('https:', 'http:'))
     expect(plain).toMatchObject({ status: 400, text: expect.stringContaining('use https://') })
     const [address = ''] = served.cluster.addresses
-    await waitFor('the report', () => served.cluster.output(address).includes('no connection by TLS'))
+    await waitFor('the report', () => served.cluster.output(address).includes('TLS connection failed'))
   })
 
   it('uses a renewed certificate without a restart', async () => {
@@ -112,7 +112,7 @@ describe('HTTP with TLS', () => {
     const said = (text: string) => waitFor(text, () => cluster.output(address).slice(before).includes(text), 60_000)
     cluster.start(address, { options: ['--tls-clients', 'token'] })
     await said('serving HTTP')
-    await said('whoever reaches this node can read and change all data')
+    await said('anyone who can reach this node can read and change all data')
     expect(await get(url, { ca: client.ca })).toMatchObject({ status: 200 })
     const access = ['--ca', client.ca, '--server-ip', address]
     const { stdout: token } = await run(CLIENT, [...access, 'token', 'add', 'admin', '--admin'])

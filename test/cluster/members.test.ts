@@ -84,7 +84,7 @@ describe('client member', () => {
           for (const address of [second, third, fourth]) expect(stdout).toContain(address)
           expect(await member(cluster, 'add', fourth)).toMatchObject({
             status: 0,
-            stdout: expect.stringContaining(`${fourth} is a member already, as node `),
+            stdout: expect.stringContaining(`${fourth} is already a member, as node `),
           })
 
           const removed = await member(cluster, 'remove', second)
@@ -130,7 +130,7 @@ describe('client member', () => {
         const others = [...cluster.addresses, added].filter((address) => address !== leader).sort()
         expect(cluster.output(leader)).toMatch(
           new RegExp(
-            `This node was removed from the cluster of ${others.join(', ')} at \\S+Z\\. To return, delete its data directory and start it with --join\\.\\s*$`,
+            `This node was removed from the cluster of ${others.join(', ')} at \\S+Z\. To rejoin, delete its data directory and start it with --join\.\\s*$`,
           ),
         )
         cluster.loseDisk(leader)
@@ -183,7 +183,7 @@ describe('client member', () => {
       })
       expect(await member(cluster, 'replace', lost)).toMatchObject({
         status: 0,
-        stdout: expect.stringContaining(`${lost} is a member already, as node `),
+        stdout: expect.stringContaining(`${lost} is already a member, as node `),
       })
       await cluster.kill(other)
       await db.put('a', 1)
@@ -227,11 +227,11 @@ describe('client member', () => {
 
       const start = (address: string) =>
         `\`decree-server --my-ip ${address} --node-ips ${[...cluster.addresses, address].sort().join(' ')}\``
-      const unreachable = `${absent} cannot be reached: nothing listens there. Start the new node there first: ${start(absent)}.`
+      const unreachable = `${absent} cannot be reached: connection refused. Start the new node there first: ${start(absent)}.`
       await refused(unreachable, 'add', absent)
       await refused(unreachable, 'replace', first, absent)
       await refused(
-        `${absent} is no member of this cluster. Its members are ${cluster.addresses.join(', ')}.`,
+        `${absent} is not a member of this cluster. Its members are ${cluster.addresses.join(', ')}.`,
         'remove',
         absent,
       )
@@ -239,7 +239,7 @@ describe('client member', () => {
       cluster.start(stranger, { nodeIps: [stranger] })
       await leaderOf([stranger])
       await refused(
-        `${stranger} belongs to another cluster, of ${stranger}. Stop it, delete its data directory, and start it again: ${start(stranger)}.`,
+        `${stranger} belongs to another cluster, with the members ${stranger}. Stop it, delete its data directory, and start it again: ${start(stranger)}.`,
         'add',
         stranger,
       )
@@ -273,22 +273,22 @@ describe('client member', () => {
       await beginToAdd(cluster.addresses, { id, address: added })
       await waitFor('the change', async () => (await member(cluster, 'list')).stdout.includes('joining'))
 
-      const progress = `${added} is being added: unreachable: nothing listens there`
+      const progress = `${added} is being added: unreachable: connection refused`
       expect(await member(cluster, 'add', added, '--timeout', '500ms')).toMatchObject({
         status: 1,
         stdout: '',
-        stderr: `error: no progress for 0.5 s: ${progress}. The change goes on. Repeat the command to watch it, or cancel it with \`client member remove ${added}\`.\n`,
+        stderr: `error: no progress for 0.5 s: ${progress}. The change is still in progress. Repeat the command to watch it, or cancel it with \`client member remove ${added}\`.\n`,
       })
       expect(await member(cluster, 'add', other)).toMatchObject({
         status: 1,
         stderr: `error: Another change is in progress: ${added} is being added. Wait until it is done, or cancel it with \`client member remove ${added}\`.\n`,
       })
       const { stdout } = await runClient(['--server-ip', cluster.addresses.join(), 'status'])
-      expect(stdout).toContain(`\n${added} is being added (unreachable: nothing listens there)\n`)
+      expect(stdout).toContain(`\n${added} is being added (unreachable: connection refused)\n`)
 
       expect(await member(cluster, 'remove', added)).toMatchObject({
         status: 0,
-        stdout: `${added} is not being added any more; the cluster of 3 tolerates 1 failure\n`,
+        stdout: `${added} is no longer being added; the cluster of 3 tolerates 1 failure\n`,
       })
       await beginToAdd(cluster.addresses, { id, address: added })
       await startNew(cluster, added)
@@ -305,7 +305,7 @@ describe('client member', () => {
       expect(await member(cluster, 'remove', third)).toMatchObject({
         status: 1,
         stdout: '',
-        stderr: `error: ${warning} To remove it all the same, add --yes.\n`,
+        stderr: `error: ${warning} To remove it anyway, add --yes.\n`,
       })
       const question = `${warning} Remove it? [y/N] `
       const no = await onTerminal(['--server-ip', first, 'member', 'remove', third], '\n')
@@ -322,7 +322,7 @@ describe('client member', () => {
       const only = `Without ${second}, ${first} is the only member, and has the only copy of the data.`
       expect(await member(cluster, 'remove', second, '--json')).toMatchObject({
         status: 1,
-        stdout: `${JSON.stringify({ status: 'refused', why: `${only} To remove it all the same, add --yes.` })}\n`,
+        stdout: `${JSON.stringify({ status: 'refused', why: `${only} To remove it anyway, add --yes.` })}\n`,
       })
       expect(await member(cluster, 'remove', second, '--yes')).toMatchObject({ status: 0 })
       expect(await member(cluster, 'remove', first)).toMatchObject({

@@ -62,7 +62,7 @@ describe('the settings of a server process', () => {
     expect(said(base, { DECREE_ROTAET: '5s' })).toMatch(/did you mean DECREE_ROTATE\?/)
     expect(said([...base, '--config', 'nowhere.json'])).toMatch(/nowhere\.json cannot be read/)
     writeFileSync(join(directory, 'broken.json'), '{"rotate": "5s"\n"memory": true}')
-    expect(said([...base, '--config', 'broken.json'])).toMatch(/broken\.json is no JSON/)
+    expect(said([...base, '--config', 'broken.json'])).toMatch(/broken\.json is not valid JSON/)
   })
 
   it('and the client’s variables are not taken for each other', () => {
@@ -100,7 +100,7 @@ describe('client status of a running cluster', () => {
         return asked.status === 0 && (JSON.parse(asked.stdout) as { nodes: unknown[] })
       })
       expect(two).toMatchObject({ healthy: true, up: 2, members: 3, states: 'not asked' })
-      expect(two.nodes).toContainEqual({ address: third, reached: false, why: 'nothing listens there' })
+      expect(two.nodes).toContainEqual({ address: third, reached: false, why: 'connection refused' })
 
       await cluster.kill(second)
       const one = ask()
@@ -144,7 +144,7 @@ describe('client status of a running cluster', () => {
         const { stdout } = spawnSync(process.execPath, args, { encoding: 'utf8' })
         return stdout.split('\n').find((line) => line.includes('tombstones are kept'))
       })
-      expect(told).toMatch(/ has been away since \S+Z: 5 tombstones are kept for it for another 60 minutes at most$/)
+      expect(told).toMatch(/ has been unreachable since \S+Z: 5 tombstones are kept for it for another 60 minutes at most$/)
       expect(told).toContain(gone)
       cluster.start(gone)
       await waitFor('no tombstones', async () => (await held()).every((one) => one?.tombstones === 0))

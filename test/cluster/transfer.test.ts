@@ -154,7 +154,7 @@ describe('client export', () => {
         const { stdout } = await client(cluster, 'export', 'user/', ...args)
         expect(stdout).toBe('key,name,zip\nuser/a,Ann,01067\nuser/b,"Ben, Jr.",\n')
         const all = await client(cluster, 'export', ...args)
-        const message = 'error: the entry "x" is no map, so it does not fit into columns; leave out --columns\n'
+        const message = 'error: the entry "x" is not a map, so it cannot be split into columns; omit --columns\n'
         expect(all).toMatchObject({ status: 1, stderr: message })
         const fewer = await client(cluster, 'export', 'user/', '--format', 'csv', '--columns', 'name')
         expect(fewer.stderr).toBe(

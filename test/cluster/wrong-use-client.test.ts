@@ -7,21 +7,21 @@ import { type Listening, listen, type Stranger } from '../support/strangers.ts'
 
 /** The client timeout. It must leave enough time to identify what is listening, even on a busy machine. */
 const TIMEOUT = '1500ms'
-const NO_NODE = 'cannot be reached: what listens there is no Decree node'
+const NO_NODE = 'cannot be reached: the server is not a Decree node'
 const HANGS_UP =
-  'cannot be reached: what listens there ends the connection before a word: it is stopping, or no Decree node'
+  'cannot be reached: the server closed the connection without responding: it is stopping, or is not a Decree node'
 const OTHER_GRPC =
   "does not speak this client's version of the protocol: The server does not implement the method /decree.v1.Store/Session"
 
 /** How each foreign server is reported when running a program, and by `client status`. */
 const STRANGERS: readonly (readonly [Stranger, code: string, ofPrograms: string, ofStatus: string])[] = [
-  ['http', 'unreachable', NO_NODE, 'what listens there is no Decree node'],
+  ['http', 'unreachable', NO_NODE, 'the server is not a Decree node'],
   ['silent', 'unreachable', 'did not answer', 'no answer within 1500 ms'],
-  ['garbage', 'unreachable', NO_NODE, 'what listens there is no Decree node'],
-  ['greeting', 'unreachable', NO_NODE, 'what listens there is no Decree node'],
-  ['hangs up', 'unreachable', HANGS_UP, 'what listens there ends the connection before a word'],
-  ['tls', 'unreachable', HANGS_UP, 'what listens there ends the connection before a word'],
-  ['grpc', 'version_mismatch', OTHER_GRPC, 'what listens there is no Decree node of this version'],
+  ['garbage', 'unreachable', NO_NODE, 'the server is not a Decree node'],
+  ['greeting', 'unreachable', NO_NODE, 'the server is not a Decree node'],
+  ['hangs up', 'unreachable', HANGS_UP, 'the server closed the connection without responding'],
+  ['tls', 'unreachable', HANGS_UP, 'the server closed the connection without responding'],
+  ['grpc', 'version_mismatch', OTHER_GRPC, 'the server at this address is not a compatible Decree node'],
 ]
 
 describe('a client that is sent to what is no node', () => {
@@ -55,7 +55,7 @@ describe('a client that is sent to what is no node', () => {
     expect({ status, stdout }).toEqual({ status: 1, stdout: '' })
     // The earlier lines are progress messages.
     expect(stderr.trimEnd().split('\n').at(-1)).toBe(
-      `error: no server answered within 1500 ms: ${address} cannot be reached: nothing listens there`,
+      `error: no server answered within 1500 ms: ${address} cannot be reached: connection refused`,
     )
   })
 
@@ -63,7 +63,7 @@ describe('a client that is sent to what is no node', () => {
     const args = ['--server-ip', 'no-such-host.invalid', '--timeout', '2s', '-e', 'get "k";']
     const { status, stderr } = await run(CLIENT, args)
     expect(status).toBe(1)
-    expect(stderr).toContain('no-such-host.invalid:50051 cannot be reached: no host of this name is known')
+    expect(stderr).toContain('no-such-host.invalid:50051 cannot be reached: unknown host')
   })
 })
 
@@ -95,16 +95,16 @@ describe('a client that is sent to nodes and to others', () => {
     const db = await connect(address)
     const any = (value: unknown) => value as never
     const cases: readonly (readonly [() => Promise<unknown>, string])[] = [
-      [() => connect(any(undefined)), 'what connect is given must be an object, not undefined'],
-      [() => connect(any(null)), 'what connect is given must be an object, not null'],
+      [() => connect(any(undefined)), 'the argument of connect must be an object, not undefined'],
+      [() => connect(any(null)), 'the argument of connect must be an object, not null'],
       [() => connect(any([address, 7])), 'servers[1] is a number; it must be an address'],
       [
         () => connect(any({ servers: undefined })),
         'servers is undefined; it must be an address or a list of addresses',
       ],
       [() => connect({ servers: any([5]) }), 'servers[0] is a number; it must be an address'],
-      [() => connect({ servers: [] }), 'no server is named'],
-      [() => connect('http://x'), '"http://x" is no node address: use ip or ip:port.'],
+      [() => connect({ servers: [] }), 'no server address was specified'],
+      [() => connect('http://x'), '"http://x" is not a node address: use ip or ip:port.'],
       [
         () => connect({ servers: address, timeoutMs: any('5s') }),
         'timeoutMs is "5s"; it must be a number of milliseconds above 0',
@@ -112,8 +112,8 @@ describe('a client that is sent to nodes and to others', () => {
       [() => db.run(any(null)), 'a program must be text or a template'],
       [() => db.run('get "k";', any(null)), 'the parameters must be an object, not null'],
       [() => db.run('get "k";', any(5)), 'the parameters must be an object, not a number'],
-      [() => db.run('get "k";', { 'a-b': 1 }), '"a-b" is no parameter name: use letters, digits and _'],
-      [() => db.get(any(undefined)), '$key is undefined; null stands for absence'],
+      [() => db.run('get "k";', { 'a-b': 1 }), '"a-b" is not a valid parameter name: use letters, digits and _'],
+      [() => db.get(any(undefined)), '$key is undefined; use null for a missing value'],
       [() => db.get('k', any(null)), 'the options must be an object, not null'],
       [() => db.get('k', { timeoutMs: Number.NaN }), 'timeoutMs is NaN; it must be a number of milliseconds above 0'],
       [() => db.get('k', { signal: any({}) }), 'signal is an object; it must be an AbortSignal'],

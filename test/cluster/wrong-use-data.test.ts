@@ -47,7 +47,7 @@ describe('a data directory that cannot be used', () => {
   const file = () => join(data, 'data.mdb')
 
   const REMEDY =
-    'restore a backup, or if there are other members, name them in --node-ips and start the node with --join'
+    'restore a backup, or if there are other members, list them in --node-ips and start the node with --join'
 
   /** Makes the node appear to have been killed: there is no digest of its data file. */
   const forgetStop = () => rmSync(join(data, 'compacted.tmp'), { recursive: true })
@@ -113,7 +113,7 @@ describe('a data directory that cannot be used', () => {
 
   it('because it is of another cluster', async () => {
     await fill(OTHER)
-    const said = `--node-ips names ${OURS} ${STRANGER}, but the data is of the cluster of ${OURS} ${OTHER}`
+    const said = `--node-ips lists ${OURS} ${STRANGER}, but the data belongs to the cluster of ${OURS} ${OTHER}`
     expect(await start(data, OURS, [STRANGER])).toBe(`This data belongs to another cluster: ${said}.`)
   })
 
@@ -127,7 +127,7 @@ describe('a data directory that cannot be used', () => {
     await state.put(key, seal('state', key, State.encode({ ...record, format: LATEST_STORE_FORMAT + 1 }).finish()))
     await root.close()
     expect(await start(data, OURS)).toBe(
-      `${data} was written by newer software, in format ${LATEST_STORE_FORMAT + 1}; this one reads formats up to ${LATEST_STORE_FORMAT}.`,
+      `${data} was written by a newer release, in format ${LATEST_STORE_FORMAT + 1}; this node reads formats up to ${LATEST_STORE_FORMAT}.`,
     )
   })
 
@@ -135,7 +135,7 @@ describe('a data directory that cannot be used', () => {
     mkdirSync(data)
     writeFileSync(join(data, 'thesis.tex'), 'years of work')
     expect(await start(data)).toBe(
-      `The data directory ${data} holds no data of Decree but other files (thesis.tex); choose an empty or a new one.`,
+      `The data directory ${data} contains files that do not belong to Decree (thesis.tex); choose an empty or a new one.`,
     )
     expect(readFileSync(join(data, 'thesis.tex'), 'utf8')).toBe('years of work')
     expect(existsSync(file())).toBe(false)
@@ -143,20 +143,20 @@ describe('a data directory that cannot be used', () => {
 
   it('because its beginning is destroyed', async () => {
     expect(await refusalOf((bytes) => Buffer.concat([Buffer.alloc(4096), bytes.subarray(4096)]))).toBe(
-      `The data file in ${data} is not Decree’s, or its beginning is destroyed; ${REMEDY}.`,
+      `The data file in ${data} is not a Decree file, or its header is corrupt; ${REMEDY}.`,
     )
   })
 
   it('because its second page is destroyed', async () => {
     const said = await refusalOf((bytes) => Buffer.from(bytes).fill(0xff, 4096, 8192))
-    expect(said).toBe(`The data file in ${data} is damaged: its first pages contradict themselves; ${REMEDY}.`)
+    expect(said).toBe(`The data file in ${data} is damaged: its first pages are inconsistent; ${REMEDY}.`)
   })
 
   it('because its end is missing', async () => {
     expect(await refusalOf((bytes) => bytes.subarray(0, 5_000))).toBe(
-      `The data file in ${data} is cut off: only 5000 bytes are there; ${REMEDY}.`,
+      `The data file in ${data} is truncated: it has only 5000 bytes; ${REMEDY}.`,
     )
     rmSync(data, { recursive: true })
-    expect(await refusalOf((bytes) => bytes.subarray(0, 8_192))).toMatch(/is cut off: only 8192 bytes are there/)
+    expect(await refusalOf((bytes) => bytes.subarray(0, 8_192))).toMatch(/is truncated: it has only 8192 bytes/)
   })
 })

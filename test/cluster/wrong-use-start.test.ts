@@ -33,12 +33,12 @@ describe('a command line that cannot be meant', () => {
     [
       'without an address',
       ['--node-ips', '127.0.0.1'],
-      '--my-ip is missing; DECREE_MY_IP or "my-ip" in a --config file would do as well.',
+      '--my-ip is missing; DECREE_MY_IP or "my-ip" in a --config file.',
     ],
     [
       'with an impossible port',
       ['--my-ip', '127.0.0.1:99999', '--node-ips', '127.0.0.1'],
-      '--my-ip: "127.0.0.1:99999" is no node address: use ip or ip:port.',
+      '--my-ip: "127.0.0.1:99999" is not a node address: use ip or ip:port.',
     ],
   ]
   it.each(cases)('%s is answered by one sentence and status 2', async (_, args, sentence) => {
@@ -67,13 +67,13 @@ describe('an address at which a node cannot listen', () => {
   it('because it is another machine’s, is named with what to do', async () => {
     // This address is in a block reserved for documentation.
     expect(await start('192.0.2.1')).toBe(
-      'Cannot listen on 192.0.2.1:50051: this machine has no such address; --listen takes one of its own.',
+      'Cannot listen on 192.0.2.1:50051: this machine has no such address; --listen needs a local address.',
     )
   })
 
   it('because nobody knows it, is named', async () => {
     expect(await start('no-such-host.invalid')).toBe(
-      'Cannot listen on no-such-host.invalid:50051: no host of this name is known.',
+      'Cannot listen on no-such-host.invalid:50051: unknown host.',
     )
   })
 })

@@ -111,8 +111,8 @@ describe('three nodes that are sent what nobody should send', () => {
       expect(code).toBe(status.OK)
       const responses = frames.flatMap((frame) => ServerFrame.decode(frame).responses)
       expect(responses.map(({ kind }) => kind?.$case === 'failed' && kind.value)).toMatchObject([
-        { code: 'protocol_error', message: 'Request 1 is of no known kind.', unknown: false },
-        { code: 'protocol_error', message: 'Request 2 names no session; open one first.', unknown: false },
+        { code: 'protocol_error', message: 'Request 1 has an unknown type.', unknown: false },
+        { code: 'protocol_error', message: 'Request 2 has no session; open one first.', unknown: false },
       ])
     }
   })
@@ -209,7 +209,7 @@ describe('three nodes that are sent what nobody should send', () => {
       const told = await waitFor(
         'the sentence',
         () =>
-          cluster.output(address).match(/a node of another cluster speaks with this one; it is ignored.*/g) ?? false,
+          cluster.output(address).match(/ignoring messages from a node of another cluster.*/g) ?? false,
       )
       expect(told).toEqual([expect.stringContaining(`peer=${A}`)])
     }

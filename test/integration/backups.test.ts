@@ -143,7 +143,7 @@ describe('with many entries', () => {
   it('a prefix is deleted after its size is told, and what others write meanwhile stays', async () => {
     expect(await client('delete', 'u/')).toEqual({
       ...{ status: 1, stdout: '' },
-      stderr: 'error: This deletes 700 entries of "u/". To delete them all the same, add --yes.\n',
+      stderr: 'error: This deletes 700 entries of "u/". To delete them anyway, add --yes.\n',
     })
     const session = await connectSession(address)
     const ask = asking(session)

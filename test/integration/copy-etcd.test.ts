@@ -85,7 +85,7 @@ it('says how many entries programs have written meanwhile', async () => {
     if (reads === 3) etcd.put('b', '2')
   }
   expect(await refusal()).toMatch(
-    /the copy has 1 entry as of .*, and the places differ in 1 entry by now; to copy all, stop/,
+    /the copy has 1 entry as of .*, but the source and the target now differ in 1 entry; for a complete copy, stop/,
   )
 })
 
@@ -94,7 +94,7 @@ it('names what Decree cannot have, before it writes anything', async () => {
   for (const [key, value, why] of [
     ['k'.repeat(1_025), '', `"${'k'.repeat(200)}…" cannot be copied: the key must not exceed keyBytesMax, 1024 bytes`],
     ['large', 'v'.repeat(limits.valueBytesMax), '"large" cannot be copied: the value must not exceed'],
-    ['etcd/lease/1', '', 'keys with etcd/lease/ are those of leases in Decree'],
+    ['etcd/lease/1', '', 'the prefix etcd/lease/ is reserved for leases in Decree'],
   ] as const) {
     etcd.put(key, value)
     expect(await refusal()).toContain(why)
@@ -104,14 +104,14 @@ it('names what Decree cannot have, before it writes anything', async () => {
 })
 
 it('says why it cannot read', async () => {
-  expect(await refusal()).toContain('has no keys of API v3')
+  expect(await refusal()).toContain('has no API v3 keys')
   etcd.put('a', '1')
   etcd.onRange = ({ revision }) => {
     if (revision > 0n) throw new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision has been compacted')
   }
   expect(await refusal()).toContain('has compacted the revision')
   const silent = await freeAddress()
-  expect(await refusal(`etcd://${silent}`)).toBe(`error: etcd://${silent}: nothing listens there\n`)
+  expect(await refusal(`etcd://${silent}`)).toBe(`error: etcd://${silent}: connection refused\n`)
 })
 
 it('goes on with another member and another token', async () => {
@@ -144,10 +144,10 @@ it('reads by TLS, with a certificate if etcd wants one', async () => {
 })
 
 it('takes the URL of an etcd as the first place only', async () => {
-  const form = 'copy takes an etcd as etcd://HOST:PORT'
+  const form = 'copy expects an etcd URL of the form etcd://HOST:PORT'
   await expect(copy('etcd://')).rejects.toThrow(form)
   await expect(copy('etcd://user@127.0.0.1')).rejects.toThrow(form)
-  const secure = 'copy takes an etcd with TLS as etcds://'
+  const secure = 'copy expects an etcd TLS URL of the form etcds://'
   await expect(copy('etcds://127.0.0.1')).rejects.toThrow(secure)
   await expect(copy('etcd://127.0.0.1?cacert=ca.pem')).rejects.toThrow(secure)
   await expect(copy('etcds://127.0.0.1?ca=ca.pem')).rejects.toThrow(secure)

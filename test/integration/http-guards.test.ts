@@ -52,7 +52,7 @@ describe('web pages', () => {
       expect(preflight.headers).not.toHaveProperty('access-control-allow-origin')
     }
     const { detail } = (await ask({ origin: 'https://evil.example' })).json() as { readonly detail: string }
-    expect(detail).toBe('Pages of https://evil.example may not use this node; --http-origin allows an origin.')
+    expect(detail).toBe('Pages from https://evil.example may not use this node; --http-origin allows an origin.')
   })
 
   it('of other sites may link here, and not embed anything', async () => {
@@ -113,7 +113,7 @@ const HEAD = 'Host: 127.0.0.1\r\nContent-Type: application/json\r\n'
 
 describe('connections', () => {
   it('are closed if a request comes too slowly', async () => {
-    const late = expect.stringMatching(/^HTTP\/1\.1 408 Request Timeout\r\n.*"The request came too slowly\."/s)
+    const late = expect.stringMatching(/^HTTP\/1\.1 408 Request Timeout\r\n.*"The request took too long to arrive\."/s)
     expect(await send(`PUT /v1/kv/a HTTP/1.1\r\n${HEAD}`)).toEqual(late)
     expect(await send(`PUT /v1/kv/a HTTP/1.1\r\n${HEAD}Content-Length: 9\r\n\r\n1`)).toEqual(late)
   })

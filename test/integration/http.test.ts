@@ -599,7 +599,7 @@ describe('query parameters', () => {
     expect(await refused(ask('GET', '/v1/kv?cursor=a'))).toContain(
       'key, raw, prefix, after, limit, delimiter, at, and timeoutMs',
     )
-    expect(await refused(ask('GET', '/v1/openapi.json?v=1'))).toContain('It has none.')
+    expect(await refused(ask('GET', '/v1/openapi.json?v=1'))).toContain('It takes no parameters.')
   })
 
   it('are checked on all routes', async () => {
@@ -708,7 +708,7 @@ describe('paths and methods', () => {
     expect([status, headers.allow]).toEqual([405, 'GET, HEAD, PUT, DELETE'])
     // These streams would never be read and would never finish.
     for (const url of ['/v1/top', '/v1/watch', '/v1/backup']) expect((await ask('HEAD', url)).status).toBe(405)
-    expect(text).toContain('POST is not possible here')
+    expect(text).toContain('POST is not allowed here')
     expect((await ask('GET', '/v1/run')).headers.allow).toBe('POST')
   })
 })

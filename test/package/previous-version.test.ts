@@ -69,5 +69,5 @@ test('every option of the commands of version 0.1.0 is understood', async () => 
   expect((await run(SERVER, alone)).status).toBe(0)
   // `--memory` and `--fresh` are rejected in combination, so nothing is started or deleted here.
   const start = await run(CLIENT.replace('main.js', 'start.js'), ['--memory', '--fresh', '--yes', '--port', '50999'])
-  expect(start.stderr).toMatch(/^--memory and --fresh exclude each other/)
+  expect(start.stderr).toMatch(/^--memory and --fresh cannot be used together/)
 })

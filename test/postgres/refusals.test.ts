@@ -63,7 +63,7 @@ describe('connectPostgres refuses', () => {
   test('a wrong password, without telling it', async () => {
     const { code, message } = await refusal(`postgres://asker:falsch@127.0.0.1:${server.port}/postgres`)
     expect(code).toBe('not_allowed')
-    expect(message).toMatch(/refuses the user: password authentication failed for user "asker"\. Check the URL\.$/)
+    expect(message).toMatch(/rejected the user: password authentication failed for user "asker"\. Check the URL\.$/)
     expect(message).not.toContain('falsch')
   })
 
@@ -105,7 +105,7 @@ describe('connectPostgres refuses', () => {
     const url = `${server.url()}?sslmode=verify-full`
     const tls = (why: RegExp) => ({ code: 'not_allowed', message: expect.stringMatching(why) })
     expect(await refusal(url, patient)).toMatchObject(
-      tls(/by TLS: The server does not support SSL connections\. Correct/),
+      tls(/over TLS: The server does not support SSL connections\. Correct/),
     )
     const directory = mkdtempSync(join(tmpdir(), 'decree-postgres-tls-'))
     try {
@@ -141,7 +141,7 @@ describe('connectPostgres refuses', () => {
     expect(await refusal(server.url('newer'))).toMatchObject({
       code: 'version_mismatch',
       message: expect.stringMatching(
-        /have the format 99, and this version knows formats up to 2\. Use a newer version\.$/,
+        /have the format 99, and this server supports formats up to 2\. Use a newer version\.$/,
       ),
     })
   })
@@ -185,7 +185,7 @@ test('data that vanishes is not mistaken for an empty store', async () => {
   expect(await other.get('k')).toBe(null)
   await expect(db.get('k')).rejects.toMatchObject({
     code: 'internal',
-    message: expect.stringMatching(/has other data/),
+    message: expect.stringMatching(/now contains a different store/),
   })
   await expect(db.put('k', 2)).rejects.toMatchObject({ code: 'internal', outcome: 'none' })
 })

@@ -94,7 +94,7 @@ describe('a Redis that hangs', () => {
     const writing = Array.from({ length: 11 }, (_, n) =>
       why(store.write([merge(n + 1, { entries: { a: 'x'.repeat(10_000) } })])),
     )
-    const sentence = `${place} is too slow for this cluster: 0 MiB of writes wait for it.`
+    const sentence = `${place} is too slow for this cluster: 0 MiB of writes are pending.`
     expect(new Set(await Promise.all(writing))).toEqual(new Set([sentence]))
     await store.close()
     server.freeze(false)
@@ -146,7 +146,7 @@ describe('data that is lost', () => {
     const store = await openRedisStore(server.url)
     await put(store, 1)
     await server.command('HSET', 'decree:head', 'owner', 'another')
-    expect(await why(put(store, 2))).toBe(`Another node has taken over ${place}; each node needs a Redis of its own.`)
+    expect(await why(put(store, 2))).toBe(`Another node has taken over ${place}; each node needs a dedicated Redis.`)
     await store.close()
   })
 

@@ -73,7 +73,7 @@ describe('a Redis that could lose data', () => {
     const replica = await RedisServer.start({ ...DURABLE, replicaof: `${server.host} ${server.port}` })
     try {
       expect(await refusal(replica.url)).toBe(
-        `Redis at ${replica.host}:${replica.port} is a replica, which does not accept writes; use a Redis of its own for each node.`,
+        `Redis at ${replica.host}:${replica.port} is a replica, which does not accept writes; use a dedicated Redis for each node.`,
       )
     } finally {
       await replica.remove()
@@ -93,7 +93,7 @@ describe('a Redis that is not for this node', () => {
 
   it('is refused if it holds other data, no matter in which database', async () => {
     await server.command('SET', 'a', '1')
-    const sentence = `${place} holds other data, 1 keys; each node needs an empty Redis of its own, not only a database number.`
+    const sentence = `${place} holds other data, 1 keys; each node needs an empty, dedicated Redis, not just a database number.`
     expect(await refusal(server.url)).toBe(sentence)
     expect(await refusal(`${server.url}/3`)).toBe(sentence)
     await server.command('FLUSHALL')
@@ -104,7 +104,7 @@ describe('a Redis that is not for this node', () => {
     const store = await openRedisStore(server.url)
     for (const url of [server.url, `${server.url}/1`]) {
       expect(await refusal(url)).toMatch(
-        /^Redis at \S+ is in use by another node, which is connected from [\d.:]+; each node needs a Redis of its own\.$/,
+        /^Redis at \S+ is in use by another node, which is connected from [\d.:]+; each node needs a dedicated Redis\.$/,
       )
     }
     await store.close()
@@ -114,7 +114,7 @@ describe('a Redis that is not for this node', () => {
   it('is refused if it does not let the node look at its settings', async () => {
     await server.command('ACL', 'SETUSER', 'node', 'on', '>secret', '~*', '+@all', '-config')
     expect(await refusal(server.url.replace('redis://', 'redis://node:secret@'))).toBe(
-      `${place} does not let this user ask for its state; with INFO, CONFIG GET and CLIENT LIST a node checks that its data is safe there.`,
+      `${place} does not let this user query its state; a node needs INFO, CONFIG GET and CLIENT LIST to check that its data is safe there.`,
     )
   })
 
@@ -167,7 +167,7 @@ describe('a Redis that is not for this node', () => {
     expect(await refusal(server.url)).toBe('')
     await server.command('HSET', 'decree:head', 'format', '2')
     expect(await refusal(server.url)).toBe(
-      `${place} was written by newer software, in format 2; this one reads formats up to 1.`,
+      `${place} was written by a newer release, in format 2; this node reads formats up to 1.`,
     )
   })
 

@@ -166,7 +166,7 @@ export class SimDisk {
       place.beginAt(log.storeId, log.position, () => resolve())
     })
     if (!isHeld()) return
-    if (deletions !== this.#deletions) throw new Error(`the files of ${this.place} were deleted once more`)
+    if (deletions !== this.#deletions) throw new Error(`the files of ${this.place} were deleted again`)
     this.#tables = tables
     this.#files = files
     this.#commits.clear()

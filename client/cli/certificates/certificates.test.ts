@@ -271,7 +271,7 @@ describe('client cert', () => {
     ],
     [['node', 'a..b'], '"a..b" is neither an IP address nor a host name; use one, such as 10.0.0.1 or db1.'],
     [['node', 'a', '--name', '*'], '"*" is neither an IP address nor a host name; use one, such as 10.0.0.1 or db1.'],
-    [['node', 'a/b'], 'cert node: "a/b" is no node address: use ip or ip:port.'],
+    [['node', 'a/b'], 'cert node: "a/b" is not a node address: use ip or ip:port.'],
     [['node', ','], 'cert node takes the address of a node, such as 10.0.0.1 or db1:50052.'],
     [['node', 'a', '--days', '0'], '--days takes a whole number from 1 to 3650, not "0".'],
     [

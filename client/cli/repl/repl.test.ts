@@ -129,7 +129,7 @@ describe('the REPL', () => {
     const behave = programs(({ request, reply }) => {
       if (request.kind?.$case !== 'program') return
       sent.push(request.kind.value.parameters.map(({ name, value }) => [name, kindOf(value)?.value]))
-      reply(sent.length < 3 ? committed({}) : failed('missing_parameter', 'the parameter $c is not given'))
+      reply(sent.length < 3 ? committed({}) : failed('missing_parameter', 'the parameter $c is missing'))
     })
     const lines = ['.param', '.param a "x y"', 'param $b = [1]', '.param a', '.param', '.param c', '.param 1 2']
     const shown = await transcript([...lines, 'put $a $b;', '', 'get $a; // $b', '', 'get $c;', ''], behave)
@@ -145,7 +145,7 @@ describe('the REPL', () => {
     ])
     const b = ['b', { items: [{ kind: { $case: 'int', value: 1n } }] }]
     expect(sent).toEqual([[['a', 'x y'], b], [['a', 'x y']], []])
-    expect(shown).toContain('error: the parameter $c is not given\n.param sets one: .param name value\n')
+    expect(shown).toContain('error: the parameter $c is missing\n.param sets one: .param name value\n')
     expect(await transcript(['.param a 1e999'])).toMatch(/^> error: \.param a: .* use double quotes to pass it as a string\.\n/)
   })
 

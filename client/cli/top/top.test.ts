@@ -40,7 +40,7 @@ describe('client top', () => {
     const { status, stdout, stderr } = await run(['--server-ip', first!.address, 'top', '--once'])
     expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
     expect(stdout).toContain(`2 of 3 nodes are up, ${first!.address} leads\n20 transactions/s, p50 2 ms, p99 2 ms`)
-    expect(stdout).toContain(`  ${gone}  unreachable: nothing listens there\n`)
+    expect(stdout).toContain(`  ${gone}  unreachable: connection refused\n`)
     expect(stdout).toMatch(/100 % {2}20 {6}1 {8}put \? \?;\n$/)
     expect(first!.statusRequests).toEqual(Array(2).fill({ hash: false, load: true }))
     const { nodes, committed } = JSON.parse((await run(['--server-ip', gone, 'top', '--once', '--json'])).stdout)

@@ -40,7 +40,7 @@ describe('the view', () => {
       '  node            role      tx/s   p50     p99     waiting  lag  disk    data     memory  clients',
       '* 10.0.0.1:50051  leader    1,247  1.3 ms  7.2 ms  3        0    1.2 ms  977 KiB  95 MiB  5',
       '  10.0.0.2:50051  follower  0      -       -       3        0    1.2 ms  977 KiB  95 MiB  5',
-      '  10.0.0.3:50051  unreachable: nothing listens there',
+      '  10.0.0.3:50051  unreachable: connection refused',
       '',
       '  cost  runs/s  per run  program',
       '  75 %  10      750      for key, value in scan $prefix { put key \\u{1b}[2J value; }',
@@ -74,7 +74,7 @@ describe('the view', () => {
 
   it('has colours only where they are wanted', () => {
     const coloured = view(NODES, { ...WIDE, hasColours: true })
-    expect(coloured[6]).toBe('\x1b[31m  10.0.0.3:50051  unreachable: nothing listens there\x1b[0m')
+    expect(coloured[6]).toBe('\x1b[31m  10.0.0.3:50051  unreachable: connection refused\x1b[0m')
     expect(coloured.at(-1)).toContain('\x1b[34mget\x1b[0m')
     expect(coloured.map((line) => stripVTControlCharacters(line))).toEqual(view(NODES, WIDE))
   })
@@ -96,5 +96,5 @@ it('is one object as JSON', () => {
     programs: BUSY.programs,
   })
   expect(nodes[0]).toMatchObject({ address: A, reached: true, role: 'leader', committed: 1_234.6, waiting: 3, lag: 0 })
-  expect(nodes[2]).toEqual({ address: C, reached: false, why: 'nothing listens there' })
+  expect(nodes[2]).toEqual({ address: C, reached: false, why: 'connection refused' })
 })

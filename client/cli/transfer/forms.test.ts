@@ -254,8 +254,8 @@ describe('JSON imports to the same entries', () => {
   test.each<[form: string, content: string, message: string]>([
     ['with a comment', '// exported today\n[]', 'x.json is not JSON: it begins with "// exported today"'],
     ['that ends early', '[{"key":"a","value":1},\n{"key":"b","va', 'x.json:2: the file ends within this value'],
-    ['with more after its end', '{"a":\n1}\n,', 'x.json:3: this comes after the end of the JSON text'],
-    ['with a duplicate field', '[\n{"key":"a","x":1,"x":2}]', 'x.json:2: the key "x" is twice in an object'],
+    ['with more after its end', '{"a":\n1}\n,', 'x.json:3: unexpected text after the JSON value'],
+    ['with a duplicate field', '[\n{"key":"a","x":1,"x":2}]', 'x.json:2: the key "x" appears twice in an object'],
   ])('a text %s is reported', async (_, content, message) => {
     const messages = await importFile('x.json', content).then(
       (done) => done.messages,
@@ -313,7 +313,7 @@ describe('entries that expire', () => {
       /^x\.jsonl:1: \$expires must be a time in ms since 1970, or one like 2030-12-31T23:59:59Z\n/,
     )
     const late = await importFile('x.jsonl', `{"key":"a","value":1,"$expires":${Date.parse('2999-01-01')}}\n`)
-    expect(late.messages).toBe('x.jsonl:1: the entry expires in more than 10 years; without a time, it never does\n')
+    expect(late.messages).toBe('x.jsonl:1: the entry expires in more than 10 years; omit the expiry to keep it forever\n')
   })
 })
 

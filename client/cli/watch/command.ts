@@ -20,7 +20,7 @@ export function addWatchCommand(define: Define, streams: Streams): void {
     const status = await watchChanges(watch, connectAndListen, streams, interrupt.signal)
     process.off('SIGINT', stop)
     return status
-  }).option('--after <revision>', 'start with the changes after this revision; 0: with all entries', parseRevision)
+  }).option('--after <revision>', 'start with the changes after this revision; 0 starts with all entries', parseRevision)
 }
 
 function parseRevision(text: string): number {

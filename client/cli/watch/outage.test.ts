@@ -15,8 +15,8 @@ function begin() {
   return { outage, said }
 }
 
-const LOST = 'No node sends changes: no node can be reached. Waiting for one.'
-const BACK = 'The cluster responds again. All changes follow.'
+const LOST = 'No node is sending changes: no node can be reached. Waiting for one.'
+const BACK = 'The cluster is responding again. Resuming with the missed changes.'
 
 describe('an outage', () => {
   test('is reported once, and so is its end', async () => {

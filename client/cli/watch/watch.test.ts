@@ -129,7 +129,7 @@ describe('client watch', () => {
   test('fails if the servers are too old, or the prefix is too long', async () => {
     const server = await serve()
     const args = ['watch', 'k', '--server-ip', server.address]
-    const why = `watches need newer software on the servers; none of them has it: ${server.address}`
+    const why = `watches require Decree 0.2.0; none of these servers supports them: ${server.address}`
     expect(await run(args)).toEqual({ status: 1, stdout: '', stderr: `error: ${why}\n` })
     const { status, stdout } = await run([...args, '--json'])
     const error = { status: 'error', code: 'version_mismatch', message: why, outcome: 'none' }
@@ -143,8 +143,8 @@ describe('client watch', () => {
     for (const [args, why] of [
       [['--after', 'x'], '--after takes a revision, which is a whole number, not "x".'],
       [['--after', '-1'], '--after takes a revision, which is a whole number, not "-1".'],
-      [['-e', 'get "k";'], 'watch runs no program.'],
-      [['--param', 'a=1'], '--param is not for watch, which runs nothing.'],
+      [['-e', 'get "k";'], 'watch does not run a program.'],
+      [['--param', 'a=1'], '--param cannot be used with watch.'],
     ] as const) {
       await expect(run(['watch', 'k', ...args])).rejects.toEqual(new UsageError(why))
     }

@@ -94,7 +94,7 @@ export function reportingOutages(examine: () => Promise<Health>, say: (sentence:
     // The outage may have ended in the meantime, and another one may have begun.
     if (timer !== reported) return
     isReported = true
-    say(`No node sends changes${isHealthy ? '' : `: ${summary}`}. Waiting for one.`)
+    say(`No node is sending changes${isHealthy ? '' : `: ${summary}`}. Waiting for one.`)
   }
   const lost = () => {
     if (!hasEnded) timer ??= setTimeout(report, PATIENCE_MS)
@@ -104,7 +104,7 @@ export function reportingOutages(examine: () => Promise<Health>, say: (sentence:
     lost,
     served() {
       forget()
-      if (isReported) say('The cluster responds again. All changes follow.')
+      if (isReported) say('The cluster is responding again. Resuming with the missed changes.')
       isReported = false
     },
     /** Stops reporting. */

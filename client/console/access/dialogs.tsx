@@ -19,8 +19,8 @@ function TokenForm() {
       <form class="stack" onSubmit={onSubmitted(() => answerToken(secret.trim()))}>
         <p>
           {token.value === ''
-            ? 'This cluster wants to know who you are.'
-            : 'The cluster does not accept the present token, or it does not allow this.'}
+            ? 'This cluster requires an access token.'
+            : 'The current token is invalid or does not permit this action.'}
         </p>
         <Field
           label="Secret"
@@ -73,7 +73,7 @@ function CopyDialog({ name, secret }: Secret) {
     getSelection()?.selectAllChildren(text.current)
     // `navigator.clipboard` needs HTTPS.
     const isCopied = document.execCommand('copy')
-    setOutcome(isCopied ? 'Copied.' : 'The browser does not allow it. The secret is selected, so copy it yourself.')
+    setOutcome(isCopied ? 'Copied.' : 'The browser blocked clipboard access. The secret is selected, so you can copy it manually.')
   }
   return (
     <Dialog title={`The secret of ${name}`}>

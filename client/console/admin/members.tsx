@@ -17,7 +17,7 @@ interface Removal {
 }
 
 const REMOVAL =
-  'The node ends, and its data is of no use any more. To bring it back, delete its data directory and add it as a new node.'
+  'The node will shut down, and its data cannot be reused. To bring it back, delete its data directory and add it as a new node.'
 
 /** Adds, replaces and removes members, and transfers leadership. */
 export function Members() {
@@ -67,7 +67,7 @@ export function Members() {
       }
     })
   const handOver = (to: string) =>
-    report(`Handing the leadership over to ${to}.`, async () => {
+    report(`Handing off leadership to ${to}.`, async () => {
       const response = await ask('v1/handoff', { method: 'POST', body: JSON.stringify({ to }) })
       const { leader } = (await response.json()) as { readonly leader: string }
       return `${leader} leads.`
@@ -94,7 +94,7 @@ export function Members() {
             <td class="rest">{node.reached ? node.role : <span class="bad">{node.why}</span>}</td>
             <td class="actions">
               {node.reached && node.role === 'follower' && (
-                <Button kind="quiet" aria-label={`Let it lead: ${node.address}`} onClick={() => handOver(node.address)}>
+                <Button kind="quiet" aria-label={`Make leader: ${node.address}`} onClick={() => handOver(node.address)}>
                   Let it lead
                 </Button>
               )}
@@ -116,7 +116,7 @@ export function Members() {
           <div class="row actions">
             <Button onClick={() => setRemoval(null)}>Cancel</Button>
             <Button kind="danger" onClick={() => remove(removal)}>
-              {removal.warning === null ? 'Remove' : 'Do it in spite of this'}
+              {removal.warning === null ? 'Remove' : 'Continue anyway'}
             </Button>
           </div>
         </Dialog>

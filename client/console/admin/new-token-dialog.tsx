@@ -15,7 +15,7 @@ const DAY_MS = 24 * 60 * 60_000
 const VALIDITIES_DAYS = [1, 30, 90, 365]
 
 /** Props shared by the prefix fields. */
-const PREFIXES = { as: 'textarea', isCode: true, rows: 2, hint: 'One prefix a line; * stands for all keys.' } as const
+const PREFIXES = { as: 'textarea', isCode: true, rows: 2, hint: 'One prefix per line; * matches all keys.' } as const
 
 /** Adds a token, and shows its secret once. */
 export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
@@ -43,7 +43,7 @@ export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
     <FormDialog title="New access token" form={form} submit="Add" onSubmit={add} onClose={onClose}>
       {isFirst && (
         <p class="message warn">
-          From the first token on, every request to the cluster needs one. This cannot be undone. The first token
+          Once a token exists, every request to the cluster needs one. This cannot be undone. The first token
           administers the cluster, and never expires.
         </p>
       )}
@@ -55,21 +55,21 @@ export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
             checked={isAdmin}
             onChange={(event) => change({ isAdmin: event.currentTarget.checked })}
           />
-          It may do everything, and administer the cluster
+          Full access, including administration
         </label>
       )}
       {!isAdmin && (
         <>
-          <Field {...PREFIXES} label="It reads keys that start with" value={read} onText={(read) => change({ read })} />
+          <Field {...PREFIXES} label="Can read keys that start with" value={read} onText={(read) => change({ read })} />
           <Field
             {...PREFIXES}
-            label="It writes keys that start with"
+            label="Can write keys that start with"
             value={write}
             onText={(write) => change({ write })}
           />
           <Field
             {...PREFIXES}
-            label="It calls these stored programs"
+            label="Can call these stored programs"
             hint="One name per line, such as bank.transfer or bank.*"
             value={call}
             onText={(call) => change({ call })}
@@ -77,7 +77,7 @@ export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
         </>
       )}
       {!isFirst && (
-        <Field label="It is valid" as="select" value={days} onText={(days) => change({ days })}>
+        <Field label="Validity" as="select" value={days} onText={(days) => change({ days })}>
           <option value="">for ever</option>
           {VALIDITIES_DAYS.map((each) => (
             <option key={each} value={each}>

@@ -59,7 +59,7 @@ export function Tokens() {
       </div>
       {problem !== null && <ProblemMessage error={problem} onRetry={load} />}
       {tokens?.length === 0 && (
-        <p class="note muted">There are none, so everybody who can reach a node may do everything.</p>
+        <p class="note muted">No tokens exist, so anyone who can reach a node has full access.</p>
       )}
       {tokens !== null && tokens.length > 0 && (
         <Table caption="Access tokens" columns={COLUMNS}>
@@ -86,7 +86,7 @@ export function Tokens() {
       {dialog === 'new' && <NewTokenDialog isFirst={tokens?.length === 0} onClose={close} />}
       {dialog !== null && dialog !== 'new' && (
         <Dialog title={`Revoke ${dialog.revoke}?`} onClose={() => setDialog(null)}>
-          <p>Whoever uses this token loses access at once.</p>
+          <p>Clients that use this token lose access immediately.</p>
           <div class="row actions">
             <Button onClick={() => setDialog(null)}>Cancel</Button>
             <Button kind="danger" onClick={() => revoke(dialog.revoke)}>

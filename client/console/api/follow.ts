@@ -33,7 +33,7 @@ export async function follow({ next, hear, onOpen, onLost, signal }: Following):
     if (signal.aborted) return
     const hidden = hiding.signal
     let isOpen = false
-    let why = 'The node has ended.'
+    let why = 'The node has shut down.'
     try {
       const either = AbortSignal.any([signal, hidden])
       const thisTurnMs = turnMs
@@ -57,7 +57,7 @@ export async function follow({ next, hear, onOpen, onLost, signal }: Following):
         const isOutdated = isOpen && error.status === 401
         if (error.status >= 400 && error.status < 500 && !isOutdated) throw error
         why = error.message
-      } else why = 'The connection to the node is lost.'
+      } else why = 'The connection to the node was lost.'
     }
     onLost(why)
     await new Promise((resolve) => setTimeout(resolve, pauseMs))

@@ -8,7 +8,7 @@ import { membersOf } from './json-text.ts'
 export const TIMEOUT_MS = 20_000
 
 /** The placeholder for data that cannot be read during an outage. */
-export const LATER = 'This comes when there is a majority again.'
+export const LATER = 'This will load once a majority of the nodes is available again.'
 
 /**
  * Runs a read-only program and returns the members of the response as JSON text. During an outage, reads wait for the

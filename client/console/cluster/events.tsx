@@ -12,7 +12,7 @@ export function Events() {
       <h2>Events</h2>
       {events?.length === 0 && <p class="note muted">No events have been recorded.</p>}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: without a focus, the keyboard could not scroll it */}
-      <ol tabIndex={0} aria-label="Events, the latest first">
+      <ol tabIndex={0} aria-label="Events, newest first">
         {events?.map((event) => (
           <EventItem key={`${event.startMs} ${event.type} ${event.address}`} event={event} />
         ))}

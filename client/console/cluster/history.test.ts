@@ -8,7 +8,7 @@ const HELD = { diskMs: null, usedBytes: null, memoryBytes: null, clients: 0 }
 /** `a: leader`, `b: 5000` (a follower with this lag), `c: lost`. */
 function topOf(nodes: Readonly<Record<string, 'leader' | 'lost' | number>>): Top {
   const list = Object.entries(nodes).map(([address, state]): TopNode => {
-    if (state === 'lost') return { address, reached: false, why: 'nothing listens there' }
+    if (state === 'lost') return { address, reached: false, why: 'connection refused' }
     const role = state === 'leader' ? 'leader' : 'follower'
     return { address, reached: true, role, lag: state === 'leader' ? 0 : state, ...HELD }
   })

@@ -14,7 +14,7 @@ export function ClusterPage() {
   const problem = feedProblem.value
   if (now === null) {
     return problem === null ? (
-      <Empty title="Asking the nodes">The first figures take a second.</Empty>
+      <Empty title="Querying the nodes">The first figures will appear in a second.</Empty>
     ) : (
       <ProblemMessage error={problem} />
     )

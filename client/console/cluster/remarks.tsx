@@ -26,15 +26,15 @@ function remarksOn({ change, nodes }: ClusterStatus): readonly string[] {
     ...reached.flatMap(({ held }) => held?.warning ?? []),
     ...reached.flatMap(({ address, clockAheadMs: ms }) => {
       if (ms === 0) return []
-      return `The clock of ${address} is ${durationText(Math.abs(ms))} ${ms > 0 ? 'ahead of' : 'behind'} most members. Set it right.`
+      return `The clock of ${address} is ${durationText(Math.abs(ms))} ${ms > 0 ? 'ahead of' : 'behind'} most members. Correct the clock.`
     }),
     ...reached.flatMap(({ address, faults }) => {
       if (faults.length === 0) return []
       const others = [...new Set(faults.map(({ other }) => other))]
       return others.map((other) =>
         other === null
-          ? `${address} cannot read a part of its data. “client doctor” says what to do.`
-          : `${address} and ${other} hold different data. “client doctor” says what to do.`,
+          ? `${address} cannot read part of its data. Run “client doctor” for advice.`
+          : `${address} and ${other} hold different data. Run “client doctor” for advice.`,
       )
     }),
   ]
@@ -42,5 +42,5 @@ function remarksOn({ change, nodes }: ClusterStatus): readonly string[] {
 
 function changeText({ add, remove }: NonNullable<ClusterStatus['change']>): string {
   if (add !== null && remove !== null) return `${add.address} is replacing ${remove.address} as a member.`
-  return add !== null ? `${add.address} is becoming a member.` : `${remove?.address} is leaving the members.`
+  return add !== null ? `${add.address} is becoming a member.` : `${remove?.address} is leaving the cluster.`
 }

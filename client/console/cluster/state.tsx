@@ -21,7 +21,7 @@ function State() {
   // The cluster can be briefly leaderless during a leader change.
   const [before, now] = moments.value.slice(-2)
   const isLeaderless = leader === null && now !== undefined && before !== undefined && leaderOf(before) === null
-  if (isLeaderless) return <span class="bad">no node leads</span>
+  if (isLeaderless) return <span class="bad">there is no leader</span>
   if (!healthy && leader !== null) return <span class="bad">needs attention</span>
   return <span class={up === members ? 'good' : 'warn'}>{`${up} of ${members} nodes up`}</span>
 }

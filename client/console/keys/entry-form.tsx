@@ -107,7 +107,7 @@ export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) 
       <div class="row ending">
         <Field
           label="Expires"
-          error={expiresMs === undefined ? 'Enter a period such as 30m, 12h or 7d, or a time to come.' : ''}
+          error={expiresMs === undefined ? 'Enter a duration such as 30m, 12h or 7d, or a future time.' : ''}
           placeholder={
             entry.owner === null ? 'never' : `with ${entry.owner === HIDDEN_OWNER ? 'its owner' : entry.owner}`
           }

@@ -55,7 +55,7 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
   const report = async (isDeleted: boolean, done: string, before: WholeEntry | undefined) => {
     if (isDeleted) remember(name, { done, before, revision: null })
     await load()
-    if (!isDeleted) throw new Error('Somebody has just changed this key, so it was not deleted. This is the new value.')
+    if (!isDeleted) throw new Error('Another client has just changed this key, so it was not deleted. This is the new value.')
   }
   const remove = async (old: WholeEntry) => {
     const outcome = await deleteEntry(name, old.revision)
@@ -101,7 +101,7 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
       {entry?.owner === null && <OwnedKeyLinks owner={name} />}
       {isLast && <UndoMessage key={change} name={name} change={change} entry={entry} onDone={load} />}
       {entry === null && !edited && !isLast && (
-        <Empty title="There is no such key">It may have been deleted, or it has expired.</Empty>
+        <Empty title="There is no such key">It may have expired or been deleted.</Empty>
       )}
       {edited && <EntryForm entry={edited} isDeleted={entry === null} reload={load} />}
       {owner !== null && (

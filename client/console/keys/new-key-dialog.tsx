@@ -45,7 +45,7 @@ export function NewKeyDialog({ prefix, onDone, onClose }: NewKeyDialogProps) {
     >
       <Field
         label="Key"
-        error={isTaken ? 'This key exists already.' : ''}
+        error={isTaken ? 'This key already exists.' : ''}
         isCode
         required
         readOnly={isBusy}

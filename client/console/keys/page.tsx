@@ -73,7 +73,7 @@ export function DataPage() {
             }}
           />
           <Field
-            label="Folders end at"
+            label="Folder separator"
             as="select"
             value={separator}
             onText={(separator) => go(urlWith({ separator }), false)}
@@ -142,6 +142,6 @@ function NoKeys({ text }: { readonly text: string }) {
       Press “New key”, or run a program such as <code>put "greeting" "hello";</code>
     </Empty>
   ) : (
-    <Empty title={`No key contains “${text}”`}>Upper and lower case make no difference.</Empty>
+    <Empty title={`No key contains “${text}”`}>The search is case-insensitive.</Empty>
   )
 }

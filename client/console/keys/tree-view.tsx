@@ -171,7 +171,7 @@ function More({ row, tree }: { readonly row: Extract<Row, { readonly type: 'more
     return <span class="muted">{isSearch ? `Searching: ${countText(row.reads)} keys so far` : 'Loading'}</span>
   }
   const why = row.problem instanceof Error ? row.problem.message : String(row.problem)
-  return <span class="bad">{`${why} Press here to try again.`}</span>
+  return <span class="bad">{`${why} Click here to try again.`}</span>
 }
 
 /** Returns the index of a row's parent folder. */

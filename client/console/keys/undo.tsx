@@ -65,7 +65,7 @@ export function UndoMessage({ name, change, entry, onDone }: UndoMessageProps) {
   const back = async (to: WholeEntry | null) => {
     const isUndone = await undo(name, to, revision, entry)
     onDone()
-    if (!isUndone) throw new Error('Somebody has written this key since, so it stays as it is.')
+    if (!isUndone) throw new Error('Another client has since changed this key, so nothing was undone.')
   }
   return (
     <>

@@ -55,7 +55,7 @@ export function ValueInput({
                 if (file === undefined) return
                 const isTooLarge = file.size > limits.valueBytesMax
                 currentTarget.setCustomValidity(
-                  isTooLarge ? `A value has at most ${sizeText(limits.valueBytesMax)}.` : '',
+                  isTooLarge ? `A value can be up to ${sizeText(limits.valueBytesMax)}.` : '',
                 )
                 if (!currentTarget.reportValidity()) return
                 onChange({ format, text: bytesJson(new Uint8Array(await file.arrayBuffer())) })
@@ -83,7 +83,7 @@ export function ValueInput({
 }
 
 const HINTS: Readonly<Record<Format, string>> = {
-  text: 'A string, exactly as it stands here.',
+  text: 'A string, stored exactly as entered.',
   json: '1 is an int, 1.0 a float, and {"$bytes": "…"} bytes in Base64.',
   bytes: 'To change single bytes, convert the value to JSON.',
 }

@@ -106,7 +106,7 @@ export interface Fault {
 export function faultIn({ format, text }: Written): Fault | null {
   if (format !== 'json') return null
   if (text.trim() === '') return { message: 'Enter a value.', at: 0 }
-  if (text.trim() === 'null') return { message: 'Null means that there is no key. Delete the key instead.', at: 0 }
+  if (text.trim() === 'null') return { message: 'Null cannot be stored. Delete the key instead.', at: 0 }
   let found: Fault | null = null
   const fault = (sentence: string, at: number) => {
     const line = text.slice(0, at).split('\n').length

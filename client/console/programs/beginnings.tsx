@@ -16,7 +16,7 @@ interface BeginningsProps {
 /** Lists starting points: programs previously run in this browser, and the recipes from the documentation. */
 export function Beginnings({ onOpen }: BeginningsProps) {
   return (
-    <aside class="stack" aria-label="Programs to begin with">
+    <aside class="stack" aria-label="Examples and history">
       <History onOpen={onOpen} />
       <details class="panel" open>
         <summary>Examples</summary>
@@ -69,7 +69,7 @@ function History({ onOpen }: BeginningsProps) {
           ))}
         </ul>
       )}
-      {all.length > 0 && shown.length === 0 && <p>No program has these words.</p>}
+      {all.length > 0 && shown.length === 0 && <p>No program matches the search.</p>}
       <p class="muted">
         This browser keeps the last {PROGRAMS_MAX} programs that you run or replace, without the values of their
         parameters. Pass secrets as parameters.
@@ -85,7 +85,7 @@ function History({ onOpen }: BeginningsProps) {
         </Button>
       )}
       {all.length === 0 && cleared.length > 0 && (
-        <Button onClick={() => store(cleared)}>Restore what was cleared</Button>
+        <Button onClick={() => store(cleared)}>Restore the history</Button>
       )}
     </details>
   )

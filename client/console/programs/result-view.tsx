@@ -69,7 +69,7 @@ function Done({ program, result, tookMs }: Extract<Run, { readonly is: 'done' }>
         )}
         <span class="muted"> in {Math.ceil(tookMs)} ms</span>
       </p>
-      {!isComplete && <p>The result came too late to be still held.</p>}
+      {!isComplete && <p>The result is no longer available.</p>}
       {(value !== 'null' || !hasCommitted) && (
         <div>
           <h2>Value</h2>

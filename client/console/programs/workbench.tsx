@@ -101,5 +101,5 @@ function hintOf(text: string): string {
   if (text === '') return 'string, empty'
   const kind = kindOf(text)
   if (kind !== 'string') return kind
-  return /^\s*[[{]/.test(text) ? 'string: this is no valid JSON' : 'string'
+  return /^\s*[[{]/.test(text) ? 'string: this is not valid JSON' : 'string'
 }

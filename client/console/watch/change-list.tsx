@@ -20,7 +20,7 @@ const COLOURS = { created: 'good', changed: '', deleted: 'bad', entry: '' } as c
 export function ChangeList({ lines }: { readonly lines: readonly Line[] }) {
   return (
     <div class="changes panel">
-      <Table caption="Changes, the latest first" columns={COLUMNS}>
+      <Table caption="Changes, newest first" columns={COLUMNS}>
         {lines.map((line) => (
           <tr key={line.number} class={line.is}>
             <td class="time muted">

@@ -62,6 +62,6 @@ function valuesIn(lines: readonly Line[]): ReadonlyMap<string, string | undefine
 function remarkOn({ changes: { length }, revision, isMerged, isReset }: Batch): string | undefined {
   const cut = length >= LINES_MAX ? `, of which the first ${LINES_MAX - 1} are shown` : ''
   if (isReset) return `All entries at revision ${revision}: ${countText(length)}${cut}`
-  if (isMerged) return `Merged changes up to revision ${revision}${cut}. Of each key, only the last change is shown:`
+  if (isMerged) return `Merged changes up to revision ${revision}${cut}. For each key, only the last change is shown:`
   return cut === '' ? undefined : `${countText(length)} changes at revision ${revision}${cut}:`
 }

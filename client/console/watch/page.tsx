@@ -39,7 +39,7 @@ export function WatchPage() {
           begin(prefix, hasEntries ? 0 : undefined)
         })}
       >
-        <Field label="Prefix of the keys; empty: all keys" isCode value={prefix} onText={setPrefix} />
+        <Field label="Key prefix; leave empty for all keys" isCode value={prefix} onText={setPrefix} />
         <label class="row">
           <input
             type="checkbox"
@@ -77,7 +77,7 @@ export function WatchPage() {
       {shown.length > 0 && <ChangeList lines={shown} />}
       {lines.value.length > 0 && shown.length === 0 && <Empty title={`No change contains “${filter}”`} />}
       {lines.value.length === 0 && is === 'idle' && (
-        <Empty title="Nothing is watched">
+        <Empty title="No watch is running">
           Changes to the keys that begin with the prefix appear here as they are committed. Expired keys appear as
           deleted.
         </Empty>

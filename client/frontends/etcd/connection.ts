@@ -95,7 +95,7 @@ export class GrpcCall {
       },
       finished: () => this.#finish('finished'),
       misread: ({ code }) =>
-        this.#finish(code === status.INTERNAL ? unserved('compression', 'Send messages as they are.') : tooLarge()),
+        this.#finish(code === status.INTERNAL ? unserved('compression', 'Send uncompressed messages.') : tooLarge()),
       closed: () => {
         this.#isClosed = true
         this.#closing?.abort()

@@ -28,7 +28,7 @@ export async function serveGrpc(grpc: GrpcCall, port: Port, disconnected: AbortS
       await converse(method, call, requestsOf(grpc, method), send, needsLeader ? leadership : null)
     } else {
       const request = await grpc.receive()
-      if (request === null) throw unserved('call without a whole request', 'Send one message.')
+      if (request === null) throw unserved('calls without a complete request', 'Send one message.')
       void send(await method.answer(call, decode(method.requestType, request)))
     }
     grpc.end()

@@ -72,7 +72,7 @@ function checkField(name: string, given: unknown, decoded: unknown): void {
   if (decoded instanceof Uint8Array) return expect(typeof given === 'string' && BASE64.test(given.trimEnd()), 'base64')
   if (typeof decoded === 'boolean') return expect(typeof given === 'boolean', 'true or false, without quotes')
   if (typeof decoded === 'bigint') {
-    return expect(BigInt.asIntN(64, decoded) === decoded && /^-?\d+$/.test(String(given)), 'an integer of 64 bits')
+    return expect(BigInt.asIntN(64, decoded) === decoded && /^-?\d+$/.test(String(given)), 'a 64-bit integer')
   }
   // Only enumerations are numbers, and -1 stands for an unknown value.
   if (typeof decoded === 'number') return expect(decoded >= 0, 'a known value')

@@ -86,9 +86,9 @@ export function converse(
 /** The description of each unsupported method, and Decree's alternative. */
 const OTHERS: readonly (readonly [path: RegExp, what: string, instead: string])[] = [
   [/auth/i, 'users and roles', 'Use access tokens: `client token`.'],
-  [/member/i, 'changes of members', 'Use `client member`.'],
-  [/snapshot|hash/i, 'snapshots of its files', 'Use `client backup`, and `client status --hash`.'],
-  [/leader/i, 'choice of the leader', 'Use `client handoff`.'],
+  [/member/i, 'membership changes', 'Use `client member`.'],
+  [/snapshot|hash/i, 'file snapshots', 'Use `client backup`, and `client status --hash`.'],
+  [/leader/i, 'moving the leader', 'Use `client handoff`.'],
 ]
 
 export function unknownMethod(path: string): EtcdError {

@@ -188,7 +188,7 @@ function unknownEncoding(encoding: string): HttpError {
   return new HttpError(
     'invalid_argument',
     415,
-    `The body has the encoding ${encoding}; gzip, br and deflate are possible.`,
+    `The body has the encoding ${encoding}; gzip, br and deflate are supported.`,
   )
 }
 

@@ -10,8 +10,8 @@ import { responses, some, TIMEOUT } from './schemas.ts'
 export function addBackupRoute(app: Api, sessions: SessionPool, { log }: HttpContext): void {
   const schema = {
     operationId: 'backUp',
-    summary: 'Download all entries, as they are at one moment',
-    description: 'The file is for `client restore`, which refuses it if the download was interrupted.',
+    summary: 'Download a consistent backup of all entries',
+    description: 'Restore the file with `client restore`, which rejects incomplete downloads.',
     querystring: some(TIMEOUT),
     response: responses({
       200: {

@@ -28,7 +28,7 @@ export function certificateOptions({ certifiesClients }: TlsSettings) {
  */
 export function protect(app: FastifyInstance, settings: TlsSettings, log: ServingLog): void {
   const server = tlsServerOf(app.server)
-  const reports = new Reports((address, why) => log.warn({ address, why }, 'no connection by TLS'))
+  const reports = new Reports((address, why) => log.warn({ address, why }, 'TLS connection failed'))
   /** The reason for each rejected connection. */
   const refusals = new WeakMap<object, string>()
   /** Connections with a request in progress. */

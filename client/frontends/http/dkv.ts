@@ -30,18 +30,18 @@ export function addDkvRoutes(app: Api, sessions: SessionPool): void {
 
 function addRoutes(app: Api, sessions: SessionPool): void {
   const schema = {
-    description: 'For programs that were written for DKV. See docs/reference/compatibility.md.',
+    description: 'For applications written for DKV. See docs/reference/compatibility.md.',
     querystring: some(TIMEOUT),
   } as const
   const done = (description: string, ...names: string[]) => {
     return { 200: jsonResponse(description, object(Object.fromEntries(names.map((name) => [name, TEXT])))) }
   }
-  const failed = { default: jsonResponse('An error of grpc-gateway.', { type: 'object' }) }
+  const failed = { default: jsonResponse('An error in the format of grpc-gateway.', { type: 'object' }) }
 
   const putSchema = {
     ...schema,
     operationId: 'putDkvKey',
-    summary: 'Write a key as with DKV',
+    summary: 'Write a key through the DKV API',
     body: { description: 'An object with the `key` and the `value`, both in base64.' },
     response: { ...done('Written.', 'message'), ...failed },
   } as const
@@ -64,7 +64,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
   const getSchema = {
     ...schema,
     operationId: 'getDkvKey',
-    summary: 'Read a key as with DKV',
+    summary: 'Read a key through the DKV API',
     response: { ...done('The key and its value, in base64.', 'key', 'value'), ...failed },
   } as const
   app.get('/v0/kv/key/:key', { schema: { ...getSchema, params: KEY } }, (request, reply) =>

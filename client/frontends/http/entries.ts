@@ -213,11 +213,11 @@ function addRoutes(app: Api, sessions: SessionPool): void {
       maximum: Number(TTL_MS_MAX),
       description: 'The key expires after this time.',
     },
-    owner: text('The key is deleted together with this one.'),
+    owner: text('The owner: deleting that key also deletes this key.'),
   } as const
   const conditions = {
     'if-match': text('Only if the key has this `ETag`; `*`: only if it exists.'),
-    'if-none-match': text('Only if the key has another `ETag`; `*`: only if it does not exist.'),
+    'if-none-match': text('Only if the key has a different `ETag`; `*`: only if it does not exist.'),
   }
   const headers = some({ ...conditions, ...IDEMPOTENCY })
   const written = (description: string, more = {}) => ({ description, ...more, content: json(WRITTEN) })
@@ -232,7 +232,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
         querystring: some({ ...TIMEOUT, ...RAW, ...AT }),
         headers: some({
           'if-match': text('Only if the key still has this `ETag`, otherwise 412.'),
-          'if-none-match': text('An `ETag`. If it is still that of the key: 304.'),
+          'if-none-match': text('Responds with 304 if the key still has this `ETag`.'),
         }),
         response: responses(
           {
@@ -255,8 +255,8 @@ function addRoutes(app: Api, sessions: SessionPool): void {
         body: VALUE,
         response: responses(
           {
-            200: written('The key has a new value.', { headers: ETAG }),
-            201: written('The key is new.', { headers: ETAG }),
+            200: written('The key was updated.', { headers: ETAG }),
+            201: written('The key was created.', { headers: ETAG }),
           },
           failed,
         ),
@@ -267,10 +267,10 @@ function addRoutes(app: Api, sessions: SessionPool): void {
       handler: remove,
       schema: {
         operationId: 'deleteEntry',
-        summary: 'Delete a key; one that does not exist is no error',
+        summary: 'Delete a key if it exists',
         querystring: timeout,
         headers,
-        response: responses({ 200: jsonResponse('The key does not exist any more.', DELETED) }, failed),
+        response: responses({ 200: jsonResponse('The key no longer exists.', DELETED) }, failed),
       },
     },
   ] as const

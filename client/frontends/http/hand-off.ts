@@ -9,10 +9,10 @@ import { jsonResponse, object, responses, some, TIMEOUT, text } from './schemas.
 const BODY = {
   type: ['object', 'null'],
   additionalProperties: false,
-  properties: { to: text('The member that should lead. Without it: any other one.') },
+  properties: { to: text('The member that should lead. Default: any other member.') },
 } as const
 
-const RESULT = object({ from: text('The node that has led.'), leader: text('The node that leads now.') })
+const RESULT = object({ from: text('The previous leader.'), leader: text('The current leader.') })
 
 /** Adds the route that transfers leadership. */
 export function addHandOffRoute(app: Api, sessions: SessionPool): void {
@@ -21,7 +21,7 @@ export function addHandOffRoute(app: Api, sessions: SessionPool): void {
     summary: 'Transfer the leadership',
     querystring: some(TIMEOUT),
     body: BODY,
-    response: responses({ 200: jsonResponse('The leadership is where it is wanted.', RESULT) }),
+    response: responses({ 200: jsonResponse('The requested member is the leader.', RESULT) }),
   }
   app.post('/v1/handoff', { schema }, async (request) => {
     const { to } = request.body ?? {}

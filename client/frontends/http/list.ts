@@ -70,20 +70,20 @@ interface Query {
 const QUERY = {
   ...PREFIX,
   after: text(
-    'Only what comes after this key, which need not exist, or after all keys with this element of `prefixes`.',
+    'Starts after this key, which need not exist. An element of `prefixes` skips all keys with that prefix.',
   ),
   limit: {
     type: 'integer',
     minimum: 1,
     maximum: LIMITS.listEntriesMax,
     default: LIMITS.listEntries,
-    description: 'The largest number of entries and prefixes together. Large values can make a page shorter.',
+    description: 'The maximum number of entries and prefixes together. Large values can make a page shorter.',
   },
   delimiter: {
     type: 'string',
     minLength: 1,
     description:
-      'Keys that have this after the prefix are not listed. What they have in common up to there is in `prefixes`.',
+      'Keys that contain this delimiter after the prefix are grouped. Their common prefixes, up to the delimiter, are returned in `prefixes`.',
   },
 } as const
 
@@ -92,7 +92,7 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
   const schema = {
     operationId: 'listEntries',
     summary: 'List keys with their values',
-    description: 'With `key`, it reads this key, and the response is that of `/v1/kv/{key}`, an `Entry`.',
+    description: 'With `key`, returns that key as an `Entry`, like `/v1/kv/{key}`.',
     querystring: some({ ...KEY_PARAMETER, ...RAW, ...QUERY, ...AT, ...TIMEOUT }),
     response: responses(
       {

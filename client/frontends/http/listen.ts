@@ -48,7 +48,7 @@ export async function listenAt(
       await once(server, 'listening')
     } catch (error) {
       if (ABSENT.has((error as NodeJS.ErrnoException).code)) continue
-      log.warn({ why: whyDeaf(address, error) }, 'HTTP is served at one address of localhost only')
+      log.warn({ why: whyDeaf(address, error) }, 'HTTP is served on only one of the addresses of localhost')
     }
   }
 }

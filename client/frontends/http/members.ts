@@ -8,14 +8,14 @@ import { HttpError } from './problem.ts'
 import type { Api } from './schema-types.ts'
 import { INTEGER, jsonResponse, object, responses, some, text } from './schemas.ts'
 
-const ADDRESS = text('Of the node: `host:port`, or `host` with the port 50051.')
+const ADDRESS = text('The address of the node, as `host:port` or `host`. The default port is 50051.')
 
 const BODY = {
   ...object(
     { address: ADDRESS },
     {
       replaces: text(
-        'The member that leaves in exchange. The same address: a node with an empty disk takes the place of the one that had it.',
+        'The member to replace. Use the same address to replace a member that has lost its data.',
       ),
     },
   ),
@@ -28,7 +28,7 @@ const TIMEOUT = {
     minimum: 1,
     maximum: 600_000,
     default: 5_000,
-    description: 'How long to wait for the change. It goes on after that.',
+    description: 'How long to wait for the change. The change continues after the timeout.',
   },
 } as const
 
@@ -36,9 +36,9 @@ const OUTCOME = object(
   {
     status: {
       enum: ['done', 'waiting'],
-      description: '`waiting`: the change goes on. The same request continues to wait for it.',
+      description: '`waiting` means that the change is in progress. Repeat the request to keep waiting.',
     },
-    why: { type: ['string', 'null'], description: 'How far the change is.' },
+    why: { type: ['string', 'null'], description: 'The progress of the change.' },
   },
   {
     members: { type: 'array', items: ADDRESS },
@@ -72,11 +72,11 @@ export function addMemberRoutes(app: Api, sessions: SessionPool): void {
       throw error
     }
   }
-  const response = responses({ 200: jsonResponse('The change is done, or goes on.', OUTCOME) })
+  const response = responses({ 200: jsonResponse('The change is complete or in progress.', OUTCOME) })
 
   const adding = {
     operationId: 'addMember',
-    summary: 'Make a running node a member, in place of another one if wanted',
+    summary: 'Add a running node as a member, optionally replacing another member',
     querystring: some(TIMEOUT),
     body: BODY,
     response,
@@ -95,7 +95,7 @@ export function addMemberRoutes(app: Api, sessions: SessionPool): void {
     type: 'boolean',
     default: false,
     description:
-      'Also if the cluster tolerates no failure after that. Without it, the code is then `needs_confirmation`.',
+      'Proceed even if the resulting cluster tolerates no failure. Otherwise such a request fails with `needs_confirmation`.',
   } as const
   const removing = {
     operationId: 'removeMember',

@@ -25,7 +25,7 @@ export function refuseOtherMethods(app: FastifyInstance): () => void {
         onRequest: async (request, reply) => {
           reply.header('allow', allow)
           if (request.method === 'OPTIONS') return reply.code(204).send()
-          throw new HttpError('invalid_argument', 405, `${request.method} is not possible here, but ${allow}.`)
+          throw new HttpError('invalid_argument', 405, `${request.method} is not allowed here; use ${allow}.`)
         },
         handler: () => undefined,
       })

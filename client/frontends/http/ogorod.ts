@@ -21,7 +21,7 @@ put $key $value;
 return version $key;
 `
 
-const DESCRIPTION = 'For programs that were written for Ogorod. See docs/reference/compatibility.md.'
+const DESCRIPTION = 'For applications written for Ogorod. See docs/reference/compatibility.md.'
 
 const ENTRY = object({ version: { type: 'integer', format: 'int64' }, value: VALUE })
 
@@ -53,7 +53,7 @@ export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
     response: responses({ 200: jsonResponse('The key.', ENTRY) }),
   })
 
-  app.get('/api/:key', { schema: schemaOf('getOgorodKey', 'Read a key as with Ogorod') }, async (request, reply) => {
+  app.get('/api/:key', { schema: schemaOf('getOgorodKey', 'Read a key through the Ogorod API') }, async (request, reply) => {
     const answer = await run(request, reply, READ, {})
     const version = versionIn(answer)
     if (version === null) throw new HttpError('not_found', 404, 'There is no such key.')
@@ -62,7 +62,7 @@ export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
 
   app.put(
     '/api/:key',
-    { schema: { ...schemaOf('putOgorodKey', 'Write a key as with Ogorod'), body: VALUE }, config: { valueDepth: 0 } },
+    { schema: { ...schemaOf('putOgorodKey', 'Write a key through the Ogorod API'), body: VALUE }, config: { valueDepth: 0 } },
     async (request, reply) => {
       const value = storable(request.body)
       const version = versionIn(await run(request, reply, PUT, { value }))
@@ -73,7 +73,7 @@ export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
   app.post(
     '/api/:key/cas',
     {
-      schema: { ...schemaOf('casOgorodKey', 'Replace a version of a key as with Ogorod'), body: CHANGE },
+      schema: { ...schemaOf('casOgorodKey', 'Replace a version of a key through the Ogorod API'), body: CHANGE },
       config: { valueDepth: 1 },
     },
     async (request, reply) => {

@@ -108,7 +108,7 @@ export function repeating({ session, credentials }: PooledSession, { timeoutMs, 
   }
 
   return async (program: Program, requestId: string): Promise<ProgramResult> => {
-    let trouble = 'no node leads'
+    let trouble = 'there is no leader'
     let hasHopped = false
     // Modules are checked before use, so a compile error suggests an older leader. A newer one may have run the caller's first attempt.
     let mayHaveRun = isModule(program.text)
@@ -138,7 +138,7 @@ export function repeating({ session, credentials }: PooledSession, { timeoutMs, 
       address = (all[next % all.length] ?? leader).address
     }
     const why = `no answer within the deadline (${trouble})`
-    const remedy = 'to learn how it ended, repeat the request with the same Idempotency-Key'
+    const remedy = 'to find out its outcome, repeat the request with the same Idempotency-Key'
     throw new DecreeError('timeout', `${why}; ${remedy}`, { outcome: 'unknown' })
   }
 }

@@ -23,7 +23,7 @@ const BODY = {
 
 /** Adds the routes that run programs. */
 export function addProgramRoutes(app: Api, sessions: SessionPool): void {
-  const result = jsonResponse('The result. An `abort` is a result, too.', { $ref: 'Result#' })
+  const result = jsonResponse('The result, including that of an `abort`.', { $ref: 'Result#' })
   const schema = {
     operationId: 'run',
     summary: 'Run a program as one transaction',

@@ -26,9 +26,9 @@ export function checkQueries(app: FastifyInstance): void {
 
 function sentenceFor(name: string, known: readonly string[]): string {
   const fault = `This request has no parameter ${JSON.stringify(name)}`
-  if (known.length === 0) return `${fault}. It has none.`
+  if (known.length === 0) return `${fault}. It takes no parameters.`
   const meant = nearestName(name, known)
-  return meant === undefined ? `${fault}. It has ${listText(known)}.` : `${fault}; did you mean ${meant}?`
+  return meant === undefined ? `${fault}. It accepts ${listText(known)}.` : `${fault}; did you mean ${meant}?`
 }
 
 function isDecodable(text: string): boolean {

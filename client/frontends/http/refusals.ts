@@ -10,8 +10,8 @@ const MiB = 1024 * 1024
 const SENTENCES: Readonly<Record<string, string>> = {
   FST_ERR_CTP_INVALID_MEDIA_TYPE: JSON_WANTED,
   FST_ERR_CTP_BODY_TOO_LARGE: `The body is larger than ${LIMITS.bodyBytesMax / MiB} MiB.`,
-  FST_CP_ERR_INVALID_CONTENT: 'The body is not compressed as the header Content-Encoding says.',
-  FST_ERR_CTP_INVALID_CONTENT_LENGTH: 'The body has not the size that the header Content-Length says.',
+  FST_CP_ERR_INVALID_CONTENT: 'The compression of the body does not match the Content-Encoding header.',
+  FST_ERR_CTP_INVALID_CONTENT_LENGTH: 'The size of the body does not match the Content-Length header.',
   FST_ERR_BAD_URL: 'The path is not valid: a % must begin an escape such as %20, and the escapes must be UTF-8.',
 }
 
@@ -32,7 +32,7 @@ export function violationError([first]: readonly FastifySchemaValidationError[],
   const name = instancePath.slice(1).replaceAll('/', '.')
   if (keyword === 'additionalProperties') {
     return new Error(
-      `The body has a member ${JSON.stringify(params.additionalProperty)}, which this request does not know.`,
+      `The body has an unknown field ${JSON.stringify(params.additionalProperty)}.`,
     )
   }
   if (keyword === 'required' && part === 'querystring')
@@ -57,7 +57,7 @@ export function refuseConnection(error: Error & { readonly code?: string }, sock
 function problemOfConnection({ code }: { readonly code?: string }): Problem {
   switch (code) {
     case 'ERR_HTTP_REQUEST_TIMEOUT':
-      return new HttpError('timeout', 408, 'The request came too slowly.').problem
+      return new HttpError('timeout', 408, 'The request took too long to arrive.').problem
     case 'HPE_HEADER_OVERFLOW':
       return new HttpError('limit_exceeded', 431, 'The headers are too large.').problem
     default:

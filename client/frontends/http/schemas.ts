@@ -29,9 +29,9 @@ export const BOOLEAN = { type: 'boolean' } as const
 export const INTEGER = { type: 'integer' } as const
 const INT_64 = { type: 'integer', format: 'int64' } as const
 
-export const REVISION = { ...INT_64, description: 'Rises with every write transaction.' } as const
+export const REVISION = { ...INT_64, description: 'Increases with every write transaction.' } as const
 
-const VERSION = { ...INT_64, description: 'Puts since the one that created the key.' } as const
+const VERSION = { ...INT_64, description: 'The number of puts since the one that created the key.' } as const
 
 export const ENTRY = {
   $id: 'Entry',
@@ -45,12 +45,12 @@ export const LIST = {
     prefixes: {
       type: 'array',
       items: TEXT,
-      description: 'With `delimiter`: the beginnings of further keys, up to the delimiter. Sorted, each once.',
+      description: 'With `delimiter`: the distinct common prefixes of the grouped keys, in order.',
     },
-    next: { type: ['string', 'null'], description: 'Pass it as `after` for the next page; null: there is none.' },
+    next: { type: ['string', 'null'], description: 'Pass it as `after` for the next page. Null on the last page.' },
     revision: {
       ...REVISION,
-      description: 'Of the state that the page shows. If the nodes keep a history, pass it as `at` for the next page.',
+      description: 'The revision of the state that the page shows. If the nodes keep a history, pass it as `at` for the next page.',
     },
   }),
 } as const
@@ -59,15 +59,15 @@ export const WRITTEN = object({ revision: REVISION })
 
 export const DELETED = object({
   revision: REVISION,
-  existed: { ...BOOLEAN, description: 'Whether the key was there.' },
+  existed: { ...BOOLEAN, description: 'Whether the key existed.' },
 })
 
 const POSITION = object({ line: INTEGER, column: INTEGER })
 
 const NOTES = {
   type: 'array',
-  description: 'What the program probably does not mean. Absent if there is nothing to say.',
-  items: object({ message: text('A sentence for people.'), position: POSITION }),
+  description: 'Warnings about likely mistakes in the program. Absent if there are none.',
+  items: object({ message: text('A human-readable explanation.'), position: POSITION }),
 } as const
 
 export const RESULT = {
@@ -79,8 +79,8 @@ export const RESULT = {
       value: { description: 'The value of `return` or `abort`.' },
     },
     {
-      revision: { ...REVISION, description: 'Of the state after the transaction. Absent if it was aborted.' },
-      complete: { ...BOOLEAN, description: 'False: the result was too large to be kept for a late retry.' },
+      revision: { ...REVISION, description: 'The revision after the transaction. Absent if it was aborted.' },
+      complete: { ...BOOLEAN, description: 'False if the result was too large to be kept for a late retry.' },
       notes: NOTES,
     },
   ),
@@ -95,8 +95,8 @@ export const CHANGES = {
       type: 'array',
       description: 'At most one for each key.',
       items: object(
-        { key: TEXT, value: { description: 'Null: the key was deleted.' }, version: VERSION, revision: REVISION },
-        { previous: { description: 'On request: the replaced value. Null: the key is new. Absent: not known.' } },
+        { key: TEXT, value: { description: 'Null if the key was deleted.' }, version: VERSION, revision: REVISION },
+        { previous: { description: 'The replaced value, if requested. Null for a new key, and absent if unknown.' } },
       ),
     },
     merged: { ...BOOLEAN, description: 'The latest states of keys that several transactions have changed.' },
@@ -111,7 +111,7 @@ export const PROBLEM = {
       status: INTEGER,
       title: TEXT,
       code: text('See docs/reference/errors.md.'),
-      detail: text('A sentence for people.'),
+      detail: text('A human-readable explanation.'),
       outcome: { type: 'string', enum: ['none', 'unknown'], description: 'Whether the call may have taken effect.' },
       retryable: { ...BOOLEAN, description: 'Whether the same request may succeed later.' },
     },
@@ -123,11 +123,11 @@ export const PROBLEM = {
         type: 'array',
         items: TEXT,
         description:
-          'If the access token does not allow a key: prefixes of the keys that it may read; an empty one: all keys.',
+          'If the access token does not allow a key: prefixes of the keys that it may read; an empty prefix matches all keys.',
       },
       revision: {
         ...REVISION,
-        description: 'Of a failed precondition: the revision of the key; 0 if it does not exist.',
+        description: 'For a failed precondition: the revision of the key; 0 if it does not exist.',
       },
     },
   ),
@@ -137,7 +137,7 @@ export const PROBLEM = {
 const PROBLEMS = {
   404: 'There is no such key.',
   410: 'The revision of `at` is older than the history of the node.',
-  412: 'The key has not the state that `If-Match` or `If-None-Match` demands.',
+  412: 'The `If-Match` or `If-None-Match` condition failed.',
   422: 'The `Idempotency-Key` belongs to another request.',
 } as const
 
@@ -178,7 +178,7 @@ export const AT = {
 } as const
 
 /** The parameter of a path that ends with a key. */
-export const KEY = object({ key: text('Percent-encoded. A `/` may also stand as it is.') })
+export const KEY = object({ key: text('Percent-encoded. A `/` does not need to be encoded.') })
 
 /** Like `KEY`, for a key with an unencoded `/`. */
 export const REST = object({ '*': TEXT })
@@ -187,6 +187,6 @@ export const IDEMPOTENCY = {
   'idempotency-key': {
     type: 'string',
     minLength: 1,
-    description: 'A repeat of the request with the same key, within ten minutes, gets the first answer.',
+    description: 'A retry with the same key within ten minutes receives the original response.',
   },
 } as const

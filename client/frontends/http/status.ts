@@ -35,7 +35,7 @@ export function addStatusRoute(app: Api, sessions: SessionPool): void {
     summary: 'List recent events, such as outages',
     querystring: QUERY,
     response: responses({
-      200: jsonResponse('The latest first.', object({ events: { type: 'array', items: EVENT } })),
+      200: jsonResponse('Newest first.', object({ events: { type: 'array', items: EVENT } })),
     }),
   }
   app.get('/v1/events', { schema: eventsSchema }, async (request) => {
@@ -62,7 +62,7 @@ const EVENT = object({
 /** The fields shared by both cluster schemas. */
 const CLUSTER = {
   healthy: BOOLEAN,
-  summary: text('One sentence for people.'),
+  summary: text('A human-readable summary.'),
   leader: ADDRESS_OR_NONE,
   up: { ...INTEGER, description: 'Members that have responded.' },
   members: INTEGER,
@@ -70,14 +70,14 @@ const CLUSTER = {
 
 /** An unreachable node has only these fields and `why`. */
 const NODE = { address: ADDRESS, reached: BOOLEAN } as const
-const WHY = { why: text('Why it was not reached.') } as const
+const WHY = { why: text('Why the node could not be reached.') } as const
 
 export const STATUS = {
   $id: 'Status',
   ...object({
     ...CLUSTER,
     states: TEXT,
-    change: { ...OBJECT_OR_NONE, description: 'Of the members, in progress.' },
+    change: { ...OBJECT_OR_NONE, description: 'The membership change in progress.' },
     nodes: {
       type: 'array',
       items: object(NODE, {

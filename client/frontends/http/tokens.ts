@@ -8,14 +8,14 @@ import { BOOLEAN, jsonResponse, object, responses, some, TEXT, TIMEOUT, text } f
 const NAME = text('1 to 64 letters, digits and characters of `.@:+-_`.')
 const PREFIXES = { type: 'array', items: TEXT } as const
 const RIGHTS = {
-  read: { ...PREFIXES, description: 'Allows to read the keys that start with one of these.' },
-  write: { ...PREFIXES, description: 'Allows to write the keys that start with one of these.' },
+  read: { ...PREFIXES, description: 'The key prefixes that the token can read.' },
+  write: { ...PREFIXES, description: 'The key prefixes that the token can write.' },
   call: {
     type: 'array',
     items: TEXT,
     description: 'Allows calls of these stored programs: `bank.transfer` or `bank.*`.',
   },
-  admin: { ...BOOLEAN, description: 'Allows everything, including the work of operators.' },
+  admin: { ...BOOLEAN, description: 'Allows everything, including administration.' },
 } as const
 
 const TOKEN = object({
@@ -27,7 +27,7 @@ const TOKEN = object({
 
 const EXPIRES = {
   type: ['string', 'null'],
-  description: 'When, such as `2027-06-30T12:00:00Z`, or after which time, such as `12h` or `90d`. Null: never.',
+  description: 'An expiry time such as `2027-06-30T12:00:00Z`, or a duration such as `12h` or `90d`. Null if the token never expires.',
 } as const
 const BODY = { ...object({ name: NAME }, { ...RIGHTS, expires: EXPIRES }), additionalProperties: false } as const
 
@@ -50,7 +50,7 @@ export function addTokenRoutes(app: Api, sessions: SessionPool): void {
   const adding = {
     operationId: 'addToken',
     summary: 'Add an access token',
-    description: 'From the first token on, every request needs one.',
+    description: 'Once a token exists, every request needs one.',
     querystring,
     body: BODY,
     response: responses({
@@ -66,10 +66,10 @@ export function addTokenRoutes(app: Api, sessions: SessionPool): void {
 
   const revoking = {
     operationId: 'revokeToken',
-    summary: 'Revoke an access token, and end the streams of its holders',
+    summary: 'Revoke an access token, and close the streams that use it',
     params: ONE,
     querystring,
-    response: responses({ 200: jsonResponse('It is not valid any more.', ONE) }),
+    response: responses({ 200: jsonResponse('The token was revoked.', ONE) }),
   }
   app.delete('/v1/tokens/:name', { schema: revoking }, async (request) => {
     const { name } = request.params
@@ -85,5 +85,5 @@ function expiryOf(expires: string | null | undefined): Date | null {
   const ms = validMs === undefined ? Date.parse(expires) : Date.now() + validMs
   if (ms > 0) return new Date(ms)
   const examples = 'a time such as 2027-06-30T12:00:00Z, 12h or 90d'
-  throw invalid(`expires is ${examples}, not ${JSON.stringify(expires)}.`)
+  throw invalid(`expires must be ${examples}, not ${JSON.stringify(expires)}.`)
 }

@@ -16,8 +16,8 @@ export function addTopRoute(app: Api, sessions: SessionPool): void {
   const all = new Map<string, ReturnType<typeof shareTop>>()
   const schema = {
     operationId: 'followTop',
-    summary: 'Follow what the nodes do',
-    description: 'Server-sent events, one a second. The data of each is a `Top`. An event `problem` ends the stream.',
+    summary: 'Stream the activity of the nodes',
+    description: 'Server-sent events, one per second. The data of each is a `Top`. An event `problem` ends the stream.',
     response: responses({
       200: { description: 'The events.', content: { 'text/event-stream': { schema: { $ref: 'Top#' } } } },
     }),

@@ -18,7 +18,7 @@ const SCHEMA = {
       format: 'int64',
       minimum: 0,
       description:
-        'Start with the changes after this revision; 0: with all entries. Default: only changes from now on.',
+        'Start with the changes after this revision; 0 starts with all entries. Default: only changes from now on.',
     },
     previous: {
       type: 'string',
@@ -29,7 +29,7 @@ const SCHEMA = {
   }),
   headers: some({
     'last-event-id': text(
-      'The `id` of the last event, with which a browser continues. It takes precedence over `after`.',
+      'The `id` of the last event, after which a browser resumes. It takes precedence over `after`.',
     ),
   }),
   response: responses({

@@ -11,7 +11,7 @@ export async function serveInThread(
   serve: (options: ServingOptions, log: ServingLog, callNode: CallNode) => Promise<() => Promise<unknown>>,
 ): Promise<void> {
   const port = parentPort
-  if (port === null) throw new Error('this is started by a node, as a thread')
+  if (port === null) throw new Error('this script must run as a worker thread of a node')
   const tell = (news: ServingNews) => port.postMessage(news)
   const logAt = (level: keyof ServingLog) => (fields: object, message: string) =>
     tell({ type: 'log', level, fields: readable(fields), message })

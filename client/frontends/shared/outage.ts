@@ -31,7 +31,7 @@ export class Outage {
    */
   check(timeoutMs: number): void {
     if (this.#sinceMs === null || performance.now() - this.#sinceMs < Math.max(timeoutMs, FAILOVER_MS)) return
-    const message = 'no node leads, because a majority of the nodes is down or cut off; the request had no effect'
+    const message = 'there is no leader, because a majority of the nodes is down or cut off; the request had no effect'
     throw new DecreeError('unreachable', message, { retryAfterMs: RETRY_MS })
   }
 

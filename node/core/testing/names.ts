@@ -5,7 +5,7 @@ import type { Node, World } from './world.ts'
 /** The node with this name. Throws an Error if there is none. */
 export function nodeOf(world: World, name: string): Node {
   const node = world.nodes.find((other) => other.name === name)
-  if (node === undefined) throw new Error(`there is no node "${name}"`)
+  if (node === undefined) throw new Error(`there is not a node "${name}"`)
   return node
 }
 

@@ -67,6 +67,6 @@ export function refuseNarrow(tables: Pick<LmdbTables, 'place' | 'bytes'>, what: 
   if (free >= needed) return
   throw new StoreError(
     'unusable',
-    `${what} in ${tables.place} takes ${needed} MiB of free space, but there are ${free} MiB; make room there.`,
+    `${what} in ${tables.place} needs ${needed} MiB of free space, but only ${free} MiB are available; free up space there.`,
   )
 }

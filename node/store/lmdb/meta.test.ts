@@ -83,8 +83,8 @@ describe('the first pages of a data file', () => {
   })
 
   it('are refused when the file ends before what they name', () => {
-    expect(lookAt(sound.subarray(0, 100))).toBe('is cut off: only 100 bytes are there')
-    expect(lookAt(sound.subarray(0, 5_000))).toBe('is cut off: only 5000 bytes are there')
-    expect(lookAt(sound.subarray(0, 8_192))).toMatch(/^is cut off: only 8192 bytes are there, and page \d+ is missing$/)
+    expect(lookAt(sound.subarray(0, 100))).toBe('is truncated: it has only 100 bytes')
+    expect(lookAt(sound.subarray(0, 5_000))).toBe('is truncated: it has only 5000 bytes')
+    expect(lookAt(sound.subarray(0, 8_192))).toMatch(/^is truncated: it has only 8192 bytes, and page \d+ is missing$/)
   })
 })

@@ -29,16 +29,16 @@ export function faultOf(descriptor: number): string | null {
   const { size } = fstatSync(descriptor)
   if (size === 0) return null
   const first = metaAt(descriptor, 0)
-  if (size < META_PAGES * PAGE_BYTES_MIN || first === null) return `is cut off: only ${size} bytes are there`
-  if (first.mark !== MARK) return 'is not Decree’s, or its beginning is destroyed'
+  if (size < META_PAGES * PAGE_BYTES_MIN || first === null) return `is truncated: it has only ${size} bytes`
+  if (first.mark !== MARK) return 'is not a Decree file, or its header is corrupt'
   if (first.version !== VERSION) {
-    return `is in version ${first.version} of lmdb's format; this software reads version ${VERSION}`
+    return `is in version ${first.version} of lmdb's format; this node reads version ${VERSION}`
   }
   const { pageBytes } = first
   const isPowerOfTwo = Number.isInteger(Math.log2(pageBytes))
   if (!isPowerOfTwo || pageBytes < PAGE_BYTES_MIN || pageBytes > PAGE_BYTES_MAX) return DAMAGED
   const second = metaAt(descriptor, pageBytes)
-  if (second === null) return `is cut off: only ${size} bytes are there`
+  if (second === null) return `is truncated: it has only ${size} bytes`
   if (!areTwins(first, second)) return DAMAGED
   const newest = first.commit > second.commit ? first : second
   if ((newest.lastPage + 1n) * BigInt(pageBytes) > newest.mapBytes) return DAMAGED
@@ -46,13 +46,13 @@ export function faultOf(descriptor: number): string | null {
     if (root === NO_PAGE) continue
     if (root < META_PAGES || root > newest.lastPage) return DAMAGED
     const header = read(descriptor, Number(root) * pageBytes, HEADER_BYTES)
-    if (header === null) return `is cut off: only ${size} bytes are there, and page ${root} is missing`
+    if (header === null) return `is truncated: it has only ${size} bytes, and page ${root} is missing`
     if (header.readBigUInt64LE(0) !== root || (header.readUInt16LE(FLAGS_AT) & (BRANCH | LEAF)) === 0) return DAMAGED
   }
   return null
 }
 
-const DAMAGED = 'is damaged: its first pages contradict themselves'
+const DAMAGED = 'is damaged: its first pages are inconsistent'
 
 /** Whether the two pages belong to the same file: equal except for what commits change, and from successive commits. */
 function areTwins(first: Meta, second: Meta): boolean {

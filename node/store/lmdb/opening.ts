@@ -42,7 +42,7 @@ export async function openLmdbTables(
 /** Writes a snapshot of the tables to a new data file at the same path, after the open file has been deleted. */
 export async function rewriteTables(tables: LmdbTables, snapshot: LmdbSnapshot): Promise<void> {
   const { place } = tables
-  refuseNarrow(tables, 'Writing the data anew')
+  refuseNarrow(tables, 'Rewriting the data')
   await copySnapshot(place, snapshot, null)
   takeCopy(place)
 }

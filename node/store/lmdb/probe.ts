@@ -60,8 +60,8 @@ export function refuseTruncated(root: RootDatabase<Uint8Array, Uint8Array>, dire
   const script = ['--input-type=module', '--eval', READ_ALL]
   const { status, signal } = spawnSync(process.execPath, [...script, directory, lmdbUrl()], { stdio: 'ignore' })
   if (status === 0) return
-  const message = `The data file in ${directory} is cut off: of ${expected} bytes ${size} are there.`
-  throw new StoreError('corrupt', message, new Error(`reading all of it ended with ${signal ?? status}`))
+  const message = `The data file in ${directory} is truncated: it should have ${expected} bytes, but has ${size}.`
+  throw new StoreError('corrupt', message, new Error(`the process that read it exited with ${signal ?? status}`))
 }
 
 /** CommonJS has no `import.meta.resolve`. */

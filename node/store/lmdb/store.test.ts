@@ -250,7 +250,7 @@ describe('a data directory', () => {
   it('is refused when its data file is gone and its journal is there', async () => {
     await fill()
     rmSync(join(directory, 'data.mdb'))
-    expect((await refusal()).message).toMatch(/a journal but no data.mdb/)
+    expect((await refusal()).message).toMatch(/a write-ahead log, but data.mdb/)
   })
 
   it('is refused when its journal is gone', async () => {

@@ -117,7 +117,7 @@ function openedDirectory(
       isSaving = false
     }
     if (!isSaving && hasData(path) && !hasItsData()) {
-      const message = `Another ${DATA_FILE} is in ${path} now; move it away if the node shall save its own data there.`
+      const message = `Another ${DATA_FILE} is in ${path} now; move it away so that the node can save its own data there.`
       throw new StoreError('unusable', message)
     }
     isSaving = true
@@ -164,7 +164,7 @@ function openedDirectory(
       } finally {
         snapshot.release()
       }
-      if (!lock.isHeld()) throw new StoreError('unusable', `The files in ${path} were deleted once more.`)
+      if (!lock.isHeld()) throw new StoreError('unusable', `The files in ${path} were deleted again.`)
     },
     isSlow: () => files.isSlow,
     measure: () => {
@@ -218,7 +218,7 @@ function refuseForeign(path: string): void {
   if (names.some(isSegmentFile)) {
     throw new StoreError(
       'corrupt',
-      `The data directory ${path} holds a journal but no ${DATA_FILE}, without which it is of no use.`,
+      `The data directory ${path} contains a write-ahead log, but ${DATA_FILE} is missing.`,
     )
   }
   const foreign = names.filter((name) => !HARMLESS.has(name) && !isLockFile(name) && !isSpareFile(name))
@@ -226,6 +226,6 @@ function refuseForeign(path: string): void {
   const some = foreign.slice(0, 3).join(', ')
   throw new StoreError(
     'unusable',
-    `The data directory ${path} holds no data of Decree but other files (${some}); choose an empty or a new one.`,
+    `The data directory ${path} contains files that do not belong to Decree (${some}); choose an empty or a new one.`,
   )
 }

@@ -34,8 +34,8 @@ export async function examine(connection: Connection): Promise<Instance> {
     return { place, info, settings: pairsOf(await connection.call('CONFIG', 'GET', ...SETTINGS)) }
   } catch (thrown) {
     if (!(thrown instanceof Refused)) throw thrown
-    const needs = 'with INFO, CONFIG GET and CLIENT LIST a node checks that its data is safe there'
-    throw new StoreError('unusable', `${place} does not let this user ask for its state; ${needs}.`, thrown)
+    const needs = 'a node needs INFO, CONFIG GET and CLIENT LIST to check that its data is safe there'
+    throw new StoreError('unusable', `${place} does not let this user query its state; ${needs}.`, thrown)
   }
 }
 
@@ -48,9 +48,9 @@ export async function examine(connection: Connection): Promise<Instance> {
  */
 export function refuseUnsafe({ place, info, settings }: Instance): void {
   // Valkey and Redis use different names for the server mode, but this field is the same in both.
-  if (info.get('cluster_enabled') === '1') throw unusable(`${place} is part of a Redis cluster; use one that is not`)
+  if (info.get('cluster_enabled') === '1') throw unusable(`${place} is part of a Redis cluster; use a standalone server`)
   if (info.get('role') !== 'master') {
-    throw unusable(`${place} is a replica, which does not accept writes; use a Redis of its own for each node`)
+    throw unusable(`${place} is a replica, which does not accept writes; use a dedicated Redis for each node`)
   }
   refuseUnsynced(settings, place)
   const policy = settings.get('maxmemory-policy')

@@ -90,7 +90,7 @@ async function addressOfOther({ token, call }: Connection): Promise<string | nul
 }
 
 export function lockedBy(place: string, whom: string): StoreError {
-  return new StoreError('locked', `${place} is in use by ${whom}; each node needs a Redis of its own.`)
+  return new StoreError('locked', `${place} is in use by ${whom}; each node needs a dedicated Redis.`)
 }
 
 /** Refuses to create a store in an instance that is not empty. */
@@ -102,7 +102,7 @@ async function refuseForeign(connection: Connection, instance: Instance): Promis
   if (own > replaced) throw new StoreError('corrupt', `The data in ${place} is incomplete: ${HEAD} is missing.`)
   if (count === own) return
   const what = `${place} holds other data, ${count - own} keys`
-  throw new StoreError('unusable', `${what}; each node needs an empty Redis of its own, not only a database number.`)
+  throw new StoreError('unusable', `${what}; each node needs an empty, dedicated Redis, not just a database number.`)
 }
 
 /**
@@ -117,8 +117,8 @@ async function refuseUnusable(connection: Connection, head: Head, { place, info 
   if (head.size === 0) return
   const format = Number(head.get('format'))
   if (format > REDIS_FORMAT) {
-    const known = `this one reads formats up to ${REDIS_FORMAT}`
-    throw new StoreError('newer_format', `${place} was written by newer software, in format ${format}; ${known}.`)
+    const known = `this node reads formats up to ${REDIS_FORMAT}`
+    throw new StoreError('newer_format', `${place} was written by a newer release, in format ${format}; ${known}.`)
   }
   const damage = head.get('damage')
   if (damage !== undefined) throw new StoreError('corrupt', `The data in ${place} cannot be used: ${damage}`)

@@ -140,7 +140,7 @@ async function prepared(connection: Connection): Promise<Instance> {
     const isLoading = instance.info.get('loading') === '1'
     if (!isLoading && performance.now() - startedMs > REWRITE_MS_MAX) {
       const { place } = connection
-      throw new StoreError('unusable', `${place} does not finish the rewriting of its append-only file; see its log.`)
+      throw new StoreError('unusable', `${place} has not finished rewriting its append-only file; see its log.`)
     }
     await delay(100)
   }

@@ -133,7 +133,7 @@ export function redisWriter(options: WriterOptions) {
         }
         if (awayMs > QUIET_MS_MAX && !hasWarned) {
           hasWarned = true
-          warn(`${place} confirms no writes; this node tries again for ${patienceMs / 1_000} s: ${thrown.message}`)
+          warn(`${place} is not confirming writes; retrying for ${patienceMs / 1_000} s: ${thrown.message}`)
         }
         await delay(RETRY_MS)
       }
@@ -182,7 +182,7 @@ function lost(place: string, answer: string): StoreError {
     case 'gone':
       return new StoreError('corrupt', `The data of this node was deleted from ${place}.`)
     case 'taken':
-      return new StoreError('locked', `Another node has taken over ${place}; each node needs a Redis of its own.`)
+      return new StoreError('locked', `Another node has taken over ${place}; each node needs a dedicated Redis.`)
     default:
       return new StoreError('corrupt', `The data in ${place} cannot be used: ${answer}`)
   }

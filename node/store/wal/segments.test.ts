@@ -225,7 +225,7 @@ describe('a log that was damaged', () => {
       return texts(spoilt)
     } catch (thrown) {
       expect(thrown).toBeInstanceOf(StoreError)
-      expect((thrown as StoreError).message).toMatch(/^The journal in the test [^\n]+\.$/)
+      expect((thrown as StoreError).message).toMatch(/^The write-ahead log in the test [^\n]+\.$/)
       return null
     }
   }

@@ -199,17 +199,17 @@ export class SegmentReading implements LogReading {
     const head = decodeHead(bytes)
     if (head === null) this.#refuse(`is damaged at the beginning of segment ${segment}`)
     if (head.format > LOG_FORMAT) {
-      const formats = `in format ${head.format}; this one reads formats up to ${LOG_FORMAT}`
-      throw new StoreError('newer_format', `The journal in ${files.place} was written by newer software, ${formats}.`)
+      const formats = `in format ${head.format}; this node reads formats up to ${LOG_FORMAT}`
+      throw new StoreError('newer_format', `The write-ahead log in ${files.place} was written by a newer release, ${formats}.`)
     }
     if (Buffer.compare(head.storeId, storeId) !== 0) this.#refuse(`holds a segment of another store, ${segment}`)
     if (head.segment !== segment) this.#refuse(`holds segment ${head.segment} under the number ${segment}`)
-    if (bytes.length < head.bytes) this.#refuse(`is cut off in segment ${segment}`)
+    if (bytes.length < head.bytes) this.#refuse(`is truncated in segment ${segment}`)
     return bytes
   }
 
   #refuse(how: string): never {
-    throw new StoreError('corrupt', `The journal in ${this.#means.files.place} ${how}.`)
+    throw new StoreError('corrupt', `The write-ahead log in ${this.#means.files.place} ${how}.`)
   }
 }
 

@@ -181,9 +181,9 @@ describe("a server's end of a connection", () => {
     ['more data than the window allows', times(WINDOW_FRAMES + 1, () => FULL)],
     ['a frame that is too large', frame(DATA, 0, 1, Buffer.alloc(PAYLOAD_BYTES_MAX + 1))],
     ['more padding than payload', frame(DATA, PADDED, 1, Buffer.of(1))],
-    ['a frame that is cut off', frame(WINDOW_UPDATE, 0, 0, Buffer.of(1))],
+    ['a truncated frame', frame(WINDOW_UPDATE, 0, 0, Buffer.of(1))],
     ['headers that are interrupted', Buffer.concat([frame(HEADERS, 0, 3), frame(DATA, 0, 1)])],
-    ['headers of a stream that nobody opened', opening(4)],
+    ['headers of a stream that was never opened', opening(4)],
     [
       'headers that are too large',
       times(5, (index) => frame(index === 0 ? HEADERS : CONTINUATION, 0, 3, Buffer.alloc(PAYLOAD_BYTES_MAX))),

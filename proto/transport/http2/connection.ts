@@ -322,7 +322,7 @@ export class Http2Connection implements Carrier {
   }
 
   #settings(payload: Buffer): void {
-    if (payload.length % 6 !== 0) throw new Violation('settings that are cut off')
+    if (payload.length % 6 !== 0) throw new Violation('truncated settings')
     const before = this.#streamWindow
     for (let at = 0; at < payload.length; at += 6) {
       const [id, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)]
@@ -356,7 +356,7 @@ export class Http2Connection implements Carrier {
   }
 
   #called(id: number, headers: Headers): void {
-    if (this.#events.called === undefined || id % 2 === 0) throw new Violation('headers of a stream that nobody opened')
+    if (this.#events.called === undefined || id % 2 === 0) throw new Violation('headers of a stream that was never opened')
     if ((this.#socket?.writableLength ?? 0) > UNWRITTEN_HEADERS_BYTES_MAX)
       throw new Violation('calls whose responses are not read')
     this.#lastId = id
@@ -378,6 +378,6 @@ export class Http2Connection implements Carrier {
 
 /** Reads the stream id, window or error code at the start of a payload. */
 function numberIn(payload: Buffer): number {
-  if (payload.length < 4) throw new Violation('a frame that is cut off')
+  if (payload.length < 4) throw new Violation('a truncated frame')
   return payload.readUInt32BE(0) & UINT31_MAX
 }

@@ -24,7 +24,7 @@ function literal(text: string): string {
 export function decodeHeaders(block: Buffer, table = new HeaderTable()): Headers {
   let at = 0
   const byte = (): number => {
-    if (at >= block.length) throw new Violation('headers that are cut off')
+    if (at >= block.length) throw new Violation('truncated headers')
     return block.readUInt8(at++)
   }
   /** `prefix` masks the bits of the first byte that belong to the number. */
@@ -41,7 +41,7 @@ export function decodeHeaders(block: Buffer, table = new HeaderTable()): Headers
   const text = (): string => {
     const first = byte()
     const length = number(first, 127)
-    if (length > block.length - at) throw new Violation('headers that are cut off')
+    if (length > block.length - at) throw new Violation('truncated headers')
     const bytes = block.subarray(at, at + length)
     at += length
     return (first >= 128 ? expand(bytes) : bytes).toString('latin1')

@@ -67,7 +67,7 @@ export function readIdentity(options: TlsOptions, names: TlsNames): TlsIdentity 
   if (expiresMs <= Date.now()) throw new TlsError(`the certificate in ${cert.name} expired on ${dayOf(expiresMs)}`)
   const beginsMs = Date.parse(own.validFrom)
   if (beginsMs > Date.now())
-    throw new TlsError(`the certificate in ${cert.name} is valid only from ${own.validFrom} on`)
+    throw new TlsError(`the certificate in ${cert.name} is not valid until ${own.validFrom}`)
   return { ca: ca.pem, cert: cert.pem, key: key.pem, authorities, expiresMs }
 }
 
@@ -114,7 +114,7 @@ function read(source: string | Uint8Array, name: string): Named {
 function whyUnreadable(error: unknown): string {
   const { code, message } = error as NodeJS.ErrnoException
   if (code === 'ENOENT') return 'there is no such file'
-  if (code === 'EACCES') return 'this user may not read it'
+  if (code === 'EACCES') return 'permission denied'
   return code === 'EISDIR' ? 'it is a directory' : message
 }
 

@@ -6,7 +6,7 @@ import { HELD_BY_ALL, idOf } from './statuses.ts'
 
 /** An address outside the cluster. */
 export const D = '10.0.0.4:50051'
-export const DOWN = { why: 'nothing listens there', isStopped: true }
+export const DOWN = { why: 'connection refused', isStopped: true }
 /** Peers that have been silent for 150 s. */
 export const silent = (...addresses: readonly string[]) =>
   addresses.map((address) => ({ address, silentMs: 150_000, roundTripMs: 0.4 }))

@@ -1,7 +1,7 @@
 import { added, type Case, D, DOWN, HELD, silent } from './case.ts'
 import { A, B, C, healthy, idOf, settings } from './statuses.ts'
 
-const AWAY = { why: 'nobody answers there' }
+const AWAY = { why: 'connection timed out' }
 const MEMBERS = [A, B, C].map((address) => ({ id: idOf(address), address }))
 /** A node with an empty disk at the address of a member. */
 const EMPTY = { id: 'another', cluster: '', role: 'forming', members: [] }
@@ -12,14 +12,14 @@ const EXPIRED = { why: 'its certificate has expired', isRefusal: true }
 export const CLUSTER_CASES = {
   'no-answer': [
     {
-      servers: healthy({ [A]: DOWN, [B]: { why: 'nobody answers there' } }, []),
-      says: [`No node answers: ${A} (nothing listens there) and ${B} (nobody answers there).`],
+      servers: healthy({ [A]: DOWN, [B]: { why: 'connection timed out' } }, []),
+      says: [`No node answers: ${A} (connection refused) and ${B} (connection timed out).`],
       nodes: [A, B],
     },
     {
       // Node A knows about the cluster, but this machine cannot reach the members.
       servers: healthy({ [A]: { ...EMPTY, members: MEMBERS }, [B]: AWAY, [C]: AWAY }),
-      says: [`No member answers: ${B} (nobody answers there)`, `${A} is running without data`, 'the cluster works'],
+      says: [`No member answers: ${B} (connection timed out)`, `${A} is running without data`, 'the cluster works'],
       nodes: [A, B, C],
     },
   ],
@@ -27,7 +27,7 @@ export const CLUSTER_CASES = {
     {
       servers: healthy({ [A]: { why: 'This cluster needs a token.', isRefusal: true }, [B]: DOWN }, []),
       says: [
-        `No member could be examined: ${A} (This cluster needs a token.) and ${B} (nothing listens there).`,
+        `No member could be examined: ${A} (This cluster needs a token.) and ${B} (connection refused).`,
         `${A} is running, but its status is not accessible to this command, so it is not known whether the cluster works.`,
         'Do not restart the nodes.',
       ],
@@ -115,7 +115,7 @@ export const CLUSTER_CASES = {
     {
       servers: healthy({ [A]: { peers: silent(C) }, [B]: { peers: silent(C) }, [C]: DOWN }),
       says: [
-        `${C} is down: nothing listens there. The other nodes have heard nothing from it for 2 minutes.`,
+        `${C} is down: connection refused. The other nodes have heard nothing from it for 2 minutes.`,
         'enough for the cluster to work, but it stops when one more node fails.',
         'the same --data-dir or --store',
       ],
@@ -131,7 +131,7 @@ export const CLUSTER_CASES = {
       servers: healthy({ [D]: { peers: [] }, [C]: DOWN }, [A, B, C, D, '10.0.0.5:50051']).map((server) =>
         server.reached ? { ...server, status: { ...server.status, peers: [] } } : server,
       ),
-      says: [/is down: nothing listens there\.$/, 'enough for the cluster to work, and it still tolerates 1 failure.'],
+      says: [/is down: connection refused\.$/, 'enough for the cluster to work, and it still tolerates 1 failure.'],
       nodes: [C],
     },
   ],
@@ -161,8 +161,8 @@ export const CLUSTER_CASES = {
   ],
   'node-unreachable': [
     {
-      servers: healthy({ [C]: { why: 'nobody answers there' } }),
-      says: [`${C} cannot be reached from here (nobody answers there), but the other nodes are in contact with it.`],
+      servers: healthy({ [C]: { why: 'connection timed out' } }),
+      says: [`${C} cannot be reached from here (connection timed out), but the other nodes are in contact with it.`],
       nodes: [C],
     },
     {
@@ -177,7 +177,7 @@ export const CLUSTER_CASES = {
   'change-stuck': [
     {
       servers: healthy({ [A]: added(180_000), [D]: DOWN }),
-      says: [`${D} is being added, but the change is not making progress (unreachable: nothing listens there)`, '3 minutes ago'],
+      says: [`${D} is being added, but the change is not making progress (unreachable: connection refused)`, '3 minutes ago'],
       nodes: [D],
       commands: [/member remove 10.0.0.4:50051$/],
     },
@@ -222,7 +222,7 @@ export const CLUSTER_CASES = {
     },
     {
       servers: healthy({ [D]: DOWN }),
-      says: [`${D} is not a member and does not respond: nothing listens there.`, `${A}, ${B}, and ${C}.`],
+      says: [`${D} is not a member and does not respond: connection refused.`, `${A}, ${B}, and ${C}.`],
       nodes: [D],
     },
   ],
