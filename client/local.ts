@@ -31,7 +31,7 @@ export interface ClusterOptions {
   readonly storage?: (address: string) => Storage
   /** The network between the nodes. Default: in memory. */
   readonly network?: Network
-  /** Milliseconds until a leader hands over to another node; 0: it leads until it fails. Default 5,000. */
+  /** Milliseconds until a leader hands off to another node. With 0, a node leads until it fails. Default 5,000. */
   readonly rotateMs?: number
   /** Whether the nodes keep five minutes or 64 MiB of history, for `at` and `previous`. Default false. */
   readonly history?: boolean

@@ -27,9 +27,9 @@ export function parseKey(key: string): KeyPart[] {
 }
 
 /**
- * A number in a key: 20 digits, of which the first is 0 because an int has at most 19, and the digits of the fraction.
- * Negative numbers are counted from the lowest int, so that they are sorted, too. `:` is behind `/`, so 7.5 follows all
- * keys that continue 7.
+ * A number in a key consists of 20 digits and an optional fraction. The first digit is 0, because an int has at most
+ * 19. Negative numbers are stored as offsets from the lowest int, so that they also sort correctly. `:` sorts after
+ * `/`, so 7.5 follows all keys that start with the part 7.
  */
 const NUMBER = /^(-?)(0\d{19})(?::(\d+))?$/
 const OFFSET = 2n ** 63n

@@ -1,12 +1,10 @@
-// Checks the formal model: types, the scenarios, random traces of a cluster that keeps all rules, and of clusters that
-// break one rule each, which must be caught. See README.md here.
+// Checks the formal model: its types, the scenarios, and random traces of a correct cluster. It also checks that the
+// invariants catch each cluster that breaks one rule. See README.md.
 //
-//   node spec/run.mjs [--short | --long] [--seed N]
+// Usage: node spec/run.mjs [--short | --long] [--seed N]
 //
-// With --short, it runs a fifth of the traces, and leaves out the clusters that break a rule.
-//
-// Exits 1 when an invariant is violated, when something that must happen now and then never did, or when a broken
-// cluster went unnoticed.
+// With --short, it runs a fifth of the traces and skips the broken clusters. It exits with 1 if an invariant is
+// violated, a witness never occurs, or a broken cluster is not caught.
 import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
@@ -54,8 +52,8 @@ const WITNESSES = [
 ]
 
 /**
- * The modules of broken.qnt, each with a seed from which it is known to be caught soon. Should a change of the model
- * move that trace elsewhere, it is found some hundred traces later.
+ * The modules of broken.qnt, each with a seed that quickly finds its violation. If the model changes, finding the
+ * violation may take a few hundred more traces.
  */
 const BROKEN = {
   withoutSlotCheck: '0x24be5',
@@ -118,7 +116,7 @@ say(`${Math.round((Date.now() - startedAt) / 1000)} s`)
 for (const problem of problems) say(problem)
 process.exitCode = problems.length === 0 ? 0 : 1
 
-/** Random traces of a cluster that keeps all rules. */
+/** Checks random traces of a correct cluster. */
 function sound(module, from, traces) {
   return async () => {
     const { status, output } = await run(simulation('cluster.qnt', module, from, traces, ['--witnesses', ...WITNESSES]))
@@ -158,7 +156,7 @@ function violated(output) {
   return INVARIANTS.filter((name) => output.includes(`❌ ${name}`)).join(', ')
 }
 
-/** The command that shows a violation as a story. */
+/** The command that prints a violation as a readable trace. */
 function replay(file, module, output) {
   const [, found] = /--seed=(\w+)/.exec(output) ?? []
   const hidden = ['nodes', 'phases', 'network', 'history', 'away'].map((name) => `walk::protocol::${name}`)

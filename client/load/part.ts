@@ -12,7 +12,7 @@ export interface Item {
   readonly pair: Row
   /** The estimated size of the value, erring on the high side. */
   readonly bytes: number
-  /** In ms since 1970; null: never. */
+  /** In ms since 1970; null if it never expires. */
   readonly expiresMs: number | null
 }
 

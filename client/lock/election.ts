@@ -11,7 +11,7 @@ import { type LockStore, takeTurn, valueIn } from './place.ts'
 export interface Leader<T = Value> {
   /** The value that it was elected with. */
   readonly value: T
-  /** Its fencing token, which is higher than that of every earlier leader. */
+  /** The leader's fencing token, which is higher than that of every earlier leader. */
   readonly token: bigint
 }
 
@@ -45,7 +45,7 @@ export async function* leaders(
   yield current
   const after = found.status === 'committed' ? found.revision : undefined
   for await (const batch of store.watch(leader, { after, signal })) {
-    // The watch also shows elections whose names begin with this one.
+    // The watch also reports other elections whose names start with this election's name.
     const stored = valueIn(batch, leader)
     if (stored === undefined) continue
     const next = leaderOf(leader, stored)

@@ -99,7 +99,7 @@ export class Routes {
     return stream
   }
 
-  /** All servers, beginning with this one. */
+  /** Returns all servers in ring order, starting with the given server. */
   #ringFrom(stream: Stream): readonly Stream[] {
     const index = this.all.indexOf(stream)
     return [...this.all.slice(index), ...this.all.slice(0, index)]

@@ -94,8 +94,8 @@ export class Stream {
   }
 
   /**
-   * Asks the server to forward requests to the leader for a while, because the leader cannot be reached from here. Returns
-   * false if it cannot do that.
+   * Asks the server to forward requests for a while, because this client cannot reach the leader. Returns false if the
+   * server does not support forwarding.
    */
   askToPassOn(): boolean {
     if (this.#canPassOn) this.#passOnUntilMs = performance.now() + LIMITS.passOnMs

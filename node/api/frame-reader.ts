@@ -26,7 +26,7 @@ export class FrameReader {
   readonly protocolVersion: number | null = null
   /** Whether the requests are to be forwarded to the leader, because the client cannot reach it. */
   readonly passOn: boolean = false
-  /** The revision that identifies the session; 0: none. */
+  /** The revision that identifies the session; 0 if there is none. */
   readonly #session: number = 0
   readonly #acked: number = 0
   readonly #lane: string
@@ -70,7 +70,7 @@ export class FrameReader {
     reader.ends(end)
   }
 
-  /** Encoded size of the next request; null: there are no more. */
+  /** Encoded size of the next request; null if there are no more. */
   get nextBytes(): number | null {
     const [start, end] = [this.#places[this.#next], this.#places[this.#next + 1]]
     return start === undefined || end === undefined ? null : end - start

@@ -22,7 +22,7 @@ const RESTORE = '/decree.v1.Admin/Restore'
 /** How long a call waits for its token to reach this node, and the polling interval, in ms. */
 const BEHIND_MS_MAX = 1_000
 const LOOK_MS = 20
-/** How often open calls are checked for tokens that are not valid any more, in ms. */
+/** How often open calls are checked for tokens that are no longer valid, in ms. */
 const CHECK_MS = 400
 /** A restore is logged at most this often for each token, in ms. */
 const RESTORE_LOGGED_MS = 60_000

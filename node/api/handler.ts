@@ -38,7 +38,7 @@ export interface ApiHandler {
   recentEvents?(): RecentEvents
   /** The node's monotonic clock in ms, which `Request.deadlineMs` refers to. */
   nowMs(): number
-  /** The addresses to which callers should report their distances; empty: no reports are needed. */
+  /** The addresses to which callers should report their distances; empty if no reports are needed. */
   readonly measured?: readonly string[]
   /** The membership to report to clients; null or undefined if unknown. */
   readonly membership?: Membership | null

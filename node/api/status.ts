@@ -120,7 +120,7 @@ export interface SettingsStatus {
   readonly memory: boolean
   readonly heartbeatMs: number
   readonly suspectMs: number
-  /** 0: off */
+  /** 0 if rotation is off. */
   readonly rotateMs: number
   readonly leader: 'any' | 'nearest'
 }

@@ -154,7 +154,7 @@ export function isSameDecree(a: Decree, b: Decree): boolean {
   return Buffer.compare(bytesOf(a), bytesOf(b)) === 0
 }
 
-/** `decree` is the one that the journal holds for the record's slot. */
+/** `decree` is the stored decree for the record's slot. */
 export function decodeAccepted(record: Pick<RecordAccepted, 'ballot' | 'slot' | 'origin'>, decree: Decree): Accepted {
   const ballot = decodeBallot(record.ballot, 'ballot of the accepted decree')
   const origin = decodeBallot(record.origin, 'origin of the accepted decree')

@@ -7,7 +7,7 @@ const TURN_MS = 10
  */
 export class TaskQueue {
   readonly #waiting: (() => void)[] = []
-  /** When this turn started its first task; null: it has started none. */
+  /** When this turn started its first task; null if it has started none. */
   #begunAtMs: number | null = null
 
   run(begin: () => void): void {

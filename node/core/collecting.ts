@@ -11,7 +11,7 @@ const IDLE_TICKS = 100
 
 /**
  * The value of `State.collectable` that a leader sends to its followers. Safety does not depend on it, since a node
- * below its source's floor takes a whole snapshot. It only saves nodes that are slightly behind from having to.
+ * below its source's floor takes a whole snapshot. It only spares slightly lagging nodes from that snapshot.
  */
 export function collectableNow(step: Step, phase: Leading): number {
   const { state, options } = step
@@ -78,12 +78,12 @@ function delayBy(state: Readonly<State>, options: CoreOptions, id: NodeId, follo
   const since = awaySince(state, options, id, follower)
   if (since !== null) {
     const awayTicks = state.tick - since
-    // Its software version is unknown until it is back.
+    // The member's software version is unknown until it responds again.
     if (isUnknown) return { member: id, why: 'away', slots, awayTicks, leftTicks: null }
     const leftTicks = options.absentTicks - awayTicks
     return leftTicks < 0 ? null : { member: id, why: 'away', slots, awayTicks, leftTicks }
   }
-  // It has not answered in this ballot yet.
+  // The member has not responded in this ballot yet.
   if (slots === null) return null
   const present = { member: id, slots, awayTicks: null, leftTicks: null }
   if (isUnknown) return { ...present, why: 'outdated' }

@@ -49,7 +49,7 @@ export type Write =
    * gone.
    */
   | { readonly type: 'merge'; readonly slot: number; readonly decree: Decree }
-  /** Changes the marks. Tombstones of slots up to `floor` are not needed any more. */
+  /** Changes the marks. Tombstones of slots up to `floor` are no longer needed. */
   | ({ readonly type: 'marks' } & Marks)
   /**
    * A chunk of a snapshot. Merges its rows of slots above `after`, and records the progress of the sync. `whole`: first
@@ -62,9 +62,7 @@ export type Write =
       readonly sync: SyncMark | null
       readonly whole: WholeRange | null
     }
-  /**
-   * Chosen decrees of slots up to this one are not needed any more, except the one in the slot of the accepted decree.
-   */
+  /** Chosen decrees of slots up to this one are no longer needed, except the one in the slot of the accepted decree. */
   | { readonly type: 'forget'; readonly through: number }
   /** This node belongs to this cluster, permanently. This is the latest configuration that it knows. */
   | { readonly type: 'formed'; readonly config: Config }

@@ -129,7 +129,7 @@ export function wantsDecree(step: Step, phase: Leading): boolean {
   return step.state.settledVersion < phase.ruling.version || nextConfig(step, phase, phase.chosen + 1) !== null
 }
 
-/** Whether this leader is not a member any more, or is to be removed next. */
+/** Whether this leader is no longer a member, or is to be removed next. */
 export function isLeaving({ state }: Step, { ruling }: Leading): boolean {
   if (!isMemberOf(ruling, state.id)) return true
   return ruling.change?.remove === state.id && ruling.change.add === null

@@ -8,7 +8,10 @@ import { type Accepted, type Ballot, type Config, compareBallots, type Marks, ma
 export interface Rules {
   /** A1: an acceptor refuses a ballot below its promise, and a slot below the one that it has accepted. */
   refusesAccept(promised: Ballot, accepted: Accepted | null, ballot: Ballot, slot: number): boolean
-  /** A3: whether the patch of `slot` is merged here. Only a run without gaps proves that; `applied` alone does not. */
+  /**
+   * A3: whether this node has merged the patch of `slot`. `applied` alone does not prove this, because slots can be
+   * merged out of order.
+   */
   isMerged(marks: Marks, slot: number): boolean
   /**
    * A3, A4, F: whether the node's own accepted decree is the chosen one, if its slot is known to be chosen in

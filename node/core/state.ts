@@ -163,9 +163,9 @@ export interface Follower {
   returnedAt: number
   /** The highest round that it has answered. */
   round: number
-  /** Its durable `complete` as reported in this ballot; -1 if not reported yet. */
+  /** The member's durable `complete` mark as reported in this ballot, or -1 before its first report. */
   complete: number
-  /** Number of slots that it was behind at last contact. */
+  /** The member's lag at last contact, in slots. */
   lag: number
   /** Latency of its latest vote, in ticks; Infinity if a handoff to it has failed since. */
   voteTicks: number

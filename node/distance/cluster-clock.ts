@@ -12,7 +12,7 @@ const CLOCK_OFF_MS_MAX = 1_000
 
 interface Heard {
   /**
-   * The peer's clock minus this node's monotonic time, so that it stays valid if this node's clock jumps; null: the
+   * The peer's clock minus this node's monotonic time, so that it stays valid if this node's clock jumps; null if the
    * peer's software does not send its clock.
    */
   readonly baseMs: number | null
@@ -29,7 +29,7 @@ export class ClusterClock {
   readonly #id: NodeId
   readonly #wallClockMs: () => number
   readonly #heard = new Map<NodeId, Heard>()
-  /** Cluster time minus monotonic time, as of the last comparison; null: too few members have responded. */
+  /** Cluster time minus monotonic time, as of the last comparison; null if too few members have responded. */
   #baseMs: number | null = null
   #aheadMs = 0
   /** This node's clock minus monotonic time, from the first call of `begin`. */
@@ -71,7 +71,7 @@ export class ClusterClock {
     this.#baseMs = ownMs + correctionMs
   }
 
-  /** Milliseconds since 1970; null: too few members have responded. */
+  /** Milliseconds since 1970; null if too few members have responded. */
   read(nowMs: number): number | null {
     return this.#baseMs === null ? null : Math.floor(this.#baseMs + nowMs)
   }

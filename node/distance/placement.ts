@@ -46,7 +46,10 @@ export class Placement {
     this.#calls += calls
   }
 
-  /** To be called by the leader, `self`, once a second. Returns the member that should lead instead; null: none. */
+  /**
+   * To be called by the leader, `self`, once a second. Returns the member that should lead instead; null if there is
+   * none.
+   */
   look(self: NodeId, config: Config, roundTrips: RoundTrips): NodeId | null {
     const now = this.#cost(self, config, roundTrips)
     let best: { readonly id: NodeId; readonly ms: number } | null = null

@@ -21,7 +21,7 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
   const heardAtMs = new Map<NodeId, number>()
   const told = new Map<NodeId, ReadonlyMap<NodeId, number>>()
 
-  /** The round trip between two nodes in ms; null: neither of them has measured it. */
+  /** The round trip between two nodes in ms; null if neither of them has measured it. */
   const between = (one: NodeId, other: NodeId): number | null => {
     if (one === other) return 0
     if (one === id) return own.get(other) ?? null
@@ -60,7 +60,7 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
       heardAtMs.set(from, nowMs)
       return ms
     },
-    /** The time since a peer's last response, in ms; null: there was none since the start. */
+    /** The time since a peer's last response, in ms; null if there was none since the start. */
     silence: (peer: NodeId, nowMs: number): number | null => {
       const atMs = heardAtMs.get(peer)
       return atMs === undefined ? null : nowMs - atMs

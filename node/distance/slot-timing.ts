@@ -18,9 +18,9 @@ const LATE_MS_MIN = 0.5
 
 /** A session that has received a response when a slot was chosen. */
 interface Caller {
-  /** Time of the last response; null: the caller has sent a request since. */
+  /** Time of the last response; null if the caller has sent a request since. */
   answeredAtMs: number | null
-  /** Average time from a response to the caller's next request; null: not known yet. */
+  /** Average time from a response to the caller's next request; null if not yet known. */
   gapMs: number | null
   /** Mean deviation from `gapMs`. */
   spreadMs: number
@@ -64,7 +64,7 @@ export class SlotTiming {
     return this.#isOn
   }
 
-  /** The time it takes to hear from a majority of the members; null: unknown. */
+  /** The time it takes to hear from a majority of the members; null if unknown. */
   set distanceMs(distanceMs: number | null) {
     const isOn = distanceMs !== null && distanceMs >= DISTANCE_MS_MIN
     if (isOn === this.#isOn) return

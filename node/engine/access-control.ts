@@ -36,7 +36,7 @@ export class AccessControl {
     else this.#localAdmins.set(node, localAdmin)
   }
 
-  /** The address of the member whose secret has this hash; null: there is none. */
+  /** The address of the member whose secret has this hash; null if there is none. */
   localAdmin(hash: string, config: Config | null): string | null {
     if (config === null || hash === '') return null
     return audienceOf(config).find(({ id }) => this.#localAdmins.get(id) === hash)?.address ?? null

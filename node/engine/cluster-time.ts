@@ -21,7 +21,7 @@ export class ClusterTime {
   #sinceMs: number
   /** When there was last a leader. */
   #ledAtMs = Number.NEGATIVE_INFINITY
-  /** The time according to the clocks, minus monotonic time; null: it is not known yet. */
+  /** The time according to the clocks, minus monotonic time; null if it is not known yet. */
   #clockBaseMs: number | null = null
   #leaptAtMs = Number.NEGATIVE_INFINITY
 

@@ -9,7 +9,7 @@ const FAULTS_MAX = 100
 export interface RecordFault {
   /** The record's position, as a snapshot cursor. */
   readonly at: string
-  /** The other node; null: this node cannot read its own record. */
+  /** The other node; null if this node cannot read its own record. */
   readonly other: Member | null
   /** Start of the chunk in which the fault was found. */
   readonly cursor: string
@@ -18,7 +18,7 @@ export interface RecordFault {
 /** The rows after the cursor `behind`, up to and including `through`. */
 export interface Piece {
   readonly behind: string
-  /** Empty: to the end. */
+  /** Empty if the range extends to the last row. */
   readonly through: string
 }
 
@@ -61,7 +61,7 @@ export class Faults {
     }
   }
 
-  /** Forgets faults that concern nodes which are not members any more. */
+  /** Forgets faults that concern nodes which are no longer members. */
   keep(members: readonly Member[]): void {
     for (const [name, { other }] of this.#faults) {
       if (other !== null && !members.some(({ id }) => id === other.id)) this.#faults.delete(name)

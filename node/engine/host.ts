@@ -81,7 +81,7 @@ export interface EngineOptions {
   /** This node's id. It must be durable before the engine is created. */
   readonly id: NodeId
   readonly address: string
-  /** The hash of the secret in the node's data directory. Undefined: there is none. */
+  /** The hash of the secret in the node's data directory. Undefined if there is none. */
   readonly localAdmin?: string | undefined
   /** Whether a node without data joins a cluster that exists already. Default false. */
   readonly joins?: boolean | undefined

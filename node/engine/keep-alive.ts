@@ -5,12 +5,12 @@ import { TICK_MS } from '../shared/tick.ts'
 const LATE_TICKS = 2
 
 /**
- * Repeats a leader's latest heartbeats when the next ones are overdue. The core counts ticks, and a busy node gets at most two of
- * them in a turn of the event loop, and none while a program runs. Without the repetitions, followers would suspect a leader that is
- * merely working hard.
+ * Repeats a leader's latest heartbeats when the next ones are overdue. The core counts ticks, and a busy node gets at
+ * most two ticks per turn of the event loop, and none while a program runs. Without the repetitions, followers would
+ * suspect a leader that is merely busy.
  *
- * The network may duplicate any message, so a repetition cannot harm safety. It confirms no reads, because its round is old. A
- * leader that is frozen, or stuck outside of a program, sends nothing and is replaced as usual.
+ * The network may duplicate any message, so a repetition cannot harm safety. It confirms no reads, because its round is
+ * old. A leader that is frozen, or stuck outside of a program, sends nothing and is replaced as usual.
  */
 export class KeepAlive {
   readonly #overdueMs: number

@@ -5,7 +5,7 @@ import type { EngineHost } from './host.ts'
 
 /** What `Proposing` needs from the engine. */
 export interface ProposingHost extends Pick<EngineHost, 'nowMs' | 'soon' | 'later'> {
-  /** Null: the node proposes nothing. */
+  /** Null if the node proposes nothing. */
   core(): Core | null
   /** Whether clients watch for changes on any node. */
   isWatched(): boolean
@@ -43,7 +43,7 @@ export class Proposing {
   propose(): void {
     const core = this.#host.core()
     if (core === null) return
-    // Encoding and writing a large batch takes time, too. Heartbeats go first.
+    // Encoding and writing a large batch would lengthen this turn further, so let heartbeats go out first.
     if (this.#executor.isTurnLong) return this.proposeSoon()
     const isNeeded = core.canPropose && core.wantsDecree
     if (isNeeded || (core.canPropose && this.#executor.hasBatch && !this.#waitsForCallers())) {

@@ -18,7 +18,7 @@ export interface RetentionOptions {
 interface Sample {
   readonly tick: number
   readonly slot: number
-  /** Number of tombstones made by then, since the node's start. */
+  /** The total number of tombstones created between startup and this sample. */
   readonly made: number
 }
 

@@ -77,7 +77,7 @@ export class Watching {
     // A new leader can complete slots without merging their decrees.
     if (this.#view.isMerging !== true && window.slot < (this.#state()?.marks.complete ?? 0)) window.close()
     if (!window.isOpen) {
-      // A snapshot can contain rows of slots after `shown`. The view's revision includes those.
+      // A snapshot can contain rows of slots after `shown`, and the view's revision includes those rows.
       const { complete, shown, body, isKnown } = this.#merged()
       const revision = body === null ? 0 : revisionOf(body)
       if (isKnown && shown === complete && revision === this.#view.revision) history.open(complete, revision)

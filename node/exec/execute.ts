@@ -71,7 +71,7 @@ function withReadable(respond: Respond, { readable = [] }: Guard): Respond {
   }
 }
 
-/** An earlier copy of the request may have been executed while the token was valid. */
+/** Marks the outcome as unknown if an earlier copy of the request may have run while the token was valid. */
 function refusalOfCopy({ layers }: Term, { session, number, kind }: Request, refusal: Failure): Failure {
   if (kind.type === 'open' || session === '' || isOfKind('reads', session)) return refusal
   const known = lookUp(layers, session, kind.type === 'outcome' ? kind.number : number)
@@ -310,7 +310,7 @@ function record(
   let bytes = ending.bytes + around + resultBytes(ending.kept)
   if (building.bytes + bytes > options.batchBytesMax) {
     if (building.count > 0) return false
-    // Alone in its batch, and still too large: it can never be proposed.
+    // The transaction is too large even for an empty batch, so it can never be proposed.
     ending = encodeOrFail(ended(tooLarge(options.batchBytesMax)), bytesMax)
     bytes = around + resultBytes(ending.kept)
   }

@@ -172,8 +172,8 @@ export class Executor {
   }
 
   /**
-   * Restores some entries of a backup (see `restorePiece`); null undoes an unfinished restore. Only a leader can do that.
-   * `nowMs`: the monotonic time.
+   * Restores a chunk of a backup (see `restoreChunk`), or undoes an unfinished restore if the chunk is null. Followers
+   * redirect the request.
    */
   restore(piece: RestorePiece | null, respond: Respond, nowMs: number): void {
     const term = this.#termOrRedirect(respond, nowMs)
@@ -182,10 +182,7 @@ export class Executor {
     else restorePiece(term, piece, respond, this.#changeContext(term))
   }
 
-  /**
-   * Lists or changes the access tokens (see `changeTokens`). Only a leader can do that. `caller`: as in `Request`. `nowMs`:
-   * the monotonic time.
-   */
+  /** Lists or changes the access tokens (see `changeTokens`). Followers redirect the request. */
   changeTokens(request: TokenRequest, caller: Caller | undefined, respond: Respond, nowMs: number): void {
     const term = this.#termOrRedirect(respond, nowMs)
     if (term !== null) changeTokens(term, request, caller, respond, this.#changeContext(term))

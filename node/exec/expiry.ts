@@ -31,7 +31,7 @@ export class Expiry {
   #last = ''
   #callsToWait = 0
   #found: string[] = []
-  /** Sessions to examine because others were opened. */
+  /** The number of extra sessions to examine, to keep up with newly opened sessions. */
   #owed = 0
 
   /** Whether a decree should drop sessions even if there are no requests. True at most once after each `look`. */
@@ -71,7 +71,7 @@ export class Expiry {
     this.isDue = false
     const { building, view } = layers
     this.#owed += LOOKED_AT_PER_OPENED * building.opened
-    // More than the batch can have opened, so that sessions cannot accumulate, however fast they are opened.
+    // Drop more sessions than the batch can have opened, so that idle sessions cannot accumulate.
     let left = Math.max(options.dropsMax, 2 * building.count)
     for (let id = this.#found.at(-1); id !== undefined && left > 0; id = this.#found.at(-1)) {
       if (building.bytes + sessionBytes(id) > options.batchBytesMax) return

@@ -13,7 +13,7 @@ export const LEVEL = 4
 interface Feature {
   /** The level of the first version that supports it. */
   readonly level: number
-  /** In the plural, for messages. */
+  /** The feature's name in error messages, in the plural. */
   readonly name: string
   /** Whether the cluster has already used the feature, which implies that all members supported it at the time. */
   isUsed(view: ReadView): boolean

@@ -6,7 +6,7 @@ export class Interrupted extends Error {
   override readonly name = 'Interrupted'
 }
 
-/** An entry is neither counted nor cached if this many of its size fit into one attempt. */
+/** Entries smaller than an attempt's byte budget divided by this number are neither counted nor cached. */
 const SMALL_ENTRIES = 4_096
 /** The cache is cleared at this size. Entries only accumulate if they are read but then not written. */
 const CACHED_MAX = 50_000

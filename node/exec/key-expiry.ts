@@ -14,7 +14,7 @@ const SOON_MS = 200
  * watches see the deletion.
  */
 export class KeyExpiry {
-  /** The next decree deletes the keys that have expired by this time; null: none have. */
+  /** The next decree deletes the keys that have expired by this time. Null if no key has expired. */
   #dueMs: number | null = null
   /** The view's revision when no key was about to expire; null if some may be. */
   #quietRevision: number | null = null

@@ -48,8 +48,8 @@ export class Layer implements Patch {
   /** Upper bound for the size of the encoded patch. */
   bytes = 2 * NUMBER_BYTES + FIELD_BYTES
   /**
-   * Number of reads that had arrived when the batch was proposed. When it is chosen, this node is known to have led
-   * after these arrivals.
+   * The number of reads that had arrived when the batch was proposed. Once the batch is chosen, those reads are
+   * confirmed.
    */
   readsBefore = 0
   revision: number
@@ -59,7 +59,10 @@ export class Layer implements Patch {
   isWatched = false
   /** Whether other nodes may learn before this one that the layer is chosen, and respond to callers. */
   isLearnedByAll = false
-  /** Whether it changes tokens, modules or a restore, on which programs depend without reading them. */
+  /**
+   * Whether the layer changes tokens, modules or a restore. Programs depend on that state without reading it
+   * explicitly.
+   */
   changesRules = false
   readonly replaced: ReplacedEntry[] = []
   isWhole = true

@@ -5,7 +5,7 @@ const MiB = 1024 * KiB
 
 /** Limits of an executor. Sizes are in bytes, times in milliseconds. */
 export interface ExecutorOptions {
-  /** Cost at which a program is stopped. Default undefined: the limit of the language. */
+  /** The cost at which a program is stopped. Defaults to the limit of the language. */
   readonly costMax: number | undefined
   /**
    * Cost limit for programs from the etcd port. It is separate because etcd deletes a range or a lease of any size in
@@ -71,7 +71,7 @@ export interface ExecutorOptions {
   readonly sessionBytesMax: number
   /** A session is dropped after this time without a change, measured by the time of decrees. Default one hour. */
   readonly sessionIdleMs: number
-  /** The same for one-request sessions. Default ten minutes. */
+  /** The idle timeout of one-request sessions. Default ten minutes. */
   readonly oneShotIdleMs: number
   /**
    * Maximum number of sessions that one batch drops, or twice the number of its transactions if that is more. It is
@@ -88,7 +88,7 @@ export interface ExecutorOptions {
    * (`owner-deletion.ts`). Default 4,000: about 40 ms of work.
    */
   readonly ownedMax: number
-  /** The same for the owners that one program deletes. Default Infinity: only the limits of the language apply. */
+  /** Like `ownedMax`, for the owners that one program deletes. By default, only the limits of the language apply. */
   readonly programOwnedMax: number
   /**
    * After an outage of the whole cluster, no key expires for this time, so that clients can renew theirs. Default 10 s.

@@ -22,7 +22,7 @@ export class Pace {
     this.#sinceMs = nowMs
   }
 
-  /** A request arrives while no other is in progress. */
+  /** Call when a request arrives and no other request is in progress. */
   begin(nowMs: number): void {
     this.#sinceMs = nowMs
   }

@@ -33,7 +33,7 @@ export class ParkedWork {
   /** No waiting request has an earlier deadline. */
   #earliestMs = Number.POSITIVE_INFINITY
 
-  /** `room`: the limits for waiting requests, which include all requests here. */
+  /** Parked requests count towards the limits of `room`. */
   constructor(room: WaitingRoom) {
     this.#room = room
   }

@@ -27,12 +27,12 @@ export class PassedOn {
 
   /**
    * Calls `respond` with the request's result if it becomes known here. That may never happen, because reads are not
-   * recorded and large results only in part. Call the returned function when the result is not needed any more; it may
-   * be called repeatedly.
+   * recorded and large results only in part. Call the returned function when the result is no longer needed; it may be
+   * called repeatedly.
    */
   expect(request: Request, respond: Respond): () => void {
-    // Only ids of clients' sessions are unique. Ids chosen by callers may be used again: those of reads, which are not
-    // recorded, at any time, and others after ten minutes.
+    // Only the ids of client sessions are unique. A caller may reuse its own request ids: immediately for reads, which
+    // are not recorded, and after ten minutes for writes.
     if (request.kind.type !== 'program' || !isOfKind('client', request.session)) return () => undefined
     const waiting = { request: inOwnSession(request), respond }
     this.#waiting.add(waiting)

@@ -30,7 +30,7 @@ export class Preparation {
   readonly #host: PreparationHost
   readonly #parked: ParkedWork
 
-  /** `room`: the limits for waiting requests, which include those that wait for the parser. */
+  /** Requests that wait for the parser count towards the limits of `room`. */
   constructor(compiler: Compiler, room: WaitingRoom, host: PreparationHost) {
     this.#compiler = compiler
     this.#room = room
@@ -59,7 +59,7 @@ export class Preparation {
     return this.#checked({ request, respond, program })
   }
 
-  /** As `prepare`, for a request that has waited in the queue. */
+  /** Like `prepare`, for a request that has waited in the queue. */
   resume(waiting: WaitingWork, nowMs: number): Work | null {
     const { request, respond, program, named, parsed } = waiting
     const { kind } = request

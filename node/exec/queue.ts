@@ -47,10 +47,10 @@ export class WorkQueue {
   readonly #ring = new Fifo<string>()
   #hadItsTurn = false
   #length = 0
-  /** Before this time no deadlines are checked: none can have passed, or they were checked recently. */
+  /** The next time at which deadlines are checked. */
   #lookAtMs = Number.POSITIVE_INFINITY
 
-  /** `room`: the limits for waiting requests, which include all requests in this queue. */
+  /** Queued requests count towards the limits of `room`. */
   constructor(room: WaitingRoom) {
     this.#room = room
   }
@@ -68,7 +68,10 @@ export class WorkQueue {
     return Math.min(this.#length, own + (own + 1) * others)
   }
 
-  /** Adds a request that `room` has admitted. It leaves the room when it is removed here. */
+  /**
+   * Adds a request for which the caller has reserved space in the `WaitingRoom`. Removing the request from the queue
+   * releases that space.
+   */
   push(item: WaitingWork): void {
     const { session, deadlineMs } = item.request
     let lane = this.#lanes.get(session)

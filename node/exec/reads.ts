@@ -5,7 +5,7 @@ import type { Respond, Response } from './requests.ts'
 interface WaitingRead {
   readonly respond: Respond
   readonly response: Response
-  /** The highest layer for which the response waits; null: none. */
+  /** The highest layer for which the response waits; null if there is none. */
   readonly saw: Layer | null
   /** Approximate memory of the response. */
   readonly bytes: number

@@ -20,9 +20,9 @@ export interface Request {
   readonly acked: number
   /** The request is not executed after this time, ms on the node's monotonic clock. */
   readonly deadlineMs: number
-  /** Who sent the request. Undefined: the node's own process, which may do everything. */
+  /** The sender of the request. Undefined for in-process requests, which are unrestricted. */
   readonly caller?: Caller | undefined
-  /** The backing of the node that forwarded the request. */
+  /** The forwarding node's confirmation of the leader's ballot. */
   readonly backing?: Backing | undefined
   readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }
 }

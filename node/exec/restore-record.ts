@@ -17,7 +17,7 @@ export function isUnderWay({ restored, entries, undoing }: RestoreProgress): boo
   return undoing ? restored > 0 : restored < entries
 }
 
-/** The latest restore that the cluster has a record of; null: there is none. */
+/** The latest restore that the cluster has a record of; null if there is none. */
 export function latestRestore({ view, flight }: Pick<Layers, 'view' | 'flight'>): Restore | null {
   const sessions = new Set<string>()
   for (const [id, timeMs] of view.sessionTimes(sessionName('restore', ''))) {

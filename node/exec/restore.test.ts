@@ -9,10 +9,10 @@ import { LoneCluster } from './testing/lone-cluster.ts'
 const KEYS = ['a', 'b', 'c', 'd']
 const REVISION = 50
 const TIME_MS = 1_800_000_000_000
-/** The revision of the first piece, in a cluster whose clock is behind the backup's timestamp. */
+/** The revision of the first chunk, in a cluster whose clock is behind the backup's timestamp. */
 const FIRST_REVISION = REVISION + LIMITS.restoreRevisions + 1
 
-/** A piece of a backup of `KEYS`, with the entries from `from` up to `to`. */
+/** A chunk of a backup of `KEYS`, with the entries from `from` up to `to`. */
 function piece(
   from: number,
   to: number,
@@ -34,7 +34,7 @@ function restore(cluster: LoneCluster, given: RestorePiece | null): readonly Res
   return responses
 }
 
-/** The number of restored entries, or why the piece is refused. */
+/** The number of restored entries, or why the chunk is refused. */
 function ending(cluster: LoneCluster, given: RestorePiece | null): number | string {
   const responses = restore(cluster, given)
   if (cluster.executor.hasBatch) cluster.decree()
@@ -109,7 +109,7 @@ describe('the restore of a backup', () => {
     expect(ending(cluster, piece(2, 4))).toBe(4)
     expect(cluster.view.get('a')?.value).toBe('A')
     run(cluster, 'delete a; delete b; delete c; delete d')
-    // A late copy of the last piece, and then the same backup again.
+    // A late copy of the last chunk, and then the same backup again.
     expect(ending(cluster, piece(2, 4))).toBe(4)
     expect(cluster.view.get('c')).toBeUndefined()
     expect(ending(cluster, piece(0, 4))).toBe(4)
@@ -122,7 +122,7 @@ describe('the restore of a backup', () => {
     expect(ending(cluster, piece(0, 4))).toBe(4)
     run(cluster, 'delete b')
     expect(ending(cluster, piece(0, 4))).toContain('was restored here before, and the cluster has entries')
-    // The same in pieces.
+    // The same in chunks.
     expect(ending(cluster, piece(0, 1))).toBe(1)
     expect(ending(cluster, piece(1, 4))).toContain('was restored here before, and the cluster has entries')
     expect(cluster.view.get('b')?.value ?? null).toBeNull()

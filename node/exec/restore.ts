@@ -22,7 +22,7 @@ export interface RestorePiece {
   readonly backup: string
   /** Number of entries in the whole backup. */
   readonly entries: number
-  /** Number of entries that precede this piece. */
+  /** Number of entries that precede this chunk. */
   readonly from: number
   /** An encoded patch with the entries, and with the revision and time of the backup. */
   readonly patch: Uint8Array
@@ -43,17 +43,17 @@ const REVISIONS_PER_MS = 1_000
 const WORKED_MS_MAX = 366 * 86_400_000
 /** Backups with higher revisions are rejected. Later revisions also serve as session numbers, which are bounded. */
 const REVISION_MAX = FIRST_UNRECORDED / 2
-/** Retry delay for a piece that does not fit into the batch. */
+/** Retry delay for a chunk that does not fit into the batch. */
 const NEXT_BATCH_MS = 50
 /** Retry delay for a program rejected during a restore. A restore usually takes longer. */
 const RESTORED_MS = 1_000
 
 /**
- * Adds a piece of a backup to the batch being built. The response is a committed result whose value is the number of
- * entries restored so far, in key order. The next piece must start at that offset. A piece that starts elsewhere has no
- * effect, so each entry is written once, regardless of who sends the pieces or how often.
+ * Adds a chunk of a backup to the batch being built. The response is a committed result whose value is the number of
+ * entries restored so far, in key order. The next chunk must start at that offset. A chunk that starts elsewhere has no
+ * effect, so each entry is written once, regardless of who sends the chunks or how often.
  *
- * The first piece is accepted only if there are no entries and no modules.
+ * The first chunk is accepted only if there are no entries and no modules.
  */
 export function restorePiece(term: Term, piece: RestorePiece, respond: Respond, limits: Limits): void {
   const { layers, restore: latest } = term
@@ -67,7 +67,7 @@ export function restorePiece(term: Term, piece: RestorePiece, respond: Respond, 
     if (current.restored !== from) return answer(restoredTo(current.restored, layers.revision))
   } else {
     const isDone = latest?.backup === backup && !latest.undoing
-    // The response to the last piece may have been lost. A repeated command also resends every piece, and so learns
+    // The response to the last chunk may have been lost. A repeated command also resends every chunk, and so learns
     // whether all entries are present.
     if (isDone && isInPlace(patch, layers)) return answer(restoredTo(from + patch.entries.size, layers.revision))
     if (hasEntries(layers, '')) return answer(isDone ? RESTORED : OCCUPIED)
@@ -97,7 +97,7 @@ export function restorePiece(term: Term, piece: RestorePiece, respond: Respond, 
   if (current === null) {
     building.revision = Math.max(building.revision, revisionLost(patch, limits.timeMs())) + LIMITS.restoreRevisions
   }
-  // Each piece gets its own revision, so that a node's revision shows its progress.
+  // Each chunk gets its own revision, so that a node's revision shows its progress.
   building.revision += 1
   building.timeMs = Math.max(building.timeMs, patch.timeMs)
   building.bytes += bytes
@@ -197,7 +197,7 @@ function isAboutTokens(key: string): boolean {
   return key === ACCESS_KEY || key === GRANTS_KEY
 }
 
-/** Whether the cluster has all entries of the piece unchanged. */
+/** Whether the cluster has all entries of the chunk unchanged. */
 function isInPlace({ entries }: Patch, layers: Layers): boolean {
   if (entries.size === 0) return false
   return [...entries].every(([key, { revision }]) => isAboutTokens(key) || layers.get(key)?.revision === revision)
@@ -211,7 +211,7 @@ function revisionLost({ revision, timeMs }: Patch, nowMs: number): number {
   return revision + Math.min(WORKED_MS_MAX, Math.max(0, nowMs - timeMs)) * REVISIONS_PER_MS
 }
 
-/** The patch of the piece, or why it cannot be restored. */
+/** The patch of the chunk, or why it cannot be restored. */
 function decoded({ entries, from, patch: bytes }: RestorePiece): Patch | Failure {
   let patch: Patch
   try {
@@ -244,7 +244,7 @@ function invalid(why: string): Failure {
  */
 export const RESTORED_ACCESS_KEY = '\0access of a backup'
 
-/** Upper bound for what `takeRestoredTokens` adds to a patch, if `patch` is the last piece. */
+/** Upper bound for what `takeRestoredTokens` adds to a patch, if `patch` is the last chunk. */
 function restoredTokensBytes(layers: Layers, patch: Patch): number {
   const entry = patch.entries.get(ACCESS_KEY) ?? layers.get(RESTORED_ACCESS_KEY)
   return entry === undefined ? 0 : entryBytes(ACCESS_KEY, entry.value) + entryBytes(RESTORED_ACCESS_KEY, null)

@@ -4,8 +4,8 @@ interface Share {
 }
 
 /**
- * Limits the number and total size of waiting requests, whatever they wait for. A session may occupy at most as much as
- * is still free. So one session alone can fill half of the room, and others always find space.
+ * Limits the number and total size of waiting requests. A session may occupy only as much space as remains free, so it
+ * can take at most half, and other sessions always find space.
  */
 export class WaitingRoom {
   readonly #countMax: number

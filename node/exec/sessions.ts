@@ -4,9 +4,9 @@ import type { Layer, Layers } from './layers.ts'
 
 /** What is known of a numbered request. */
 export type Known =
-  /** It may be executed. */
+  /** The request is new and may be executed. */
   | { readonly type: 'new' }
-  /** It was executed. `layer`: the layer that has its result; null if that is in the merged view. */
+  /** The request was executed. `layer` contains its result, and is null if the result is in the merged view. */
   | { readonly type: 'recorded'; readonly result: Uint8Array; readonly layer: Layer | null }
   /** The client has settled it. It is never executed again, and its result is not kept. */
   | { readonly type: 'settled' }

@@ -29,7 +29,7 @@ export class Term {
   /** The latest slot chosen in this ballot; 0 if there is none. */
   chosenSlot = 0
 
-  /** The latest restore of a backup; null: there is no record of any. While it is unfinished, no program runs. */
+  /** The latest restore of a backup; null if there is no record of any. While it is unfinished, no program runs. */
   restore: Restore | null
   /** The access tokens. Null if there are none, in which case access is unrestricted. */
   tokens: Tokens | null

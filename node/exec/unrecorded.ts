@@ -22,7 +22,7 @@ export const FIRST_UNRECORDED = 900_000_000_000_000
 
 /** Opens a session that leaves no record. */
 export function openUnrecorded({ reads, layers }: Term, respond: Respond): boolean {
-  // The numbers are distinct only because sessions take turns. Nothing else depends on them.
+  // Distinct numbers are needed only for fair scheduling between sessions.
   reads.add(respond, { type: 'opened', session: FIRST_UNRECORDED + reads.arrived }, layers.unsettled)
   return true
 }

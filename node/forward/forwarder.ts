@@ -84,7 +84,7 @@ export class Forwarder implements RequestForwarder {
     this.#node.submit(passed.request, (response, encoded) => this.#follow(passed, response, null, encoded))
   }
 
-  /** Handles the response from the node at `from`; null: from this node. */
+  /** Handles a response from the node at `from`, or from this node if `from` is null. */
   #follow(passed: Passed, response: Response, from: string | null, encoded?: Uint8Array): void {
     if (response.type !== 'redirect') return passed.respond(response, encoded)
     const { leader, proposed } = response

@@ -46,7 +46,7 @@ export class LeaderStream {
   readonly #call: OutgoingCall
   readonly #queue: FrameQueue
   readonly #timer: NodeJS.Timeout
-  /** By id, in ascending order. */
+  /** The pending requests, in ascending order of their ids. */
   readonly #underWay = new Map<number, UnderWay>()
   #lastId = 0
   #isOpen = false

@@ -18,7 +18,7 @@ export interface Change {
   readonly key: string
   /** Undefined if the key did not exist. */
   readonly before: PatchEntry | undefined
-  /** Its value is null if the key was deleted. Its revision is that of the transaction. */
+  /** The new entry, with the transaction's revision. Its value is null if the key was deleted. */
   readonly after: PatchEntry
 }
 
@@ -49,7 +49,7 @@ const DROPPED: Decree = { revision: 0, tick: 0, bytes: 0, changes: [] }
  */
 export class HistoryWindow implements MergeObserver {
   readonly #bounds: HistoryBounds
-  /** Those before `#first` are `DROPPED`. */
+  /** Elements before index `#first` have been replaced with `DROPPED`. */
   #decrees: Decree[] = []
   #first = 0
   #bytes = 0

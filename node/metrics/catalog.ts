@@ -14,7 +14,7 @@ export interface ReadMetric {
 
 const ROLES = ['forming', 'follower', 'candidate', 'leader'] as const
 
-/** By name, without the prefix `decree_`. */
+/** The metrics, keyed by name without the prefix `decree_`. */
 export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
   build_info: {
     type: 'gauge',

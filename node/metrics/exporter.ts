@@ -96,7 +96,7 @@ export async function createExporter() {
 function replace(target: Counter | Gauge, label: string | undefined, value: Value): void {
   target.reset()
   if (value === null) {
-    // Without a label, a reset leaves a zero.
+    // Resetting a gauge without labels would leave a sample of zero, so remove the sample.
     if (label === undefined) target.remove()
   } else if (typeof value === 'number') target.inc(value)
   else for (const [name, one] of value) target.inc({ [label ?? '']: name }, one)

@@ -57,7 +57,7 @@ function readStream(call: Call, provesPeers: boolean, events: IncomingEvents) {
   const refuse = (code: status, why: string, address = ''): void => {
     hasEnded = true
     events.ended()
-    // Without the port, which differs for each connection, so that the report is not repeated.
+    // Omit the port, which differs for each connection, so that repeated reports can be suppressed.
     const from = peer?.address || address || call.getPeer().replace(/:\d+$/, '')
     // In grpc-js, emitting `error` ends a server's stream with a status.
     call.emit('error', { code, details: why })

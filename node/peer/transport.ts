@@ -21,7 +21,7 @@ export interface PingMessage extends PeerNews {
   readonly sentAtUs: number
   /** The responder's clock, ms since 1970; 0 in a request, and from software that does not send it. */
   readonly clockMs: number
-  /** Null: a request. In a response: the responder's round trips to its own peers. */
+  /** Null in a request. A response contains the responder's round-trip times to its own peers. */
   readonly answer: readonly { readonly node: NodeId; readonly ms: number }[] | null
 }
 

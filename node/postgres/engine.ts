@@ -83,7 +83,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly #reads: Lane
   readonly #sweeper: Sweeper
   readonly #timer: NodeJS.Timeout
-  /** As of the last transaction, or of a moment ago. */
+  /** The access tokens as last read from the database. */
   #tokens: Tokens | null
   #revision = 0
   #isStopping = false
@@ -177,7 +177,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     })
   }
 
-  /** Restores a piece of a backup, or undoes a restore. */
+  /** Restores a chunk of a backup, or undoes a restore. */
   restore({ undo, ...piece }: RestoreRequest): Promise<RestoreResponse> {
     return new Promise((resolve) => {
       const respond: Respond = (response) => resolve({ leader: '', ...restoreResponse(response) })

@@ -49,7 +49,7 @@ export function failureKindOf(error: unknown): FailureKind {
   return LOSSES.some((loss) => code.startsWith(loss)) ? 'lost' : 'failed'
 }
 
-/** The code that the server has sent; null: the error is not from the server. */
+/** The code that the server has sent; null if the error is not from the server. */
 export function sqlStateOf(error: unknown): string | null {
   if (!(error instanceof Error) || !('code' in error) || !('severity' in error)) return null
   return typeof error.code === 'string' ? error.code : null

@@ -47,7 +47,7 @@ export function memberBelow(level: number): string | null {
 export class FetchedView implements ReadView {
   /** Unfetched data accessed since the last `takeWanted`. */
   #wanted = new Wanted()
-  /** Entries by key; undefined: there is none. */
+  /** Entries by key; undefined if there is none. */
   readonly #entries = new Map<string, Entry | undefined>()
   readonly #sessions = new Map<string, Session | undefined>()
   #restores: readonly (readonly [string, number])[] = []

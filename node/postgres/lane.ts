@@ -181,7 +181,7 @@ export function openLane(
 
   return {
     begun: (): number => begun,
-    /** Adds a request that the room has admitted. */
+    /** Adds a request for which the caller has reserved space in the `WaitingRoom`. */
     push: (added: Work): void => {
       queue.push(queued(added))
       work()

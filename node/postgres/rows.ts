@@ -26,7 +26,7 @@ export function toName(bytes: unknown): string {
   return bytes.toString('utf8')
 }
 
-/** Null: the key is deleted. */
+/** Null if the key is deleted. */
 export function encodeValue(value: Value): Uint8Array | null {
   return value === null ? null : encodedBy((writer) => writeValue(writer, value))
 }

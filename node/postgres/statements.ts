@@ -116,7 +116,9 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     meta: `SELECT format, store FROM ${meta}`,
     useModulesFormat: `UPDATE ${meta} SET format = ${MODULES_FORMAT}, store = store || ${literal(MODULES_SUFFIX)}
       WHERE id = 1 AND format < ${MODULES_FORMAT}`,
-    /** Returns a row if the entries are ordered by a hash of their keys. Null: the engine never orders them so. */
+    /**
+     * Returns a row if the entries are ordered by a hash of their keys. Null for engines that never use hash ordering.
+     */
     hashed: isYugabyte
       ? `SELECT 1 FROM pg_indexes WHERE schemaname = ${literal(schema)} AND tablename = 'entries' AND indexdef LIKE '%(key HASH)%'`
       : null,

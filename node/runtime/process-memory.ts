@@ -37,7 +37,7 @@ export function ownMemoryBytes(): number {
  * Respects any limit on the process, as in a container, and the JavaScript heap limit set by `--max-old-space-size`.
  */
 export function freeMemoryBytes(): number {
-  // 0: there is no limit, or it is unknown.
+  // 0 if there is no limit, or it is unknown.
   const limit = constrainedMemory() || Number.POSITIVE_INFINITY
   const { heap_size_limit: heapMax, used_heap_size: heap } = getHeapStatistics()
   return Math.max(0, Math.min(freemem(), limit - ownMemoryBytes(), heapMax - heap))

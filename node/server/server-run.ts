@@ -30,7 +30,7 @@ const CONNECT_MS = 20_000
 export type ServerEnd =
   /** A setting cannot be applied. */
   | { readonly type: 'usage'; readonly error: UsageError }
-  /** The node is not a member of its cluster any more. */
+  /** The node is no longer a member of its cluster. */
   | { readonly type: 'removed'; readonly why: string }
   /** The reason is in the log. */
   | { readonly type: 'failed'; readonly why: string; readonly error: unknown }

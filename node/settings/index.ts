@@ -48,7 +48,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
     ...place,
     /** Maximum size of the data in bytes. Infinity: the capacity of the disk, less a reserve. */
     maxBytes: given['max-bytes'].value,
-    /** Undefined: the node keeps no history. */
+    /** Undefined if the node keeps no history. */
     history: historyOf(given),
     core: {
       heartbeatTicks: Math.max(1, Math.round(heartbeat.value / TICK_MS)),
@@ -147,7 +147,7 @@ function placeOfData(
   { memory, 'data-dir': directory, store }: SourcedSettings,
   address: string,
 ): {
-  /** Null: the data is kept in `store`, or in memory only. */
+  /** Null if the data is kept in `store`, or in memory only. */
   readonly dataDirectory: string | null
   /** The URL of the database that stores the data, or null if there is none. May contain a password. */
   readonly store: string | null

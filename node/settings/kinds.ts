@@ -7,7 +7,7 @@ export type JsonType = 'string' | 'number' | 'boolean' | 'list of strings'
 
 /** A setting's type: how its values are described, parsed and validated, regardless of their source. */
 export interface Kind<T> {
-  /** The value's placeholder in the help text; null: the flag has no value and means `true`. */
+  /** The value's placeholder in the help text; null if the flag has no value and means `true`. */
   readonly argument: string | null
   /** The unit of the value that `read` returns. */
   readonly unit: string | null

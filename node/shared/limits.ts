@@ -26,7 +26,7 @@ export const LIMITS = {
   connectionWindowBytes: 2 * STREAM_WINDOW_BYTES,
   /**
    * File descriptors reserved for the node itself: its data, its log and the threads of Node.js. A node that cannot
-   * open its next journal stops.
+   * open its next log segment stops.
    */
   ownDescriptors: 48,
   /**

@@ -43,7 +43,7 @@ export function* mergeScans<T>(scans: readonly Iterable<Keyed<T>>[], isReverse =
 
 interface Head<T> {
   readonly source: Iterator<Keyed<T>>
-  /** The next entry; undefined: the scan has ended. */
+  /** The next entry; undefined if the scan has ended. */
   next: Keyed<T> | undefined
 }
 

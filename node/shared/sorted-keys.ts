@@ -28,15 +28,17 @@ export function behindAll(prefix: Uint8Array): Buffer {
   return end
 }
 
-/** Number of keys per piece. A piece is split when it has twice as many. */
+/**
+ * The target number of keys in each sorted array of a `SortedKeys`. An array is split when it reaches twice this size.
+ */
 const PIECE_KEYS = 512
 
 /**
- * A set of keys in code point order, which is the byte order of their UTF-8 encoding. The keys are kept in pieces, so
+ * A set of keys in code point order, which is the byte order of their UTF-8 encoding. The keys are kept in chunks, so
  * that adding one is cheap regardless of how many there are.
  */
 export class SortedKeys {
-  /** No piece is empty, and the keys of each piece are greater than those of the piece before. */
+  /** No chunk is empty, and the keys of each chunk are greater than those of the chunk before. */
   readonly #pieces: string[][] = []
 
   /** `keys` may be in any order, without duplicates. */
@@ -111,7 +113,7 @@ export class SortedKeys {
     }
   }
 
-  /** Index of the last piece whose first key is not greater than `key`; 0 if there is none. */
+  /** Index of the last chunk whose first key is not greater than `key`; 0 if there is none. */
   #pieceOf(key: string): number {
     return Math.max(0, partition(this.#pieces, (piece) => compareKeys(piece[0] ?? '', key) <= 0) - 1)
   }

@@ -12,7 +12,7 @@ export type OwnRows = Readonly<Record<Table, Pick<MergedTable<{ readonly slot: n
 
 /** An entry or a session that differs between two nodes. */
 export interface UnequalRow {
-  /** Its position in a snapshot, as a cursor. */
+  /** The row's position in a snapshot, as a cursor. */
   readonly at: string
   /** The slot of the live row on this node; 0 if there is none, null if it cannot be read. */
   readonly own: number | null
@@ -26,7 +26,7 @@ export interface UnequalRow {
 
 export interface Compared {
   readonly unequal: readonly UnequalRow[]
-  /** The comparison covers the rows up to this cursor; empty: to the end. */
+  /** The last cursor that the comparison covers, or empty if it extends to the last row. */
   readonly through: string
   /** Number of this node's rows that were compared. */
   readonly count: number

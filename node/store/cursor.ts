@@ -26,8 +26,8 @@ export function cursorOf({ table, key }: Position): string {
 }
 
 /**
- * The keys of one table after `behind` (empty: from the first) up to `through` (null: to the last), and the slot up to
- * which the source has merged everything.
+ * A range of one table's keys, and the slot up to which the source has merged everything. The range starts after
+ * `behind`, or at the first key if that is empty. It ends at `through`, or at the last key if that is null.
  */
 export interface KeyRange {
   readonly behind: string

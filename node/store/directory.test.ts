@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-/** The inodes that were synced, and the error code with which syncing fails; empty: it succeeds. */
+/** The inodes that were synced, and the error code with which syncing fails; empty if it succeeds. */
 const sync = vi.hoisted(() => ({ inodes: [] as number[], refusal: '' }))
 
 /** The mocked free space of every file system in KiB, or null to use the real value. */

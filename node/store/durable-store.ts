@@ -154,9 +154,9 @@ export class DurableStore {
   }
 
   /**
-   * Returns rows with a slot above `after`, in key order following `cursor` (empty: from the start), up to about
-   * `bytesMax` encoded bytes. An empty chunk may be followed by more; only an empty cursor in the result marks the end.
-   * Includes every write made before the call.
+   * Returns rows with a slot above `after`, in key order following `cursor` (if not empty), up to about `bytesMax`
+   * encoded bytes. An empty chunk may be followed by more; only an empty cursor in the result marks the end. Includes
+   * every write made before the call.
    */
   async chunk(after: number, cursor: string, bytesMax: number): Promise<ChunkRead> {
     const { rows, view } = this.recorder.ledger

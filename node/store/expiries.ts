@@ -38,7 +38,10 @@ export class Expiries {
   isUsed: boolean
   /** Whether any key has ever had an owner. If not, deleting a key needs no scan. */
   hasOwners = false
-  /** The row prefixes of all owners, and perhaps of former ones. Null: they have not been collected, or there are too many. */
+  /**
+   * The row prefixes of all owners, and perhaps of former ones. Null if they have not been collected, or there are too
+   * many.
+   */
   #owners: Set<string> | null = null
   /** Lookups of owners since the last attempt to collect them. */
   #lookups = 0

@@ -30,9 +30,9 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
     compare: (chunk: Uint8Array, behind: string, through: string): Compared | null =>
       compareRows(tables(), chunk, behind, through),
     /**
-     * The entries whose keys start with `prefix`, from `from` on (empty: all), in key order, tombstones included, each as
-     * an encoded `EntryRow`. Read them in one turn of the event loop, and before anything is written. If you stop early,
-     * call the iterator's `return`, as a `for` loop does.
+     * The entries whose keys start with `prefix`, from `from` on (if not empty), in key order, tombstones included,
+     * each as an encoded `EntryRow`. Read them in one turn of the event loop, and before anything is written. If you
+     * stop early, call the iterator's `return`, as a `for` loop does.
      */
     entries: (prefix: string, from: string): Iterable<Keyed<Uint8Array>> => tables().entries.encodedRows(prefix, from),
     /** The entry or tombstone of a key, encoded as in `entries`. */
@@ -51,8 +51,8 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
       return marked !== undefined
     },
     /**
-     * Reads about `bytesMax` bytes of rows after `cursor` (empty: from the start). Returns the unreadable rows and the
-     * cursor to continue from, which is empty at the end.
+     * Reads about `bytesMax` bytes of rows after `cursor` (if not empty). Returns the unreadable rows and the cursor to
+     * continue from, which is empty at the end.
      */
     damaged: (cursor: string, bytesMax: number): { readonly at: readonly string[]; readonly cursor: string } => {
       const position = positionOf(cursor)

@@ -121,8 +121,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * As `scan`, for all keys from `from` on, but yields only one part of each row: what `ofBytes` reads from the encoded
-   * row, or `ofRow` from the decoded one.
+   * Like `scan`, for all keys from `from` on, but yields only one part of each row: what `ofBytes` reads from the
+   * encoded row, or `ofRow` from the decoded one.
    */
   protected scanParts<R>(from: string, ofRow: (row: T) => R, ofBytes: (bytes: Uint8Array) => R) {
     const living = this.#overlay.living('', from)
@@ -150,13 +150,13 @@ export class MergedTable<T extends { readonly slot: number }> {
     }
   }
 
-  /** Every row that follows the key `after` (empty: from the start), including tombstones, in the on-disk encoding. */
+  /** Every row that follows the key `after` (if not empty), including tombstones, in the on-disk encoding. */
   *rows(after: Uint8Array): IterableIterator<Row> {
     for (const [key, value] of this.encodedRows('', behind(textOf(after)))) yield { key: Buffer.from(key), value }
   }
 
   /**
-   * The rows whose keys start with `prefix`, starting at `from` (empty: all), in key order, including tombstones, in
+   * The rows whose keys start with `prefix`, starting at `from` (if not empty), in key order, including tombstones, in
    * the on-disk encoding. The scan is lazy, so do not call `set` while iterating.
    */
   encodedRows(prefix: string, from: string): IterableIterator<Keyed<Uint8Array>> {
@@ -180,7 +180,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * The keys of the live rows on disk that follow the key `after` (empty: from the start), each with its latest row or
+   * The keys of the live rows on disk that follow the key `after` (if not empty), each with its latest row or
    * tombstone, encoded. An unreadable row is yielded as null. Rows that exist only in memory are omitted.
    */
   *stored(after: string): Iterable<Keyed<Uint8Array | null>> {

@@ -119,7 +119,7 @@ export function encodeSession({ results, ...session }: Session): Uint8Array {
   return encoded(SessionRow, { ...session, results: encodeResults(results) })
 }
 
-/** By ascending request number, so that equal sessions have equal rows. */
+/** Sorts the results by request number, so that equal sessions have identical rows. */
 export function encodeResults(results: Session['results']): RecordedResult[] {
   return Array.from(inOrder(results), ([number, result]) => ({ number, result: asBuffer(result) }))
 }

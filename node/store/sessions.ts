@@ -48,7 +48,7 @@ export class Sessions extends MergedTable<Session> {
     super.set(id, session, before)
   }
 
-  /** The time of each session's latest change, by id, for ids greater than `after` (empty: all). See `scan`. */
+  /** The time of each session's latest change, by id, for ids greater than `after` (if not empty). See `scan`. */
   times(after: string): Iterable<Keyed<number | undefined>> {
     return this.scanParts(behind(after), ({ timeMs }) => timeMs, timeOf)
   }

@@ -56,11 +56,11 @@ export function takeSnapshot(
     }
   }
   return {
-    /** It includes every slot up to this one. */
+    /** The snapshot includes every slot up to this one. */
     complete: storedThrough,
     /** Describes the snapshot's state. Throws an Error if it cannot be read. */
     state,
-    /** As `DurableStore.chunk`, for the rows of all slots. */
+    /** Like `DurableStore.chunk`, for the rows of all slots. */
     chunk: async (cursor: string, bytesMax: number) => read(readChunk(rows, view, 0, positionOf(cursor), bytesMax)),
     /** SHA-256 over all entries and sessions without tombstones, in key order. Equal states have equal hashes. */
     hash: () => read(hashRows(rows)),

@@ -26,8 +26,8 @@ export interface ReadView {
   /** Undefined if the session does not exist or has expired. */
   session(id: string): Session | undefined
   /**
-   * The time of each session's latest change, ms since 1970, by id, for ids greater than `after` (empty: all). Expired
-   * sessions may be yielded with undefined. The restrictions of `scan` apply.
+   * The time of each session's latest change, ms since 1970, by id, for ids greater than `after` (if not empty).
+   * Expired sessions may be yielded with undefined. The restrictions of `scan` apply.
    */
   sessionTimes(after: string): Iterable<readonly [id: string, timeMs: number | undefined]>
   /**

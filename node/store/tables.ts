@@ -65,7 +65,7 @@ export interface FrozenRows {
 export interface Snapshot {
   get(table: Table, key: Uint8Array): Uint8Array | undefined
   /**
-   * Lazily yields the rows with keys greater than `after` (empty: all), in key order. Consume them in one turn of the
+   * Lazily yields the rows with keys greater than `after` (if not empty), in key order. Consume them in one turn of the
    * event loop.
    */
   rows(table: Table, after: Uint8Array): Iterable<Row>
@@ -83,13 +83,13 @@ export interface Tables {
   /** Space of the committed rows. Reads no rows. */
   bytes(): TableBytes
   /**
-   * The committed rows whose keys begin with `prefix`, from `from` on (empty: all), in key order, as of the moment when
-   * the first row is read. Read them in one turn of the event loop, and no further than needed. If you stop early, call
-   * the iterator's `return`, as a `for` loop does.
+   * The committed rows whose keys begin with `prefix`, from `from` on (if not empty), in key order, as of the moment
+   * when the first row is read. Read them in one turn of the event loop, and no further than needed. If you stop early,
+   * call the iterator's `return`, as a `for` loop does.
    */
   scan(table: Table, prefix: Uint8Array, from: Uint8Array): Iterable<Row>
   /**
-   * Like `scan` in reverse: the rows whose keys begin with `prefix` and come before `to` (empty: all). If this is not
+   * Like `scan` in reverse: the rows whose keys begin with `prefix` and come before `to` (if not empty). If this is not
    * implemented, all those rows are first read with `scan`, which is slower.
    */
   scanBack?(table: Table, prefix: Uint8Array, to: Uint8Array): Iterable<Row>

@@ -44,7 +44,7 @@ export class Tombstones {
     return this.size === 0 ? undefined : this.#tables.get(this.#table, Buffer.from(key))
   }
 
-  /** The tombstones whose keys start with `prefix`, starting at `from` (empty: all), in key order. */
+  /** The tombstones whose keys start with `prefix`, starting at `from` (if not empty), in key order. */
   scan(prefix: string, from: string): Iterable<Row> {
     return this.size === 0 ? [] : this.#tables.scan(this.#table, Buffer.from(prefix), Buffer.from(from))
   }

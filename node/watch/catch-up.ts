@@ -184,7 +184,7 @@ export class CatchUp {
     return latest
   }
 
-  /** Null: the key was deleted, and its tombstone is gone. */
+  /** Null if the key was deleted, and its tombstone is gone. */
   #latest(key: string): Uint8Array | null {
     const { rows, shown } = this.#source
     this.#shown = Math.max(this.#shown, shown)

@@ -9,7 +9,7 @@ import type { WatchOptions } from './options.ts'
 /** Work that can be paused. Each step yields the number of rows that it has looked at. */
 export type Steps<Result = void> = Generator<number, Result, void>
 
-/** The position of a decree among the others. */
+/** The position of a decree in the sequence of decrees. */
 interface Place {
   readonly slot: number
   /** The last revision of the slot before. */

@@ -17,7 +17,7 @@ export interface Merged {
   readonly complete: number
   /** The rows may show effects of slots up to this one. */
   readonly shown: number
-  /** The body of the decree in slot `complete`; null: there is none, or the node does not have it. */
+  /** The body of the decree in slot `complete`; null if there is none, or the node does not have it. */
   readonly body: Uint8Array | null
   /** Whether the slot's revision is known, because the node has the decree or there is none. */
   readonly isKnown: boolean

@@ -28,7 +28,10 @@ export interface WatchOptions {
   readonly nearSlots: number
   /** A response is closed at this size, bytes. A larger transaction is sent in parts. */
   readonly responseBytes: number
-  /** A call can have about this much in unread responses, bytes. Then its watches fall behind. */
+  /**
+   * The approximate limit on a call's unread responses, in bytes. Above it, the call's watches are paused and start to
+   * lag.
+   */
   readonly unreadBytesMax: number
 }
 

@@ -205,7 +205,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     })
   }
 
-  /** The client knows all changes up to this revision; 0: some watch is behind. */
+  /** The client knows all changes up to this revision; 0 if some watch is behind. */
   get #revision(): number {
     if (!this.#hub.isReady) return 0
     for (const open of this.#ready) if (open.watch.isBehind) return 0

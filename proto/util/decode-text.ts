@@ -1,6 +1,6 @@
 /** The text of a file, with an encoder for the same encoding. */
 export interface DecodedText {
-  /** Without the byte-order mark. */
+  /** The decoded text, without the byte-order mark. */
   readonly text: string
   /** Encodes text in the file's encoding. Null if only decoding is supported. */
   readonly encode: ((text: string) => Uint8Array) | null

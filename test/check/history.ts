@@ -73,7 +73,7 @@ export interface Asked {
   readonly parameters: Readonly<Record<string, Json>>
 }
 
-/** The result of a program. Undefined: unknown. */
+/** The result of a program. Undefined if unknown. */
 export interface Answer {
   readonly reads: Readonly<Record<string, Json>> | undefined
   readonly value: Json | undefined

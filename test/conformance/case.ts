@@ -27,7 +27,7 @@ export interface Entry extends Write {
 
 /** The state of a key after a transaction. */
 export interface Write {
-  /** Null: the key is absent, and its version 0. */
+  /** Null if the key is absent, and its version 0. */
   readonly value: Value
   readonly version: number
 }

@@ -107,7 +107,7 @@ async function expectSame(request: KvRequest | ((server: Server) => KvRequest)):
   return actual
 }
 
-/** As `expectSame`, for a request that must succeed. */
+/** Like `expectSame`, for a request that must succeed. */
 async function expectServed(request: Parameters<typeof expectSame>[0]): Promise<void> {
   expect(await expectSame(request)).toHaveProperty('header')
 }

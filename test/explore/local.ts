@@ -58,7 +58,7 @@ interface Read {
   readonly answered: number
   /** The highest slot that the read saw, chosen or in flight. */
   readonly saw: number
-  /** The round that will confirm the read; 0: not started yet. */
+  /** The round that will confirm the read; 0 until it starts. */
   readonly round: number
 }
 
@@ -91,7 +91,7 @@ export interface Outcome {
   /** Writes to be compared with what is chosen, and the store's content after them. */
   readonly merges: readonly { readonly view: Disk; readonly writes: readonly Write[] }[]
   readonly wins: readonly Win[]
-  /** The highest slot that may have been answered to the node's clients; 0: none. */
+  /** The highest slot that may have been answered to the node's clients; 0 if there is none. */
   readonly answered: number
   /** Whether the node has been notified that it is no longer needed. */
   readonly isDismissed: boolean
@@ -101,7 +101,7 @@ export interface Outcome {
 export interface Win {
   readonly ballot: Ballot
   readonly view: Disk
-  /** 0: no slot has ever been accepted. */
+  /** 0 if no slot has ever been accepted. */
   readonly slot: number
   /** The decree that it proposes again for `slot`. */
   readonly body: string | null

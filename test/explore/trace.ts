@@ -12,7 +12,7 @@ import type { Answer, Worlds } from './world.ts'
 /** A readable description of a run. */
 export interface Trace {
   readonly lines: readonly string[]
-  /** The violated invariant; null: there is none. */
+  /** The violated invariant; null if there is none. */
   readonly violation: string | null
 }
 

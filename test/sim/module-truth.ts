@@ -9,7 +9,7 @@ export const CALL_PREFIX = 'call/'
 /** What determines the result of a call, from one revision until the next change. */
 export interface Rules {
   readonly revision: number
-  /** The deployed version of the module `app`; null: there is none. */
+  /** The deployed version of the module `app`; null if there is none. */
   readonly version: string | null
   readonly tokens: readonly Token[]
 }

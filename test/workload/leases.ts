@@ -8,7 +8,7 @@ const RECENT = 6
 /** What callers have observed of an expiring key. Moments are event sequence numbers. */
 interface Lease {
   readonly key: string
-  /** Its time to live. It is always the same, so that no renewal shortens it. */
+  /** The lease's time to live. It is constant, so that a renewal never shortens the lease. */
   readonly ms: number
   /** The latest acknowledged expiry time. */
   expiresMs: number

@@ -23,7 +23,7 @@ export interface Call {
    * left out of the history.
    */
   readonly isByChance?: boolean
-  /** The operations that the program attempts. Null: only a replay can check the call. */
+  /** The operations that the program attempts. Null if only a replay can check the call. */
   readonly ops: readonly MicroOperation[] | null
   /** The operations including the values read. Throws an Error if the result is impossible. */
   done(seen: Seen): readonly MicroOperation[] | null

@@ -44,7 +44,7 @@ async function send(
 
 /** An error returned by the node, or a failure to reach the node. */
 export class Problem extends Error {
-  /** 0: no response. */
+  /** The HTTP status, or 0 if there was no response. */
   readonly status: number
   /** See docs/reference/errors.md; `unreachable` without a response. */
   readonly code: string

@@ -8,7 +8,7 @@ export interface Moment extends Rates {
   readonly timeMs: number
   /** The largest data size of any node, or null if unknown. */
   readonly usedBytes: number | null
-  /** By address. */
+  /** The state of each node, keyed by address. */
   readonly states: ReadonlyMap<string, NodeState>
 }
 

@@ -9,7 +9,7 @@ export interface TableRow {
   readonly key: string
   /** The beginning of the value's JSON text. */
   readonly json: string
-  /** The same for each field. Empty unless the value is a map with at most `COLUMNS_MAX` fields. */
+  /** The preview of each field. Empty unless the value is a map with at most `COLUMNS_MAX` fields. */
   readonly fields: readonly (readonly [name: string, json: string])[]
   /** In bytes. Null if the value is too large for a program to convert to text. */
   readonly size: number | null

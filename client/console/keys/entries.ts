@@ -12,7 +12,7 @@ export interface WholeEntry {
   readonly version: string
   /** The transaction that last wrote the key. Used to detect changes. */
   readonly revision: string
-  /** In ms since 1970; null: never. */
+  /** In ms since 1970; null if it never expires. */
   readonly expiresMs: number | null
   /**
    * The key whose deletion also deletes this one. Null if there is none, or `HIDDEN_OWNER` if the access token may not
@@ -137,7 +137,7 @@ async function run(
 
 /** The keys that would be deleted together with their owner. */
 export interface OwnedKeys {
-  /** Null: too many for a program to count. */
+  /** Null if there are too many keys for one program to count. */
   readonly count: number | null
   readonly examples: readonly string[]
 }

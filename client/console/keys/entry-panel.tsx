@@ -23,7 +23,7 @@ interface EntryPanelProps {
 
 /** A key with its value, which can be edited and deleted. */
 export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
-  /** Undefined: not known yet. */
+  /** Undefined until the entry has loaded. */
   const [entry, setEntry] = useState<WholeEntry | null | undefined>(undefined)
   const [problem, setProblem] = useState<unknown>(null)
   const reading = useRef(new AbortController())

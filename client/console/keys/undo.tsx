@@ -9,7 +9,7 @@ import { deleteEntry, type WholeEntry, writeEntry } from './entries.ts'
 interface Change {
   /** Such as `Saved`. */
   readonly done: string
-  /** Null: the key did not exist. Undefined: the change cannot be undone. */
+  /** Null if the key did not exist. Undefined if the change cannot be undone. */
   readonly before: WholeEntry | null | undefined
   /** The key's revision after the change, or null if it was deleted. */
   readonly revision: string | null

@@ -1,17 +1,17 @@
 import { sizeText } from '../../../proto/util/size.ts'
 
-/** `1,235`; `3.2` below ten. Null: `–`. */
+/** Formats a count, such as `1,235`, with one decimal place below ten. Null is shown as `–`. */
 export function countText(count: number | null): string {
   if (count === null) return '–'
   return count.toLocaleString('en-US', { maximumFractionDigits: count < 10 ? 1 : 0 })
 }
 
-/** `1.2 MiB`. Null: `–`. */
+/** Formats a size, such as `1.2 MiB`. Null is shown as `–`. */
 export function bytesText(bytes: number | null): string {
   return bytes === null ? '–' : sizeText(bytes)
 }
 
-/** `1.9 ms`, `2.4 s`, `5 min`, `3.5 h`. Null: `–`. */
+/** Formats a duration, such as `1.9 ms`, `2.4 s`, `5 min` or `3.5 h`. Null is shown as `–`. */
 export function durationText(ms: number | null): string {
   if (ms === null) return '–'
   if (ms >= 7_200_000) return `${countText(ms / 3_600_000)} h`

@@ -13,7 +13,7 @@ export interface Batch {
 
 export interface KeyChange {
   readonly key: string
-  /** JSON text; undefined: the key was deleted. */
+  /** JSON text; undefined if the key was deleted. */
   readonly value: string | undefined
   /** The number of puts since the one that created the key. */
   readonly version: string

@@ -8,7 +8,7 @@ import { noteRevision, seenRevision } from './seen-revision.ts'
 
 /** The context of a call. */
 export interface Call {
-  /** The access token; empty: none. */
+  /** The access token; empty if there is none. */
   readonly token: string
   readonly timeoutMs: number
   /** Fires when the client goes away. */

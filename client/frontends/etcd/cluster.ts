@@ -97,7 +97,7 @@ async function headerNow(call: Call): Promise<ResponseHeader> {
   return headerOf(await run(call, ''))
 }
 
-/** The id of a node; 0: none. */
+/** The id of a node; 0 if there is none. */
 function idOf(id: string): bigint {
   return BigInt(`0x${id || 0}`)
 }

@@ -9,9 +9,9 @@ interface Described {
   readonly value: WireValue | undefined
   readonly version: number
   readonly revision: number
-  /** 0: not known, unless the version is 0. */
+  /** The creation revision. If it is 0 and the version is not, the creation revision is unknown. */
   readonly created: number
-  /** Empty: none. */
+  /** The owner's key, or an empty string. */
   readonly owner: string
 }
 
@@ -28,7 +28,9 @@ export function keyValue(key: string, { value, version, revision, created, owner
   }
 }
 
-/** Decodes a result of `entry(key)`; undefined: there is no such key. If its value is null, the value is in `reads`. */
+/**
+ * Decodes a result of `entry(key)`; undefined if there is no such key. If its value is null, the value is in `reads`.
+ */
 export function foundEntry(key: string, entry: WireValue | undefined, reads?: Reads): KeyValue | undefined {
   if (isNull(entry)) return undefined
   const pairs = asPairs(entry)

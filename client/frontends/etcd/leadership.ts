@@ -7,7 +7,7 @@ const POLL_MS = 100
 /** How long a health check waits for a leader change to finish, in ms. */
 const HEALTH_MS = 500
 
-/** Whether the node knows a leader. Health checks and calls with the header `hasleader: true` depend on that. */
+/** Tracks whether the node knows a leader, for health checks and for calls with the header `hasleader: true`. */
 export class Leadership {
   readonly #leaderlessMs: Int32Array
   readonly #listeners = new Set<() => void>()

@@ -116,7 +116,7 @@ class WatchStream {
   async #reportWithoutWatches(): Promise<void> {
     if (this.#isProgressDue) return
     this.#isProgressDue = true
-    // It only fails when the call or the connection ends.
+    // The query fails only when the call or the connection closes.
     const revision = await this.#watches.now(this.#call.signal).catch(() => null)
     this.#isProgressDue = false
     if (revision !== null && this.#all.size === 0) this.#outbox.add(watchResponse(ALL_WATCHES, revision))

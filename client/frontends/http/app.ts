@@ -165,7 +165,7 @@ export async function createApp(
       for (const add of ROUTES) add(own.withTypeProvider(), sessions, context)
       own.get('/v1/openapi.json', { schema: { hide: true } }, () => app.swagger())
     })
-    // Those stores ignore parameters that they do not know.
+    // Ogorod and DKV ignore unknown query parameters, so their routes do too.
     for (const add of OTHERS) add(api.withTypeProvider(), sessions, context)
     refuse()
   })

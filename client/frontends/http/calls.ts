@@ -10,7 +10,7 @@ import { goneSignal } from './connections.ts'
 import { executeOnce } from './once.ts'
 import { HttpError, invalid } from './problem.ts'
 
-/** The access token of a request; empty: none. */
+/** The access token of a request; empty if there is none. */
 export function tokenOf({ headers: { authorization } }: { readonly headers: IncomingHttpHeaders }): string {
   if (authorization === undefined) return ''
   const token = /^Bearer +([\x21-\x7e]+)$/i.exec(authorization)?.[1]

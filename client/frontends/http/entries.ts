@@ -44,8 +44,8 @@ const WRITES = {
 } as const
 
 /**
- * Builds a statement's program with and without a precondition. The latter is faster, because every node along the way
- * copies the text.
+ * Builds a statement's program with and without a precondition. The shorter program is faster, because every node along
+ * the way copies the text.
  */
 function writing(statement: string): { readonly checked: string; readonly plain: string } {
   return { checked: `${CHECK} ${statement} return at > 0;`, plain: `at = revision $key; ${statement} return at > 0;` }

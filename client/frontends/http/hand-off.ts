@@ -5,7 +5,7 @@ import { tokenOf } from './calls.ts'
 import type { Api } from './schema-types.ts'
 import { jsonResponse, object, responses, some, TIMEOUT, text } from './schemas.ts'
 
-/** Null: the request has no body. */
+/** Null if the request has no body. */
 const BODY = {
   type: ['object', 'null'],
   additionalProperties: false,

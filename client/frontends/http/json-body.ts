@@ -16,7 +16,7 @@ declare module 'fastify' {
 /** Keeps a byte order mark, because it belongs to the text. */
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** The media type of a request's body; empty: it has none. */
+/** The media type of a request's body; empty if it has none. */
 export function bodyType({ headers }: { readonly headers: IncomingHttpHeaders }): string {
   return (headers['content-type'] ?? '').replace(/;.*/s, '').trim().toLowerCase()
 }

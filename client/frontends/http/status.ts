@@ -104,7 +104,7 @@ export const STATUS = {
   }),
 } as const
 
-/** Counts per second, and latencies; null: not known. */
+/** Counts per second, and latencies; null if unknown. */
 const RATES = {
   committed: NUMBER_OR_UNKNOWN,
   aborted: NUMBER_OR_UNKNOWN,

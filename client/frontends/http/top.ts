@@ -12,7 +12,7 @@ import { responses } from './schemas.ts'
 
 /** Adds the route that streams node activity once per second. */
 export function addTopRoute(app: Api, sessions: SessionPool): void {
-  /** By access token. */
+  /** Keyed by access token. */
   const all = new Map<string, ReturnType<typeof shareTop>>()
   const schema = {
     operationId: 'followTop',

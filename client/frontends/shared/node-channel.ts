@@ -15,7 +15,7 @@ interface NodeAccess {
   /** `host:port` of the node. */
   readonly address: string
   readonly callNode: CallNode
-  /** The access token; empty: none. */
+  /** The access token; empty if there is none. */
   readonly token: string
   /** See `ThreadCall`. */
   readonly isEtcd?: boolean

@@ -15,7 +15,7 @@ import { Outage } from './outage.ts'
 
 /** A connection to the cluster, shared by all requests with the same access token. */
 export interface PooledSession {
-  /** Empty: none. */
+  /** The access token, or an empty string. */
   readonly token: string
   readonly credentials: ChannelCredentials
   readonly session: Session

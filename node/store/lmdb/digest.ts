@@ -31,7 +31,7 @@ const DIGEST_MS_MAX = 5_000
 export async function writeDigest(directory: string): Promise<void> {
   try {
     const digest = await digestOf(join(directory, DATA_FILE), performance.now() + DIGEST_MS_MAX)
-    // Not synced: a digest that a power cut has damaged is ignored.
+    // The file is not synced, because a digest that a power failure has damaged is simply ignored.
     if (digest !== null) writeFileSync(join(beginCopy(directory), DIGEST_FILE), digest)
   } catch {
     removeCopy(directory)

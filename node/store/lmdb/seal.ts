@@ -2,9 +2,9 @@ import { crc32 } from 'node:zlib'
 import { StoreError } from '../errors.ts'
 import { forEachTable, type Row, type Table } from '../tables.ts'
 
-// Each value in lmdb ends with a seal: a CRC-32 of the table, key and value, preceded by the protobuf tag for field 17
-// of type fixed32. Versions that predate seals therefore skip the seal in the `State` record, find an unknown format
-// number, and reject the store.
+// Each value in lmdb ends with a CRC-32 of the table, key and value, encoded as protobuf field 17 of type fixed32.
+// Versions that predate checksums therefore skip this field in the `State` record, find an unknown format number, and
+// reject the store.
 
 const TAG = Buffer.from([0x8d, 0x01]).readUInt16LE()
 const TAG_BYTES = 2
@@ -13,7 +13,7 @@ const SEAL_BYTES = TAG_BYTES + 4
 /** The CRC-32 of each table's name, which seeds the checksums of its rows. */
 const NAMES = forEachTable((table) => crc32(table))
 
-/** The value as it is stored, with its seal. */
+/** Returns the value with its checksum appended. */
 export function seal(table: Table, key: Uint8Array, value: Uint8Array): Uint8Array {
   const sealed = Buffer.allocUnsafe(value.length + SEAL_BYTES)
   sealed.set(value)
@@ -22,7 +22,7 @@ export function seal(table: Table, key: Uint8Array, value: Uint8Array): Uint8Arr
   return sealed
 }
 
-/** Returns a view of the value without its seal, or null if the seal is missing or wrong. */
+/** Returns a view of the value without its checksum, or null if the checksum is missing or wrong. */
 export function unseal(table: Table, key: Uint8Array, sealed: Uint8Array): Uint8Array | null {
   const end = sealed.length - SEAL_BYTES
   if (end < 0) return null
@@ -48,7 +48,7 @@ function sumAt(bytes: Uint8Array, at: number): number {
   return (byte(0) | (byte(1) << 8) | (byte(2) << 16) | (byte(3) << 24)) >>> 0
 }
 
-/** As `unseal`, but throws a StoreError `corrupt` that names the row. */
+/** Like `verifyChecksum`, but throws a StoreError `corrupt` that names the row. */
 export function unsealed(place: string, table: Table, key: Uint8Array, sealed: Uint8Array): Uint8Array {
   const value = unseal(table, key, sealed)
   if (value !== null) return value

@@ -55,7 +55,7 @@ export class LmdbTables implements Tables {
     return sealed === undefined ? undefined : unsealed(this.place, table, key, sealed)
   }
 
-  /** A committed row as it is stored, with its seal if it has one. */
+  /** A committed row as it is stored, including any checksum. */
   stored(table: Table, key: Uint8Array): Uint8Array | undefined {
     return this.#tables[table].get(key)
   }
@@ -196,7 +196,7 @@ export interface LmdbSnapshot extends Snapshot {
   readonly sealed: Rows
 }
 
-/** A row of a table with its seal. */
+/** A table row, including its checksum. */
 export interface StoredRow extends Row {
   readonly table: Table
 }

@@ -19,7 +19,7 @@ const OUSTED_MS_MAX = 5_000
 const COPIED = 'It comes from a replica, which may lack writes that were confirmed.'
 const SNAPSHOT = 'Redis was started without its append-only file, and may lack writes that were confirmed.'
 
-/** The fields of `decree:head`; empty: there is no data. */
+/** The fields of `decree:head`; empty if there is no data. */
 export type Head = ReadonlyMap<string, string>
 
 /**

@@ -8,21 +8,77 @@ import { asBuffer } from '../../codec/records.ts'
 //
 // Numbers are little-endian. Bytes of the head:
 //
-//   16  `Decree log\r\n\x1a\n\0\0`
-//    4  format
-//   16  the store's id
-//    8  number of the segment
-//    8  size of the segment
-//    4  CRC-32 of the fields above
+//
+//
+// 16
+//
+// `Decree log\r\n\x1a\n\0\0`
+//
+//
+//
+// 4
+//
+// format
+//
+//  16
+//
+// the store's id
+//
+//
+//
+// 8
+//
+// number of the segment
+//
+//
+//
+// 8
+//
+// size of the segment
+//
+//
+//
+// 4
+//
+// CRC-32 of the fields above
 //
 // Bytes of a frame, which is padded with zeros:
 //
-//    4  `1MRF`
-//    4  CRC-32 of the store's id and the segment's number (8 bytes), then of the whole frame after this field
-//    8  sequence number
-//    4  size of the records, with their lengths
-//    4  number of records; 0: the log continues in the next segment
-//       each record: its length, 4 bytes, and its bytes
+//
+//
+//  4
+//
+// `1MRF`
+//
+//
+//
+// 4
+//
+// CRC-32 of the store's id and the segment's number (8 bytes), then of the whole frame after this field
+//
+//
+//
+// 8
+//
+// sequence number
+//
+//
+//
+// 4
+//
+// size of the records, with their lengths
+//
+//
+//
+// 4
+//
+// number of records; 0 if the log continues in the next segment
+//
+//
+//
+//
+//
+//  each record: its length, 4 bytes, and its bytes
 
 /** The format number of segments, frames and the records in them. */
 export const LOG_FORMAT = 1

@@ -19,7 +19,7 @@ export interface Access {
 export type Step =
   | { readonly type: 'read'; readonly value: State }
   | { readonly type: 'write'; readonly value: State }
-  /** `took`: whether the response says that the register held `from`; undefined: unknown. */
+  /** `took` is whether the register held `from` according to the response, or undefined if that is unknown. */
   | { readonly type: 'swap'; readonly from: State; readonly to: State; readonly took: boolean | undefined }
 
 /** The accesses to a register, in the order in which they began. Refused operations are left out. */

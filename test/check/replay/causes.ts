@@ -6,7 +6,7 @@ import type { Mismatch, Sequence } from './sequence.ts'
 export interface Causes {
   /**
    * For each key, the positions at which an unknown program that uses the key could explain the mismatch, the most
-   * promising first. Null: any program at any position up to the mismatch could.
+   * promising first. Null if any program at any earlier position could explain it.
    */
   readonly places: ReadonlyMap<string, readonly number[]> | null
   /** Unknown programs that are already placed and may have caused the mismatch. */

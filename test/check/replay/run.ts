@@ -8,7 +8,7 @@ export type Rerun =
   | { readonly type: 'same'; readonly writes: ReadonlyMap<string, Written> }
   | {
       readonly type: 'other'
-      /** The reads that differ. Null: any key that the program uses may be the cause. */
+      /** The reads that differ. Null if any key that the program uses may be the cause. */
       readonly keys: readonly string[] | null
       /** The difference, as the end of a sentence. */
       readonly difference: string

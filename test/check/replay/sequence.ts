@@ -70,8 +70,8 @@ export class Sequence {
   }
 
   /**
-   * The revisions of the unknown programs placed before group `at`, as late as possible and at most `last`. Undefined:
-   * there are not enough revisions.
+   * The revisions of the unknown programs placed before group `at`, as late as possible and at most `last`. Undefined
+   * if there are not enough revisions.
    */
   revisions(at: number, last: number): readonly number[] | undefined {
     const placed = this.#placed[at] ?? []

@@ -13,9 +13,9 @@ export type Operation =
 
 /** The result of an operation. */
 export interface Answer {
-  /** Determines the order of transactions; null: the system has no revisions. */
+  /** Determines the order of transactions; null if the system has no revisions. */
   readonly revision: number | null
-  /** Numbers of the values read, for one or two keys; undefined: nothing was read. */
+  /** Numbers of the values read, for one or two keys; undefined if nothing was read. */
   readonly read?: number
   readonly second?: number
   /** True if an `update` wrote the value back as it was, because the program cannot change a field of a string. */

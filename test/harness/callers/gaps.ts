@@ -108,7 +108,7 @@ export function callsIn(times: Float64Array): TimedCall[] {
   })
 }
 
-/** The duration of the longest call that overlaps the period, in ms; 0: there is none. */
+/** The duration of the longest call that overlaps the period, in ms; 0 if there is none. */
 export function longestCallMs(calls: readonly Span[], { fromMs, toMs }: Span): number {
   return calls
     .filter((call) => call.toMs >= fromMs && call.fromMs <= toMs)

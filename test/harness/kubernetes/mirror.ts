@@ -9,7 +9,7 @@ const RETRY_MS = 200
  * watch, and lists again after 410. It checks that each event follows from the state before it.
  */
 export class Mirror {
-  /** By name. */
+  /** Keyed by name. */
   readonly objects = new Map<string, KubeObject>()
   /** A description of each incorrect event or list. */
   readonly problems: string[] = []
