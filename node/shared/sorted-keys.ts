@@ -8,7 +8,7 @@ import { compareKeys } from '../../lang/values.ts'
  */
 export const FIRST_NAMED = '\u0001'
 
-/** Whether the key is before `FIRST_NAMED`. */
+/** Whether the key holds Decree's internal data, such as access tokens. Such keys start with U+0000. */
 export function isOwnRecord(key: string): boolean {
   return key.charCodeAt(0) === 0
 }

@@ -19,7 +19,10 @@ export class ChangeBlock {
   readonly revisions: readonly number[]
   /** Whether the next block continues the same batch. In that case, all changes of this block belong to that batch. */
   readonly isContinued: boolean
-  /** Null if only the names are still held. A view of the body for each change would slow down the garbage collector. */
+  /**
+   * The decree's body and the offsets of each change in it, or null once the values have been dropped. Offsets put less
+   * load on the garbage collector than a separate view for each change.
+   */
   #values: { readonly body: Uint8Array; readonly starts: readonly number[]; readonly ends: readonly number[] } | null
   /** The indexes of the changes, in the order of their keys; null until they are needed. */
   #byKey: Uint32Array | null = null

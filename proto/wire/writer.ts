@@ -20,7 +20,7 @@ export class WireWriter extends BinaryWriter {
   #buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES)
   /** The memory underlying `#buffer`. Messages are returned as plain Uint8Arrays. */
   #memory = this.#buffer.buffer
-  /** The start of the current message. Earlier bytes belong to shared messages. */
+  /** The start of the current message. Earlier bytes were returned to callers as views, and must not be overwritten. */
   #start = 0
   #at = 0
   /** The offsets, from `#start`, of the length prefixes of unfinished nested messages. */
