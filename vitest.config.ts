@@ -21,7 +21,7 @@ const SLOW = [
   'node/store/crash.test.ts',
   'bench/**/*.test.ts',
   // These wait for the timers of real sockets and threads.
-  'client/session/{home,names,session-trouble}.test.ts',
+  'client/session/{home,names,session-failures}.test.ts',
   'node/{connections/connections,forward/forwarder,metrics/pages,parser/parser,server/http-thread}.test.ts',
   'proto/transport/http2/outgoing.test.ts',
   // These need a server for each test, or tens of thousands of rows.

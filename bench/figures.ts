@@ -4,7 +4,15 @@ import type { Workload } from '../test/harness/callers/workloads.ts'
 import type { Table } from '../test/harness/page.ts'
 import { ratio, type Spread, spreadOf } from '../test/harness/statistics.ts'
 import type { Run, Times } from './measure.ts'
-import { type Column, type Figures, type Findings, type Ratio, type Say, type Subject, tableOf } from './report.ts'
+import {
+  type Column,
+  type Figures,
+  type Findings,
+  type Ratio,
+  type ReportProgress,
+  type Subject,
+  tableOf,
+} from './report.ts'
 import type { Contestant } from './stage.ts'
 
 /** All runs with the same subject, one per round. */
@@ -16,7 +24,7 @@ interface Series extends Subject {
 export async function runRounds(
   contestants: readonly Contestant[],
   { workloads, callers, rounds, ...times }: Plan,
-  say: Say,
+  say: ReportProgress,
 ): Promise<readonly Series[]> {
   const series = new Map<string, Series & { readonly runs: Run[] }>()
   for (let round = 0; round < rounds; round += 1) {
@@ -43,11 +51,11 @@ export async function runRounds(
  * Measures the first seconds of each contestant and labels the results accordingly. Must run before any other workload.
  * The plan must specify exactly one workload and one caller count.
  */
-export async function runYoung(
+export async function runColdStart(
   contestants: readonly Contestant[],
   plan: Plan,
   seconds: number,
-  say: Say,
+  say: ReportProgress,
 ): Promise<readonly Series[]> {
   // Otherwise each process of etcd's callers would spend its first seconds reading the revisions of all keys.
   for (const { callers } of contestants) await callers.prepare()

@@ -2,7 +2,7 @@ import { connect } from '../client/index.ts'
 import { limits } from '../lang/index.ts'
 import { scan } from '../lang/parse/scan.ts'
 import { spreadOf } from '../test/harness/statistics.ts'
-import { type Column, type Findings, type Say, tableOf } from './report.ts'
+import { type Column, type Findings, type ReportProgress, tableOf } from './report.ts'
 import type { Stage } from './stage.ts'
 
 const TOKENS = [100, 1_000, limits.programTokensMax]
@@ -59,7 +59,7 @@ interface Timed {
 }
 
 /** Measures the first and the second run of programs of several sizes, each on nodes that have just started. */
-export async function firstRuns(stage: Stage, rounds: number, say: Say): Promise<Findings> {
+export async function firstRuns(stage: Stage, rounds: number, say: ReportProgress): Promise<Findings> {
   const programs = Object.entries(PROGRAMS).flatMap(([name, textOf]) =>
     TOKENS.map((tokens): Timed => ({ name, text: programOf(textOf, tokens), firstMs: [], secondMs: [] })),
   )

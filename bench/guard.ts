@@ -4,7 +4,7 @@ import type { Workload } from '../test/harness/callers/workloads.ts'
 import type { Figures } from './report.ts'
 
 /** Accepted increase in the cost of a transaction, as a share of the earlier cost. */
-const DEARER_MAX = 0.1
+const COST_INCREASE_MAX = 0.1
 
 /** CPU time per transaction in all processes, from an earlier run. */
 export interface Cost {
@@ -48,7 +48,7 @@ export function compareCosts(
     const percent = `${change < 0 ? '' : '+'}${(change * 100).toFixed(0)} %`
     const sentence = `${workload}, ${callers} callers: ${processorUs.toFixed(1)} µs, was ${before.processorUs.toFixed(1)} (${percent}).`
     all.push(sentence)
-    if (change > DEARER_MAX) dearer.push(sentence)
+    if (change > COST_INCREASE_MAX) dearer.push(sentence)
   }
   return { all, dearer }
 }

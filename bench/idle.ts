@@ -4,10 +4,10 @@ import { processorTimeUs } from '../test/harness/processor.ts'
 import { difference, ratio, sum } from '../test/harness/statistics.ts'
 import type { System } from '../test/harness/systems/system.ts'
 import { firstRuns } from './first-runs.ts'
-import { mebibytes } from './holding.ts'
 import type { Times } from './measure.ts'
 import type { Options } from './options.ts'
-import { type Column, type Findings, type Say, tableOf } from './report.ts'
+import { type Column, type Findings, type ReportProgress, tableOf } from './report.ts'
+import { mebibytes } from './resource-usage.ts'
 import type { Stage } from './stage.ts'
 
 const NOTE =
@@ -15,7 +15,7 @@ const NOTE =
   'resident memory excluding file-backed pages, such as the executable, which processes share.'
 
 /** Resource usage of a system's idle nodes. Unavailable values are null. */
-interface Rest {
+interface IdleUsage {
   readonly name: string
   readonly title: string
   /** Each node's CPU usage as a fraction of one core, from 0 to 1. */
@@ -24,10 +24,10 @@ interface Rest {
 }
 
 /** Compares idle resource usage with etcd, and measures how long new nodes take to run their first program. */
-export async function idle(stage: Stage, options: Options, say: Say): Promise<Findings> {
-  const rests = [await rest('decree', await stage.system(), options, say)]
+export async function idle(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
+  const rests = [await measureIdle('decree', await stage.system(), options, say)]
   const etcd = await stage.etcdSystem()
-  if (etcd !== null) rests.push(await rest('etcd', etcd, options, say))
+  if (etcd !== null) rests.push(await measureIdle('etcd', etcd, options, say))
   const first = await firstRuns(stage, options.rounds, say)
   return {
     tables: [tableOf(1, COLUMNS, rests), ...first.tables],
@@ -37,7 +37,12 @@ export async function idle(stage: Stage, options: Options, say: Say): Promise<Fi
 }
 
 /** Measures the idle system, then stops it. Sends no requests, because even a status request causes work. */
-async function rest(name: string, system: System, { warmUp, seconds }: Times, say: Say): Promise<Rest> {
+async function measureIdle(
+  name: string,
+  system: System,
+  { warmUp, seconds }: Times,
+  say: ReportProgress,
+): Promise<IdleUsage> {
   say(`idle: ${name}`)
   await pause(warmUp * 1_000)
   const fromMs = performance.now()
@@ -50,7 +55,7 @@ async function rest(name: string, system: System, { warmUp, seconds }: Times, sa
   return { name, title: system.title, shares, memory }
 }
 
-const COLUMNS: readonly Column<Rest>[] = [
+const COLUMNS: readonly Column<IdleUsage>[] = [
   ['system', ({ name }) => name],
   ['% of a core', ({ shares }) => percent(ratio(sum(shares), shares.length))],
   ['of each node', ({ shares }) => shares.map(percent).join(' / ')],

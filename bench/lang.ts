@@ -37,16 +37,16 @@ export function benchLanguage(): string {
   const known = cache.compile(text)
   const parsed: Case = {
     name: 'cold: scan, parse (Ohm), compile',
-    perform: (n) => compile(spelledOut(n)),
+    perform: (n) => compile(programWithLiterals(n)),
   }
   const hit: Case = {
     name: 'shape hit + run (new literals in each text)',
-    perform: (n) => cache.compile(spelledOut(n)).run(view, NONE),
+    perform: (n) => cache.compile(programWithLiterals(n)).run(view, NONE),
   }
   const cases: readonly Case[] = [
     parsed,
-    { name: 'scan', perform: (n) => scan(spelledOut(n)) },
-    { name: 'shape hit (new literals in each text)', perform: (n) => cache.compile(spelledOut(n)) },
+    { name: 'scan', perform: (n) => scan(programWithLiterals(n)) },
+    { name: 'shape hit (new literals in each text)', perform: (n) => cache.compile(programWithLiterals(n)) },
     { name: 'text hit', perform: () => cache.compile(text) },
     { name: 'run', perform: (n) => known.run(view, parameters(n)) },
     hit,
@@ -66,7 +66,7 @@ export function benchLanguage(): string {
 }
 
 /** The program with its values as literals, which differ for each `n`. */
-function spelledOut(n: number): string {
+function programWithLiterals(n: number): string {
   const key = keyOf(n)
   return `x = get "${key}"; if x != "${OLD}" { abort "changed"; } put "${key}" "value ${n}";`
 }

@@ -1,16 +1,16 @@
 import { Callers } from '../test/harness/callers/callers.ts'
 import type { DecreeSystem } from '../test/harness/systems/decree.ts'
 import { figuresFindings, runRounds } from './figures.ts'
-import { type Holding, holdingOf, mebibytes, restartAll } from './holding.ts'
 import type { Options } from './options.ts'
-import type { Findings, Say } from './report.ts'
+import type { Findings, ReportProgress } from './report.ts'
+import { holdingOf, mebibytes, type ResourceUsage, restartAll } from './resource-usage.ts'
 import type { Stage } from './stage.ts'
 
 /**
  * Loads as many keys as possible within the time limit, restarts the nodes and runs the measurement. Throws an Error if
  * responses are inconsistent.
  */
-export async function large(stage: Stage, options: Options, say: Say): Promise<Findings> {
+export async function large(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const system = await stage.system()
   const { keys, loadSeconds } = await load(system, options)
   if (keys < 2 * Math.max(...options.callers)) throw new Error(`Only ${keys} keys could be loaded.`)
@@ -27,7 +27,7 @@ export async function large(stage: Stage, options: Options, say: Say): Promise<F
   await contestant.callers.verify(keys)
   const ended = holdingOf(system)
 
-  const memory = ({ memory: all }: Holding, which: 'ownBytes' | 'residentBytes') =>
+  const memory = ({ memory: all }: ResourceUsage, which: 'ownBytes' | 'residentBytes') =>
     all.map((one) => mebibytes(one?.[which] ?? null)).join(' / ')
   const table = {
     labels: 1,

@@ -7,7 +7,7 @@ import { Keys } from '../test/harness/callers/keys.ts'
 import { EXPLAINED } from '../test/harness/callers/workloads.ts'
 import { asMarkdown, asText, machineLine } from '../test/harness/page.ts'
 import { benchCodec } from './codec.ts'
-import { figuresFindings, ratiosOf, ratiosTable, runRounds, runYoung } from './figures.ts'
+import { figuresFindings, ratiosOf, ratiosTable, runColdStart, runRounds } from './figures.ts'
 import { compareCosts, costsOf } from './guard.ts'
 import { idle } from './idle.ts'
 import { benchLanguage } from './lang.ts'
@@ -17,12 +17,12 @@ import { oneShots } from './one-shots.ts'
 import { type Mode, type Options, parseOptions } from './options.ts'
 import { drawPlot } from './plot.ts'
 import { queue } from './queue.ts'
-import { asJson, type Findings, pageOf, pageWith, type Report, type Say } from './report.ts'
+import { asJson, type Findings, pageOf, pageWith, type Report, type ReportProgress } from './report.ts'
 import { Stage } from './stage.ts'
 import { backup, overload, replace, soak } from './steady.ts'
 import { watch } from './watch/rounds.ts'
 
-const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Say) => Promise<Findings>>> = {
+const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: ReportProgress) => Promise<Findings>>> = {
   rounds,
   soak,
   overload,
@@ -81,19 +81,19 @@ async function main(): Promise<void> {
  * Runs the benchmark that the options select. Throws an Error if responses are inconsistent or a process exits
  * unexpectedly.
  */
-async function bench(stage: Stage, options: Options, command: string, say: Say): Promise<Report> {
+async function bench(stage: Stage, options: Options, command: string, say: ReportProgress): Promise<Report> {
   const findings = await BENCHMARKS[options.mode](stage, options, say)
   return { machine: machineLine(), workload: workloadLine(options), command, figures: [], ratios: [], ...findings }
 }
 
 /** All combinations of workloads, callers and systems. */
-async function rounds(stage: Stage, options: Options, say: Say): Promise<Findings> {
+async function rounds(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const contestants = options.mode === 'http' ? await stage.http() : [await stage.decree(), ...(await stage.others())]
   for (const { name, callers } of contestants) {
     say(`filling ${name}`)
     await callers.fill()
   }
-  const young = options.young === undefined ? [] : await runYoung(contestants, options, options.young, say)
+  const young = options.young === undefined ? [] : await runColdStart(contestants, options, options.young, say)
   const series = await runRounds(contestants, options, say)
   for (const { name, callers } of contestants) {
     say(`reading everything back: ${name}`)

@@ -9,7 +9,7 @@ import type { Table } from '../test/harness/page.ts'
 import { ratio, spreadOf } from '../test/harness/statistics.ts'
 import type { DecreeSystem } from '../test/harness/systems/decree.ts'
 import type { Options } from './options.ts'
-import { type Column, type Findings, type Say, tableOf } from './report.ts'
+import { type Column, type Findings, type ReportProgress, tableOf } from './report.ts'
 import type { Stage } from './stage.ts'
 
 const STATEMENTS = {
@@ -32,17 +32,17 @@ const NOTES = [
 ]
 
 type Workload = keyof typeof STATEMENTS
-type Call = (args: { from: string; to: string; cents: number }) => Promise<CallResult | Result>
+type BenchCall = (args: { from: string; to: string; cents: number }) => Promise<CallResult | Result>
 
 /** One way to call a program, and its result in each round. */
 interface Series {
   readonly name: string
-  readonly call: Call
+  readonly call: BenchCall
   readonly results: number[]
 }
 
 /** Compares the ways to call a program, and changes of leader with and without deployed modules. */
-export async function modules(stage: Stage, options: Options, say: Say): Promise<Findings> {
+export async function modules(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const deployed = await stage.system('plain', ['--rotate', 'off'])
   const admin = administer(deployed.addresses)
   for (let n = 0; n < MODULES; n++) await admin.modules.deploy(sourceOf(n))
@@ -61,16 +61,21 @@ function sourceOf(n: number): string {
   return [`module bank${n};`, ...programs].join('\n')
 }
 
-async function loadGenerated(): Promise<(db: Database, options?: ModuleOptions) => Record<Workload, Call>> {
+async function loadGenerated(): Promise<(db: Database, options?: ModuleOptions) => Record<Workload, BenchCall>> {
   const { code } = await transform(typeScriptOf(compileModule(sourceOf(0))), { loader: 'ts' })
   return (await import(`data:text/javascript,${encodeURIComponent(code)}`)).bank0
 }
 
-function byText(db: Database, workload: Workload): Call {
+function byText(db: Database, workload: Workload): BenchCall {
   return (args) => db.run(STATEMENTS[workload], args, { reads: false })
 }
 
-async function compareCalls(system: DecreeSystem, workload: Workload, options: Options, say: Say): Promise<Table> {
+async function compareCalls(
+  system: DecreeSystem,
+  workload: Workload,
+  options: Options,
+  say: ReportProgress,
+): Promise<Table> {
   await using db = await connect(system.addresses)
   const bank = await loadGenerated()
   const series: readonly Series[] = [
@@ -78,12 +83,13 @@ async function compareCalls(system: DecreeSystem, workload: Workload, options: O
     { name: 'generated code', call: bank(db)[workload], results: [] },
     { name: 'call by name', call: bank(db, { stored: true })[workload], results: [] },
   ]
-  const run = (call: Call, seconds: number) =>
+  const run = (call: BenchCall, seconds: number) =>
     drive(call, Math.max(...options.callers), options.keys, pause(seconds * 1_000))
   for (const { call } of series) await run(call, options.warmUp)
   for (let round = 0; round < options.rounds; round++) {
     say(`${workload}, round ${round + 1}`)
-    for (const { call, results } of inTurn(series, round)) results.push((await run(call, options.seconds)).perSecond)
+    for (const { call, results } of alternateOrder(series, round))
+      results.push((await run(call, options.seconds)).perSecond)
   }
   return comparison(workload, 'transactions/s', series)
 }
@@ -95,7 +101,7 @@ async function compareHandoffs(
 ): Promise<Table> {
   await using emptyDb = await connect(empty.addresses)
   await using db = await connect(deployed.addresses)
-  const byName: Call = (args) => db.call(`bank${randomBelow(MODULES)}.write`, args)
+  const byName: BenchCall = (args) => db.call(`bank${randomBelow(MODULES)}.write`, args)
   const series: readonly (Series & { readonly system: DecreeSystem })[] = [
     { name: '0 modules, db.run', system: empty, call: byText(emptyDb, 'write'), results: [] },
     { name: `${MODULES} modules, db.run`, system: deployed, call: byText(db, 'write'), results: [] },
@@ -103,7 +109,7 @@ async function compareHandoffs(
   ]
   await drive(byText(emptyDb, 'write'), HANDOFF_CALLERS, keys, pause(warmUp * 1_000))
   for (let round = 0; round < 2 * rounds; round++) {
-    for (const { system, call, results } of inTurn(series, round)) {
+    for (const { system, call, results } of alternateOrder(series, round)) {
       const end = administer(system.addresses)
         .handOff()
         .then(() => pause(AFTER_HANDOFF_MS))
@@ -114,7 +120,7 @@ async function compareHandoffs(
 }
 
 /** Makes calls until `end` resolves. Throws if one does not commit. */
-async function drive(call: Call, callers: number, keys: number, end: Promise<void>) {
+async function drive(call: BenchCall, callers: number, keys: number, end: Promise<void>) {
   const startMs = performance.now()
   let isRunning = true
   let count = 0
@@ -152,7 +158,7 @@ function formatSpread(values: readonly (number | null)[], digits: number): strin
 }
 
 /** Reverses the order in every second round, so that a drift of the machine's speed cancels out. */
-function inTurn<T>(series: readonly T[], round: number): readonly T[] {
+function alternateOrder<T>(series: readonly T[], round: number): readonly T[] {
   return round % 2 === 0 ? series : series.toReversed()
 }
 

@@ -7,9 +7,16 @@ import { type Response, StoreClient } from '../proto/gen/decree/v1/store.ts'
 import { closedLoop } from '../test/harness/callers/closed-loop.ts'
 import type { DecreeSystem } from '../test/harness/systems/decree.ts'
 import { waitFor } from '../test/support/wait.ts'
-import { grown, type Holding, holdingOf, mebibytes, ownBytes, restartAll } from './holding.ts'
 import type { Options } from './options.ts'
-import { type Column, type Findings, type Say, tableOf } from './report.ts'
+import { type Column, type Findings, type ReportProgress, tableOf } from './report.ts'
+import {
+  describeMemoryGrowth,
+  holdingOf,
+  mebibytes,
+  ownBytes,
+  type ResourceUsage,
+  restartAll,
+} from './resource-usage.ts'
 import type { Stage } from './stage.ts'
 
 /** Number of keys. Each is overwritten repeatedly. */
@@ -29,7 +36,7 @@ const DISK_BYTES = 16 * 1024 ** 2
 const START_SECONDS = 0.5
 
 /** The resources that a cluster holds at one point in time. */
-interface Seen extends Holding {
+interface ResourceSample extends ResourceUsage {
   readonly when: string
   readonly records: number
   /** Time until a leader was elected after all nodes were killed and restarted. Null if there was no restart. */
@@ -37,35 +44,36 @@ interface Seen extends Holding {
 }
 
 /** Sends one-shot requests with `Execute`, and measures the resources still held after their records expire. */
-export async function oneShots(stage: Stage, options: Options, say: Say): Promise<Findings> {
+export async function oneShots(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const callers = Math.max(...options.callers)
   const system = await stage.system()
   say('warming up')
   await warmUp(system, callers)
-  const before = await look(system, 'before')
-  const first = await restarted(system, 'before, restarted')
+  const before = await sampleResources(system, 'before')
+  const first = await restartAndSample(system, 'before, restarted')
   await warmUp(system, callers)
   await ask(system, options.oneShots ?? 0, callers, say)
-  const answered = await look(system, 'after the last answer')
+  const answered = await sampleResources(system, 'after the last answer')
   say('waiting for the records to expire')
   const areGone = async () => {
     await pause(1_000)
     return (await system.records()) <= OTHERS
   }
   await waitFor('all records to be gone', areGone, REST_MS_MAX)
-  const after = await look(system, 'when all records are gone')
+  const after = await sampleResources(system, 'when all records are gone')
   // The first restart makes the data file smaller.
-  await restarted(system, '')
-  const last = await restarted(system, 'restarted')
+  await restartAndSample(system, '')
+  const last = await restartAndSample(system, 'restarted')
 
   const failures: string[] = []
   if (last.diskBytes > 1.1 * first.diskBytes + DISK_BYTES) failures.push('The disk usage of a node has grown.')
-  failures.push(...grown(ownBytes(before), ownBytes(after), (bytes) => 0.1 * bytes + MEMORY_BYTES, ''))
-  if ((last.startSeconds ?? 0) > 1.1 * (first.startSeconds ?? 0) + START_SECONDS) failures.push('Startup has become slower.')
+  failures.push(...describeMemoryGrowth(ownBytes(before), ownBytes(after), (bytes) => 0.1 * bytes + MEMORY_BYTES, ''))
+  if ((last.startSeconds ?? 0) > 1.1 * (first.startSeconds ?? 0) + START_SECONDS)
+    failures.push('Startup has become slower.')
   return { tables: [tableOf(1, COLUMNS, [before, first, answered, after, last])], notes: [], failures }
 }
 
-const COLUMNS: readonly Column<Seen>[] = [
+const COLUMNS: readonly Column<ResourceSample>[] = [
   ['', ({ when }) => when],
   ['records', ({ records }) => records],
   ['disk MiB', ({ diskBytes }) => mebibytes(diskBytes)],
@@ -83,7 +91,7 @@ async function warmUp(system: DecreeSystem, callers: number): Promise<void> {
   })
 }
 
-async function ask(system: DecreeSystem, count: number, callers: number, say: Say): Promise<void> {
+async function ask(system: DecreeSystem, count: number, callers: number, say: ReportProgress): Promise<void> {
   const clients = new Map(
     system.addresses.map((address) => [address, new StoreClient(address, credentials.createInsecure())]),
   )
@@ -114,12 +122,12 @@ async function put(client: StoreClient | undefined, key: string): Promise<boolea
   throw new Error(`not committed: ${JSON.stringify(response.kind)}`)
 }
 
-async function restarted(system: DecreeSystem, when: string): Promise<Seen> {
+async function restartAndSample(system: DecreeSystem, when: string): Promise<ResourceSample> {
   const startSeconds = await restartAll(system)
   await system.even()
-  return { ...(await look(system, when)), startSeconds }
+  return { ...(await sampleResources(system, when)), startSeconds }
 }
 
-async function look(system: DecreeSystem, when: string): Promise<Seen> {
+async function sampleResources(system: DecreeSystem, when: string): Promise<ResourceSample> {
   return { when, records: await system.records(), ...holdingOf(system), startSeconds: null }
 }

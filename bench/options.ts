@@ -48,7 +48,7 @@ export type Mode = 'rounds' | (typeof NAMED)[number] | (typeof MODES)[number]
 const NAMED = ['watch', 'http', 'idle', 'documents', 'modules'] as const
 
 /** The options specified on the command line. */
-interface Given {
+interface CommandLineOptions {
   readonly callers?: readonly number[]
   readonly rounds?: number
   readonly loadProcesses?: number
@@ -108,7 +108,7 @@ const IDLE = { seconds: 30, compare: ['etcd'] as const }
 const DOCUMENTS = { callers: [64], keys: 500, rows: 50, compare: ['strings', 'etcd'] as const }
 const MODULES = { callers: [64], rounds: 12, warmUp: 3, seconds: 1 }
 /** Per-mode overrides of the defaults. */
-const DEFAULTS_OF: Partial<Record<Mode, Given>> = {
+const DEFAULTS_OF: Partial<Record<Mode, CommandLineOptions>> = {
   documents: DOCUMENTS,
   overload: OVERLOAD,
   watch: WATCH,
@@ -118,8 +118,8 @@ const DEFAULTS_OF: Partial<Record<Mode, Given>> = {
 }
 
 /** The options of a benchmark. */
-export type Options = Given &
-  Readonly<Required<Pick<Given, keyof typeof DEFAULTS>>> & {
+export type Options = CommandLineOptions &
+  Readonly<Required<Pick<CommandLineOptions, keyof typeof DEFAULTS>>> & {
     readonly workloads: readonly Workload[]
     readonly mode: Mode
   }
@@ -199,7 +199,11 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     )
     .option('--replace', 'replace a node that has lost its disk, under load; fails if p99 latency doubles')
     .option('--backup', 'make a backup under load, and restore it; fails if p99 latency doubles')
-    .option('--against <file>', 'a baseline .json file from --output; fails if a transaction costs 10 % more', readCosts)
+    .option(
+      '--against <file>',
+      'a baseline .json file from --output; fails if a transaction costs 10 % more',
+      readCosts,
+    )
     .option(
       '--data-dir <path>',
       'parent directory for the data during the run (default: the temporary directory)',
@@ -212,11 +216,11 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
       names = given
     })
   await parseArguments(command, args)
-  const { quick, ...given } = command.opts<Given & { readonly quick?: boolean }>()
+  const { quick, ...given } = command.opts<CommandLineOptions & { readonly quick?: boolean }>()
   const named = NAMED.filter((name) => names.length === 1 && names[0] === name)
   const selected = [...named, ...MODES.filter((mode) => given[mode] !== undefined)]
   const [mode = 'rounds', other] = selected
-  if (other !== undefined) throw new UsageError(`${shown(mode)} and ${shown(other)} cannot be used together.`)
+  if (other !== undefined) throw new UsageError(`${formatMode(mode)} and ${formatMode(other)} cannot be used together.`)
   const options: Options = {
     ...DEFAULTS,
     ...DEFAULTS_OF[mode],
@@ -225,13 +229,13 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     workloads: workloadsOf(mode, names, given.rows !== undefined),
     mode,
   }
-  const wrong = contradiction(options, given)
+  const wrong = findOptionConflict(options, given)
   if (wrong !== null) throw new UsageError(wrong)
   return options
 }
 
 /** Formats a mode as it is written on the command line. */
-function shown(mode: Mode): string {
+function formatMode(mode: Mode): string {
   return NAMED.some((name) => name === mode)
     ? mode
     : `--${mode.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`
@@ -257,26 +261,30 @@ function workloadsNamed(given: readonly string[], known: readonly Workload[]): r
 }
 
 /** Returns an error message if any options conflict, otherwise null. */
-function contradiction(options: Options, { watchers, watchConnections, valueBytes }: Given): string | null {
+function findOptionConflict(
+  options: Options,
+  { watchers, watchConnections, valueBytes }: CommandLineOptions,
+): string | null {
   const { mode, compare, workloads, callers, keys, against, young, rows } = options
   const hasRounds = mode === 'rounds' || mode === 'documents'
   const isBesideEtcd = mode === 'watch' || mode === 'idle'
   if (isBesideEtcd && compare.some((peer) => peer !== 'etcd')) return `${mode} can be compared with etcd only.`
   if (mode !== 'watch' && watchers !== undefined) return '--watchers can only be used with watch.'
   if (mode !== 'watch' && watchConnections !== undefined) return '--watch-connections can only be used with watch.'
-  if (rows !== undefined && !hasRounds && mode !== 'watch') return `--rows and ${shown(mode)} cannot be used together.`
+  if (rows !== undefined && !hasRounds && mode !== 'watch')
+    return `--rows and ${formatMode(mode)} cannot be used together.`
   if (rows !== undefined && valueBytes !== undefined) return '--value-bytes does not apply to documents.'
   const documentPeer = compare.find((peer) => peer === 'strings' || peer === 'reads')
   if (rows === undefined && documentPeer !== undefined) return `--compare ${documentPeer} requires --rows.`
   if (!hasRounds && !isBesideEtcd && compare.length > 0) {
-    return `--compare and ${shown(mode)} cannot be used together.`
+    return `--compare and ${formatMode(mode)} cannot be used together.`
   }
-  if (!hasRounds && against !== undefined) return `--against and ${shown(mode)} cannot be used together.`
-  if (!hasRounds && young !== undefined) return `--young and ${shown(mode)} cannot be used together.`
+  if (!hasRounds && against !== undefined) return `--against and ${formatMode(mode)} cannot be used together.`
+  if (!hasRounds && young !== undefined) return `--young and ${formatMode(mode)} cannot be used together.`
   if (young !== undefined && workloads.length * callers.length > 1) {
     return '--young takes one workload and one number of --callers, because the processes start only once.'
   }
-  if ((mode === 'soak' || mode === 'overload') && workloads.length > 1) return `${shown(mode)} takes one workload.`
+  if ((mode === 'soak' || mode === 'overload') && workloads.length > 1) return `${formatMode(mode)} takes one workload.`
   const special = workloads.find((name) => name === 'transfer' || name === 'append-hot')
   if (mode === 'loadMinutes' && special !== undefined) return `--load-minutes cannot be used with ${special}.`
   const least = 2 * Math.max(...callers)

@@ -3,9 +3,9 @@ import { connect, type Database } from '../client/index.ts'
 import { closedLoop } from '../test/harness/callers/closed-loop.ts'
 import { distributionOf } from '../test/harness/statistics.ts'
 import type { DecreeSystem } from '../test/harness/systems/decree.ts'
-import { grown, type Holding, holdingOf, mebibytes, ownBytes } from './holding.ts'
 import type { Options } from './options.ts'
-import { type Column, type Findings, type Say, tableOf } from './report.ts'
+import { type Column, type Findings, type ReportProgress, tableOf } from './report.ts'
+import { describeMemoryGrowth, holdingOf, mebibytes, ownBytes, type ResourceUsage } from './resource-usage.ts'
 import type { Stage } from './stage.ts'
 
 /** The queue of docs/recipes.md. */
@@ -18,7 +18,7 @@ const LOOK = 'return scan ($queue + "/item/") limit 10;'
 /** Number of jobs that are always in the queue. */
 const WAITING = 1_000
 const PERIODS = 10
-const LOOKS = 50
+const SAMPLES = 50
 /** Tolerates one or two additional segments of the journal. */
 const DISK_BYTES = 48 * 1024 ** 2
 /** Tolerates the variation caused by garbage collection. */
@@ -29,7 +29,7 @@ const TIMEOUT_MS = 30_000
 const REST_MS = 500
 
 /** The results after one portion of the jobs. */
-interface Period extends Holding {
+interface Period extends ResourceUsage {
   readonly jobs: number
   readonly perSecond: number
   /** Time to read the first ten jobs without other load. */
@@ -37,11 +37,15 @@ interface Period extends Holding {
 }
 
 /** Pushes and pops jobs through one queue. Throws an Error if a job is lost or duplicated. */
-export async function queue(stage: Stage, { callers, queue: jobs = 0 }: Options, say: Say): Promise<Findings> {
+export async function queue(
+  stage: Stage,
+  { callers, queue: jobs = 0 }: Options,
+  say: ReportProgress,
+): Promise<Findings> {
   const system = await stage.system()
   await using db = await connect({ servers: system.addresses })
   await Promise.all(Array.from({ length: WAITING }, (_, n) => push(db, n)))
-  const periods = [await look(system, db, 0, 0)]
+  const periods = [await measurePeriod(system, db, 0, 0)]
   const popped = new Uint8Array(jobs + WAITING)
   let next = 0
   for (let period = 1; period <= PERIODS; period += 1) {
@@ -52,13 +56,14 @@ export async function queue(stage: Stage, { callers, queue: jobs = 0 }: Options,
       if (next >= until) return false
       await push(db, WAITING + next++)
       const { value } = await db.run(POP, { queue: 'jobs' }, { timeoutMs: TIMEOUT_MS })
-      if (typeof value !== 'number' || popped[value] !== 0) throw new Error(`a pop returned a duplicate job or no job: ${value}`)
+      if (typeof value !== 'number' || popped[value] !== 0)
+        throw new Error(`a pop returned a duplicate job or no job: ${value}`)
       popped[value] = 1
       return true
     })
     await Promise.race([work, system.died])
     const perSecond = (count * 1_000) / (performance.now() - startedMs)
-    periods.push(await look(system, db, until, perSecond))
+    periods.push(await measurePeriod(system, db, until, perSecond))
     say(`${until} jobs, ${perSecond.toFixed(0)}/s`)
   }
   const left = popped.reduce((sum, isPopped) => sum + (isPopped === 0 ? 1 : 0), 0)
@@ -71,7 +76,7 @@ function judge(periods: readonly Period[]): readonly string[] {
   const [first, last] = [periods[1], periods.at(-1)]
   if (first === undefined || last === undefined) return ['The run was too short to evaluate.']
   const files = last.diskBytes > 2 * first.diskBytes + DISK_BYTES ? ['The disk usage of a node has grown.'] : []
-  return [...files, ...grown(ownBytes(first), ownBytes(last), memoryGrowth, '')]
+  return [...files, ...describeMemoryGrowth(ownBytes(first), ownBytes(last), memoryGrowth, '')]
 }
 
 function columnsOf([first]: readonly Period[]): readonly Column<Period>[] {
@@ -92,10 +97,10 @@ async function push(db: Database, item: number): Promise<void> {
   await db.run(PUSH, { queue: 'jobs', item }, { timeoutMs: TIMEOUT_MS })
 }
 
-async function look(system: DecreeSystem, db: Database, jobs: number, perSecond: number): Promise<Period> {
+async function measurePeriod(system: DecreeSystem, db: Database, jobs: number, perSecond: number): Promise<Period> {
   await pause(REST_MS)
   const times: number[] = []
-  for (let n = 0; n < LOOKS; n += 1) {
+  for (let n = 0; n < SAMPLES; n += 1) {
     const startedMs = performance.now()
     await db.run(LOOK, { queue: 'jobs' })
     times.push(performance.now() - startedMs)

@@ -5,7 +5,7 @@ import type { Spread } from '../test/harness/statistics.ts'
 import type { Run } from './measure.ts'
 
 /** Reports progress. */
-export type Say = (what: string) => void
+export type ReportProgress = (what: string) => void
 
 /** A table column: its heading, and a function that returns a row's cell. */
 export type Column<Row> = readonly [head: string, cellOf: (row: Row) => string | number]

@@ -27,7 +27,7 @@ const UPDATES = {
 }
 
 /** Descriptions of the Decree configurations available for `--compare`. */
-const WAYS = {
+const VARIANT_NOTES = {
   tls: 'all connections use TLS.',
   tokens: 'callers have an access token for all keys.',
   redis: 'each node stores its data in a dedicated Redis, which syncs every write.',
@@ -61,7 +61,7 @@ export class Stage {
   readonly absent: string[] = []
   readonly #options: Options
   /** One promise per started resource, resolving to its cleanup function. */
-  readonly #ends: Promise<() => Promise<void>>[] = []
+  readonly #cleanups: Promise<() => Promise<void>>[] = []
 
   constructor(options: Options) {
     this.#options = options
@@ -130,7 +130,7 @@ export class Stage {
   /** Stops all processes and removes their data. Idempotent. */
   async end(): Promise<void> {
     // Stop in reverse order, because callers were started after the systems that they use.
-    const ends = (await Promise.allSettled(this.#ends.splice(0))).toReversed()
+    const ends = (await Promise.allSettled(this.#cleanups.splice(0))).toReversed()
     for (const end of ends) if (end.status === 'fulfilled') await end.value()
   }
 
@@ -159,7 +159,7 @@ export class Stage {
       }
       default: {
         const way = name === 'decree-redis' ? 'redis' : name
-        const remarks = [`decree + ${way}: ${WAYS[way]}`]
+        const remarks = [`decree + ${way}: ${VARIANT_NOTES[way]}`]
         const system = await this.system(way)
         return [await this.#enter({ name: `decree + ${way}`, system, driver: 'decree', workloads: ALL, remarks })]
       }
@@ -222,7 +222,9 @@ export class Stage {
     const starting = Promise.resolve(startGateways(addresses, database, database.url))
     const system = await this.#keep(starting, (started) => started.stop())
     const name = count === 1 ? 'decree + postgres' : `decree + postgres, ${count} servers`
-    const remarks = [`${name}: accessed through Decree's public client library; callers use the gateways in turn, on the same keys.`]
+    const remarks = [
+      `${name}: accessed through Decree's public client library; callers use the gateways in turn, on the same keys.`,
+    ]
     // With two gateways, the callers cannot observe the global transaction order.
     const workloads = count === 1 ? ALL : NO_PROGRAMS
     const connections = addresses.map((address) => [address])
@@ -277,7 +279,7 @@ export class Stage {
     const ending = starting.then((started) => () => end(started))
     // The failure is reported to the code that awaits `starting`.
     ending.catch(() => undefined)
-    this.#ends.push(ending)
+    this.#cleanups.push(ending)
     return starting
   }
 }

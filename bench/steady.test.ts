@@ -70,9 +70,7 @@ describe('an overload', () => {
   })
 
   test('fails on any call that was not told whether it had its effect', () => {
-    expect(judgeOverload({ ...GOOD, doubts: 1 })).toEqual([
-      'Calls failed with an unknown outcome: 1.',
-    ])
+    expect(judgeOverload({ ...GOOD, doubts: 1 })).toEqual(['Calls failed with an unknown outcome: 1.'])
   })
 
   test('fails when the leader changed', () => {

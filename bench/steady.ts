@@ -8,15 +8,15 @@ import type { Table } from '../test/harness/page.ts'
 import { percentile } from '../test/harness/statistics.ts'
 import type { DecreeSystem } from '../test/harness/systems/decree.ts'
 import { CLIENT, run } from '../test/support/commands.ts'
-import { grown, mebibytes } from './holding.ts'
 import type { Options } from './options.ts'
-import type { Findings, Say } from './report.ts'
+import type { Findings, ReportProgress } from './report.ts'
+import { describeMemoryGrowth, mebibytes } from './resource-usage.ts'
 import { type Contestant, OVERLOAD_MS_MAX, type Stage } from './stage.ts'
 
 // Benchmarks that first find the peak, and then keep the callers at one load for several periods.
 
 /** Memory sampling interval in ms. The median is used, because garbage collection makes the samples vary. */
-const LOOK_MS = 250
+const SAMPLE_INTERVAL_MS = 250
 const RESTORE_MS_MAX = 30 * 60_000
 
 /** Maximum length of the period that a row covers in a soak. In a short soak it is a tenth of the duration. */
@@ -60,9 +60,9 @@ export interface Period {
 type Side = Contestant<DecreeSystem>
 
 /** Runs the callers at 80% of peak throughput. */
-export async function soak(stage: Stage, options: Options, say: Say): Promise<Findings> {
+export async function soak(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const { soak: seconds = 0 } = options
-  const side = await filled(stage)
+  const side = await startFilledCluster(stage)
   const peak = await findPeak(side, options, say)
   const rate = peak * SOAK_SHARE
   say(`now ${rate.toFixed(0)}/s for ${seconds} s`)
@@ -85,7 +85,7 @@ export function judgeSoak(periods: readonly Period[], failed: ReadonlyMap<string
   const [, second] = periods
   const last = periods.at(-1)
   if (second === undefined || last === undefined) return [...wrong, 'The run was too short to evaluate.']
-  wrong.push(...grown(second.resident, last.resident, soakGrowth, ' since the second period'))
+  wrong.push(...describeMemoryGrowth(second.resident, last.resident, soakGrowth, ' since the second period'))
   // Written as a negation, so that it also fails if there were no calls and p99 is NaN.
   if (!(last.p99Ms <= second.p99Ms * SOAK_SLOWER_MAX)) {
     wrong.push(
@@ -111,8 +111,8 @@ export interface Overload {
 }
 
 /** Twenty times as many callers as at the peak. */
-export async function overload(stage: Stage, options: Options, say: Say): Promise<Findings> {
-  const side = await filled(stage)
+export async function overload(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
+  const side = await startFilledCluster(stage)
   const { system, callers } = side
   const short = { ...options, seconds: options.seconds / 2 }
   const peakBefore = await findPeak(side, short, say)
@@ -156,8 +156,8 @@ export function judgeOverload(done: Overload): readonly string[] {
   if (doubts > 0) wrong.push(`Calls failed with an unknown outcome: ${doubts}.`)
   if (leaderChanged) wrong.push('The leader changed.')
   const half = Math.floor(periods.length / 2)
-  const [was = [], is = []] = [periods.slice(0, half), periods.slice(half)].map(most)
-  return [...wrong, ...grown(was, is, overloadGrowth, ' between the first and the second half')]
+  const [was = [], is = []] = [periods.slice(0, half), periods.slice(half)].map(peakMemory)
+  return [...wrong, ...describeMemoryGrowth(was, is, overloadGrowth, ' between the first and the second half')]
 }
 
 export function overloadNotes(done: Overload): readonly string[] {
@@ -172,12 +172,12 @@ export function overloadNotes(done: Overload): readonly string[] {
 }
 
 /** A node loses its disk and is replaced. */
-export async function replace(stage: Stage, options: Options, say: Say): Promise<Findings> {
+export async function replace(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   return disturb(stage, options, say, 'a node is replaced', (system) => system.replaceFollower())
 }
 
 /** Takes a backup and restores it into a new cluster. */
-export async function backup(stage: Stage, options: Options, say: Say): Promise<Findings> {
+export async function backup(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   let file = ''
   const findings = await disturb(stage, options, say, 'a backup is made', async (system) => {
     // The file is removed along with the system's directory.
@@ -203,11 +203,11 @@ async function runClient({ addresses }: DecreeSystem, args: readonly string[]): 
 async function disturb(
   stage: Stage,
   options: Options,
-  say: Say,
+  say: ReportProgress,
   when: string,
   work: (system: DecreeSystem) => Promise<void>,
 ): Promise<Findings> {
-  const side = await filled(stage)
+  const side = await startFilledCluster(stage)
   const rate = (await findPeak(side, options, say)) * DISTURBED_SHARE
   say(`now ${rate.toFixed(0)}/s`)
   await begin(side, options, { rate })
@@ -232,14 +232,14 @@ export function judgeDisturbance(before: Period, during: Period, failed: Readonl
   return wrong
 }
 
-async function filled(stage: Stage): Promise<Side> {
+async function startFilledCluster(stage: Stage): Promise<Side> {
   // With scheduled handoffs disabled, a new term means that the load caused a leader change.
   const side = await stage.decree(await stage.system('plain', ['--rotate', 'off']))
   await side.callers.fill()
   return side
 }
 
-async function findPeak(side: Side, { workloads, callers, ...times }: Options, say: Say): Promise<number> {
+async function findPeak(side: Side, { workloads, callers, ...times }: Options, say: ReportProgress): Promise<number> {
   const [workload = 'rmw'] = workloads
   const count = Math.max(...callers)
   const { transactionsPerSecond } = await side.run({ workload, callers: count }, times)
@@ -263,7 +263,7 @@ async function observe(
   { system, callers }: Side,
   name: string,
   work: Promise<unknown>,
-  say: Say,
+  say: ReportProgress,
   all: Float64Array[] = [],
 ): Promise<Period> {
   const startedMs = performance.now()
@@ -274,7 +274,7 @@ async function observe(
       if (memory !== null) bytes.push(memory.residentBytes)
     }
   }
-  const timer = setInterval(look, LOOK_MS)
+  const timer = setInterval(look, SAMPLE_INTERVAL_MS)
   await Promise.race([work, system.died]).finally(() => clearInterval(timer))
   look()
   const latenciesMs = (await callers.look()).latenciesMs.sort()
@@ -293,12 +293,12 @@ async function observe(
   return { seconds, calls: latenciesMs.length, p50Ms, p99Ms, maxMs, resident }
 }
 
-async function finish(side: Side, say: Say): Promise<void> {
+async function finish(side: Side, say: ReportProgress): Promise<void> {
   await side.callers.stop()
   await verify(side, say)
 }
 
-async function verify({ callers }: Side, say: Say): Promise<void> {
+async function verify({ callers }: Side, say: ReportProgress): Promise<void> {
   say('reading everything back')
   await callers.verify()
 }
@@ -334,7 +334,7 @@ function shareOf({ peakPerSecond, periods }: Overload): string {
 }
 
 /** Returns each node's peak memory usage. */
-function most(periods: readonly Period[]): readonly (number | null)[] {
+function peakMemory(periods: readonly Period[]): readonly (number | null)[] {
   const nodes = periods[0]?.resident ?? []
   return nodes.map((_, n) => {
     const seen = periods.map(({ resident }) => resident[n] ?? null)

@@ -4,7 +4,7 @@ import { DecreeError } from './errors.ts'
 // Run-time argument validation for callers that do not use TypeScript. Each check throws `invalid_argument`.
 
 /** Option names familiar from other libraries, each paired with Decree's equivalent. */
-const MISTAKEN = [
+const MISNAMED_OPTIONS = [
   ['timeout', 'timeoutMs'],
   ['ttl', 'ttlMs'],
 ] as const
@@ -18,10 +18,11 @@ function warn(name: string, meant: string): void {
 }
 
 /** Checks `timeoutMs` and `signal`. The options themselves may be undefined. */
-export function checkWaiting(options: unknown, what: string): void {
+export function validateCallOptions(options: unknown, what: string): void {
   if (options === undefined) return
   const given = checkObject(options, what)
-  for (const [name, meant] of MISTAKEN) if (given[name] !== undefined && given[meant] === undefined) warn(name, meant)
+  for (const [name, meant] of MISNAMED_OPTIONS)
+    if (given[name] !== undefined && given[meant] === undefined) warn(name, meant)
   const { timeoutMs, signal } = given
   if (timeoutMs !== undefined) checkTimeout(timeoutMs)
   if (signal !== undefined && !isSignal(signal)) throw invalid(`signal is ${kindOf(signal)}; it must be an AbortSignal`)
@@ -37,7 +38,7 @@ export function checkTimeout(timeoutMs: unknown): void {
 /** Checks an option that is true, false or undefined. */
 export function checkFlag(value: unknown, name: string): void {
   if (value === undefined || typeof value === 'boolean') return
-  throw invalid(`${name} is ${shownArgument(value)}; it must be true or false`)
+  throw invalid(`${name} is ${describeArgument(value)}; it must be true or false`)
 }
 
 /** Checks the addresses of servers, and returns them as a list. */
@@ -86,6 +87,6 @@ export function invalid(message: string): DecreeError {
 }
 
 /** Formats a value for an error message. Strings are quoted to distinguish them from numbers. */
-export function shownArgument(value: unknown): string {
+export function describeArgument(value: unknown): string {
   return typeof value === 'string' ? `the string ${JSON.stringify(value)}` : String(value)
 }

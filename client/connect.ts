@@ -1,5 +1,5 @@
 import { type AccessOptions, credentialsOf, type TokenSource, tokenFrom } from './access.ts'
-import { checkFlag, checkServers, checkWaiting, parseAddresses } from './arguments.ts'
+import { checkFlag, checkServers, parseAddresses, validateCallOptions } from './arguments.ts'
 import { addCallerStack, withCallerStack } from './caller-stack.ts'
 import { Database } from './database.ts'
 import { type Given, withServers } from './environment.ts'
@@ -11,7 +11,7 @@ import type { Dial } from './session/channel.ts'
 import { Deadline } from './session/deadline.ts'
 import { dialGrpc } from './session/grpc.ts'
 import { RenewableSession } from './session/renewable-session.ts'
-import { newsFor, type ServerEvent, type ServerNews } from './session/server-news.ts'
+import { createServerListener, type ServerEvent, type ServerListener } from './session/server-listener.ts'
 import { Session } from './session/session.ts'
 
 /** Which servers to connect to, how, and how long to try. */
@@ -52,8 +52,8 @@ export async function connect(...args: readonly Given<ConnectOptions>[]): Promis
 
 /** Connects with the token that `source` returns, and reconnects whenever the token changes. */
 async function connectRenewably(options: ConnectOptions, source: TokenSource): Promise<RenewableSession> {
-  checkWaiting(options, WHAT)
-  const news = newsFor(options)
+  validateCallOptions(options, WHAT)
+  const news = createServerListener(options)
   const join = (given: ConnectOptions) => connectSession(given, undefined, undefined, undefined, news)
   const ask = (waiting: CallOptions) => new Deadline(waiting).wait(() => tokenFrom(source))
   let token = await withCallerStack(ask(options))
@@ -85,10 +85,10 @@ export async function connectSession(
   note?: (what: string) => void,
   dial?: Dial,
   willWrite?: boolean,
-  news?: ServerNews,
+  news?: ServerListener,
 ): Promise<Session> {
   const given = withServers<ConnectOptions>([options], WHAT)
-  checkWaiting(given, WHAT)
+  validateCallOptions(given, WHAT)
   checkFlag(given.noteWarnings, 'noteWarnings')
   const { servers, timeoutMs = LIMITS.timeoutMs, signal } = given
   const addresses = parseAddresses(checkServers(servers))
@@ -99,7 +99,7 @@ export async function connectSession(
     hear = (error) => (error === undefined ? resolve() : reject(error))
   })
   const transport = dial ?? dialGrpc(credentialsOf(given))
-  const session = new Session(addresses, hear, note, transport, willWrite, news ?? newsFor(given))
+  const session = new Session(addresses, hear, note, transport, willWrite, news ?? createServerListener(given))
   const late = (error: DecreeError) => {
     if (error.code !== 'timeout') return error
     const tried = session.routes.all.map(({ address, lastError }) => lastError?.message ?? `${address} did not answer`)

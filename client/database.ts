@@ -1,4 +1,4 @@
-import { checkFlag, checkWaiting, invalid } from './arguments.ts'
+import { checkFlag, invalid, validateCallOptions } from './arguments.ts'
 import { type Change, type ChangeOf, Changes } from './change/queue.ts'
 import { Collection } from './collection/collection.ts'
 import type { Schema } from './collection/schema.ts'
@@ -23,7 +23,7 @@ import {
   type Program,
   type RunOptions,
 } from './program/program.ts'
-import { asking, programOf, type Request, stateOf } from './program/requests.ts'
+import { createRequester, programOf, type Request, stateOf } from './program/requests.ts'
 import {
   type CallResult,
   decodeAnswer,
@@ -86,8 +86,8 @@ export class Database implements AsyncDisposable {
     this.#session = session
     this.#afterwards = afterwards
     this.#watches = new Watches(session)
-    this.#entries = new Entries(asking(session))
-    this.#changes = new Changes(asking(session))
+    this.#entries = new Entries(createRequester(session))
+    this.#changes = new Changes(createRequester(session))
   }
 
   /**
@@ -217,10 +217,10 @@ export class Database implements AsyncDisposable {
     prefix: string,
     options: ScanOptions | KeysOptions = {},
   ): AsyncGenerator<ScanEntry | ScanKey, void, undefined> {
-    checkWaiting(options, OPTIONS)
+    validateCallOptions(options, OPTIONS)
     checkRange(prefix, options)
     const { timeoutMs, signal, keysOnly } = options
-    const ask = asking(this.#session)
+    const ask = createRequester(this.#session)
     const request: Request = (program) => this.#call('scan', () => ask(program, { timeoutMs, signal }))
     const pages =
       options.at === undefined
@@ -236,7 +236,7 @@ export class Database implements AsyncDisposable {
    * history cannot count, so the library then scans the keys, and each page shows a later state. Throws `DecreeError`.
    */
   async count(prefix: string, options: CountOptions = {}): Promise<number> {
-    checkWaiting(options, OPTIONS)
+    validateCallOptions(options, OPTIONS)
     checkRange(prefix, options)
     return this.#call('count', () => countKeys(this.#session, prefix, options))
   }
@@ -246,7 +246,7 @@ export class Database implements AsyncDisposable {
    * continues from that state. Throws `DecreeError`.
    */
   async revision(options?: CallOptions): Promise<bigint> {
-    checkWaiting(options, OPTIONS)
+    validateCallOptions(options, OPTIONS)
     return this.#call(
       'revision',
       async () => stateOf(await this.#session.execute(programOf('', {}), false, options)).at,
@@ -292,7 +292,7 @@ export class Database implements AsyncDisposable {
   change(key: string, next: Change, options?: ChangeOptions): Promise<Value>
   change<T extends Value>(key: string, next: ChangeOf<T>, options?: ChangeOptions): Promise<T | null>
   async change(key: string, next: Change, options?: ChangeOptions): Promise<Value> {
-    checkWaiting(options, OPTIONS)
+    validateCallOptions(options, OPTIONS)
     checkFunction(next)
     checkTtlOption(options)
     return this.#call('change', () => this.#changes.make(key, next, options))
@@ -312,7 +312,7 @@ export class Database implements AsyncDisposable {
    * and writes. The deadline covers all attempts together.
    */
   async transact<T>(work: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
-    checkWaiting(options, OPTIONS)
+    validateCallOptions(options, OPTIONS)
     checkFunction(work)
     rejectAt(options, 'transact')
     return this.#call('transact', () => this.#transact((tx) => this.#untracked.run(() => work(tx)), options))
@@ -333,8 +333,8 @@ export class Database implements AsyncDisposable {
   load<T>(entries: LoadEntries<Storable<T>>, options?: LoadOptions): Promise<LoadProgress>
   load(entries: LoadEntries, options?: LoadOptions): Promise<LoadProgress>
   async load(entries: LoadEntries, options: LoadOptions = {}): Promise<LoadProgress> {
-    checkWaiting(options, OPTIONS)
-    return this.#call('load', () => load(asking(this.#session), entries, options))
+    validateCallOptions(options, OPTIONS)
+    return this.#call('load', () => load(createRequester(this.#session), entries, options))
   }
 
   /**
@@ -415,7 +415,7 @@ export class Database implements AsyncDisposable {
    * `closed`. Each page of a scan counts as a call.
    */
   async close(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
-    checkWaiting(options, OPTIONS)
+    validateCallOptions(options, OPTIONS)
     if (options.timeoutMs !== undefined) await this.#inProgress.end(options.timeoutMs)
     this.#watches.close()
     this.#session.close()
@@ -432,22 +432,22 @@ export class Database implements AsyncDisposable {
   }
 
   async #getAt(key: string, options: ReadOptions): Promise<Value> {
-    checkWaiting(options, OPTIONS)
+    validateCallOptions(options, OPTIONS)
     const entry = await readEntryAt(this.#session, key, options)
     return entry === undefined ? null : decodeValue(entry.value)
   }
 
   async #outcome(requestId: string, options?: CallOptions): Promise<Ended> {
-    checkWaiting(options, OPTIONS)
+    validateCallOptions(options, OPTIONS)
     return decodeConclusion(await this.#session.outcome(parseRequestId(requestId), options))
   }
 
   #transact<T>(work: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
-    return transact(asking(this.#session), this.#conflicts, work, options)
+    return transact(createRequester(this.#session), this.#conflicts, work, options)
   }
 
   async #run(text: string, parameters?: Parameters, options?: RunOptions): Promise<Result> {
-    checkWaiting(options, OPTIONS)
+    validateCallOptions(options, OPTIONS)
     rejectAt(options, 'run')
     const { reads = true, noteWarnings = this.#noteWarnings } = options ?? {}
     checkFlag(reads, 'reads')

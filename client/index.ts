@@ -43,7 +43,7 @@ export {
 } from './program/tools.ts'
 export type { ChangeOptions, PutOptions, TtlOption } from './program/ttl.ts'
 export type { CallOptions } from './session/call.ts'
-export type { ServerEvent } from './session/server-news.ts'
+export type { ServerEvent } from './session/server-listener.ts'
 export type { Transaction } from './transaction/attempt.ts'
 export { type Float, float, type Input, type Storable, type Value } from './value.ts'
 export type { WatchBatch, WatchChange, WatchOptions } from './watch/options.ts'

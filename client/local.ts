@@ -3,7 +3,7 @@ import '../proto/transport/load-grpc.ts'
 import { join } from 'node:path'
 import { createMemoryNetwork, type DataPlace, type Log, type Network, type Storage } from '../node/runtime/local.ts'
 import { hostOf } from '../proto/transport/address.ts'
-import { checkWaiting, invalid, shownArgument } from './arguments.ts'
+import { describeArgument, invalid, validateCallOptions } from './arguments.ts'
 import { ALONE, addressesIn, addressOf, storedMembers } from './in-process/addresses.ts'
 import { type EmbeddedDatabase, openOwned } from './in-process/channel.ts'
 import type { Cluster } from './in-process/cluster.ts'
@@ -60,10 +60,10 @@ const ROTATE_MS = 5_000
  * for corrupt data and for a failed write to disk.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  checkWaiting(options, 'the options')
+  validateCallOptions(options, 'the options')
   const { nodes = 3, directory, storage, rotateMs = ROTATE_MS, timeoutMs = START_MS, log = SILENT } = options
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX) {
-    throw invalid(`nodes is ${shownArgument(nodes)}; it must be a whole number from 1 to ${NODES_MAX}`)
+    throw invalid(`nodes is ${describeArgument(nodes)}; it must be a whole number from 1 to ${NODES_MAX}`)
   }
   if (!(rotateMs >= 0 && rotateMs < Number.POSITIVE_INFINITY)) {
     throw invalid(`rotateMs is ${rotateMs}; it must be 0 or a time in milliseconds`)
@@ -104,7 +104,7 @@ function placeIn({ storage, directory }: ClusterOptions, address: string): DataP
  * Throws `DecreeError` as `startCluster` does.
  */
 export async function openLocal(options: LocalOptions = {}): Promise<EmbeddedDatabase> {
-  checkWaiting(options, 'the options')
+  validateCallOptions(options, 'the options')
   refuseBoth(options)
   checkParts({ storage: options.storage })
   const { directory, storage, noteWarnings } = options

@@ -1,12 +1,12 @@
 #!/usr/bin/env node
 import type { Writable } from 'node:stream'
 import { clientCommand } from './cli/command.ts'
-import { endWithOutput } from './cli/output-errors.ts'
-import { suggestAsStarted } from './cli/started.ts'
+import { exitOnOutputError } from './cli/output-errors.ts'
+import { detectExecutableNames } from './cli/started.ts'
 import { exitWithUsage } from './cli/usage.ts'
 
-endWithOutput()
-suggestAsStarted()
+exitOnOutputError()
+detectExecutableNames()
 process.exitCode = await clientCommand(process.argv.slice(2), process).catch(exitWithUsage)
 await Promise.all([written(process.stdout), written(process.stderr)])
 // An attempt to connect to a machine that does not answer would keep the process alive for minutes.

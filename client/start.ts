@@ -3,10 +3,10 @@ import { rmSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Command } from 'commander'
 import readlineSync from 'readline-sync'
-import { whyDeaf } from '../proto/util/deaf.ts'
+import { describeListenError } from '../proto/util/listen-error.ts'
 import { sentence } from './admin/words.ts'
 import { type LocalServer, LocalServers, logFiles, probe, START_COMMAND, START_MS_MAX } from './cli/local-servers.ts'
-import { endWithOutput } from './cli/output-errors.ts'
+import { exitOnOutputError } from './cli/output-errors.ts'
 import { historyFile } from './cli/repl/history.ts'
 import { NodeCommands } from './cli/repl/nodes.ts'
 import { repl } from './cli/repl/repl.ts'
@@ -63,11 +63,13 @@ async function start(given: StartOptions): Promise<number> {
   for (const { address } of servers) {
     const trouble = await probe(address)
     if (trouble === null) continue
-    say(`${sentence(whyDeaf(address, trouble))} To choose another port, run \`${START_COMMAND} --port N\`.`)
+    printLine(
+      `${sentence(describeListenError(address, trouble))} To choose another port, run \`${START_COMMAND} --port N\`.`,
+    )
     return 1
   }
   if (given.fresh && !deleteData(servers, given.yes ?? false)) return 1
-  if (note !== '') say(note)
+  if (note !== '') printLine(note)
   return runCluster(servers)
 }
 
@@ -76,7 +78,10 @@ async function runCluster(servers: readonly LocalServer[]): Promise<number> {
   let isReady = false
   const deaths: string[] = []
   const cluster = new LocalServers((server, why) => {
-    if (isReady) return say(`\nThe node at ${server.address} has exited (${why}); the cluster stays available while two nodes are running.`)
+    if (isReady)
+      return printLine(
+        `\nThe node at ${server.address} has exited (${why}); the cluster stays available while two nodes are running.`,
+      )
     deaths.push(epitaph(cluster, server, why))
     ending.abort()
   })
@@ -97,14 +102,14 @@ async function runCluster(servers: readonly LocalServer[]): Promise<number> {
     await session.execute({ text: '', parameters: [] }, false, waiting)
     await awaitHttp(servers, ending.signal)
     isReady = true
-    say(greeting(servers))
+    printLine(greeting(servers))
     const { stdin: input, stdout: output } = process
     const nodes = new NodeCommands(cluster, servers)
     await repl({ session, nodes, input, output, terminal: input.isTTY && output.isTTY, signal: ending.signal })
     return 0
   } catch (error) {
     const [death] = deaths
-    say(death ?? `The nodes did not start: ${DecreeError.from(error).message}`)
+    printLine(death ?? `The nodes did not start: ${DecreeError.from(error).message}`)
     return 1
   } finally {
     session?.close()
@@ -156,7 +161,7 @@ async function httpAddress(wanted: string | undefined, nodes: readonly LocalServ
     const address = `${host}:${parseCount(wanted, '--http', 65_535)}`
     const trouble = await probe(address)
     if (trouble === null) return address
-    throw new UsageError(`--http: ${whyDeaf(address, trouble)}.`)
+    throw new UsageError(`--http: ${describeListenError(address, trouble)}.`)
   }
   for (let port = HTTP_PORT; port < HTTP_PORT + HTTP_PORTS_TRIED; port += 1) {
     const address = `${host}:${port}`
@@ -170,7 +175,7 @@ function deleteData(servers: readonly LocalServer[], isAgreed: boolean): boolean
   const directories = servers.flatMap(({ dataDirectory }) => (dataDirectory === null ? [] : [dataDirectory]))
   const question = `Delete all data in ${directories.join(', ')}?`
   if (!isAgreed && readlineSync.keyInYNStrict(question) !== true) {
-    say('Nothing was deleted.')
+    printLine('Nothing was deleted.')
     return false
   }
   for (const directory of directories) {
@@ -189,14 +194,14 @@ function greeting(servers: readonly LocalServer[]): string {
 }
 
 function epitaph(cluster: LocalServers, server: LocalServer, why: string): string {
-  const words = cluster.lastWords(server)
+  const words = cluster.recentOutput(server)
   const end = `The node at ${server.address} exited during startup (${why}).`
   return words === '' ? end : `${end} Its last log lines:\n${words}`
 }
 
-function say(line: string): void {
+function printLine(line: string): void {
   process.stdout.write(`${line}\n`)
 }
 
-endWithOutput()
+exitOnOutputError()
 await main()

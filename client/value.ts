@@ -1,5 +1,5 @@
 import { isUint8Array } from 'node:util/types'
-import { shown } from '../lang/diagnostics/shown.ts'
+import { abbreviate } from '../lang/diagnostics/shown.ts'
 import { limits } from '../lang/limits.ts'
 import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../proto/gen/decree/v1/value.tags.ts'
 import { decodeKey, decodeString } from '../proto/wire/wire-text.ts'
@@ -223,7 +223,7 @@ class Encoder {
 const LONE_SURROGATE = 'a string with a lone surrogate'
 
 function describeUnstorable(value: unknown): string {
-  if (typeof value === 'bigint') return `${shown(String(value))}, which does not fit in 64 bits`
+  if (typeof value === 'bigint') return `${abbreviate(String(value))}, which does not fit in 64 bits`
   return value === undefined ? 'undefined; use null for a missing value' : `a ${typeof value}`
 }
 

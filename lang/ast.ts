@@ -50,7 +50,7 @@ export type Type =
 
 export type Block = readonly Statement[]
 
-export type Statement = GetStatement | CallStatement | Put | Delete | Assignment | If | For | Break | End
+export type Statement = GetStatement | CallStatement | Put | Delete | Assignment | If | For | Break | EndStatement
 
 /** `get k;` adds the value of the key to the result. */
 export interface GetStatement extends Node {
@@ -61,7 +61,7 @@ export interface GetStatement extends Node {
 /** Calls another program of the module and discards its result. */
 export interface CallStatement extends Node {
   readonly type: 'callStatement'
-  readonly call: Call
+  readonly call: CallExpression
 }
 
 /** `ttl` is the time to live in ms, the owner key, or the variable `keep`. It is null if omitted. */
@@ -117,7 +117,7 @@ export interface Break extends Node {
 }
 
 /** Ends the program and commits its writes, or discards them with `abort`. `value` is null for `return;`. */
-export interface End extends Node {
+export interface EndStatement extends Node {
   readonly type: 'return' | 'abort'
   readonly value: Expression | null
 }
@@ -133,7 +133,7 @@ export type Expression =
   | Parameter
   | Get
   | Scan
-  | Call
+  | CallExpression
   | Unary
   | Conditional
   | Logic
@@ -218,7 +218,7 @@ export interface Scan extends Node {
 }
 
 /** Calls a program of the same module, or else a built-in function. */
-export interface Call extends Node {
+export interface CallExpression extends Node {
   readonly type: 'call'
   readonly name: string
   readonly args: readonly Expression[]

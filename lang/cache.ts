@@ -1,5 +1,5 @@
 import { type Shape, shapeOfTree } from './compile/shape.ts'
-import { blaming } from './diagnostics/blame.ts'
+import { withSourcePositions } from './diagnostics/blame.ts'
 import { TokenError } from './errors.ts'
 import { Lru } from './lru.ts'
 import { type ParseJob, type ParseOutcome, parseShape, parseStatements, treeOf } from './parse/parse.ts'
@@ -54,7 +54,7 @@ export class ProgramCache {
 
   /** Compiles a program. Parses it on this thread if necessary, however long that takes. Throws a LanguageError. */
   compile(text: string): Program {
-    return this.#known(text) ?? blaming(text, true, () => this.#fromScan(text, scanProgram(text)))
+    return this.#known(text) ?? withSourcePositions(text, true, () => this.#fromScan(text, scanProgram(text)))
   }
 
   /**
@@ -64,7 +64,7 @@ export class ProgramCache {
   prepare(text: string): Program | ParseJob {
     const known = this.#known(text)
     if (known !== undefined) return known
-    return blaming(text, true, () => {
+    return withSourcePositions(text, true, () => {
       const scanned = scanProgram(text)
       const { shape, tokens, nesting } = scanned
       const isNew = this.#shapes.get(shape) === undefined && this.#faults.get(shape) === undefined
@@ -78,7 +78,7 @@ export class ProgramCache {
 
   /** Compiles a program whose shape was parsed on another thread, and caches the outcome. Throws a LanguageError. */
   finish(text: string, job: ParseJob, outcome: ParseOutcome): Program {
-    return blaming(text, true, () => {
+    return withSourcePositions(text, true, () => {
       const scanned = scanProgram(text)
       if (scanned.shape !== job.shape) throw new Error('a text was finished with the tree of another shape')
       return this.#fromScan(text, scanned, outcome)

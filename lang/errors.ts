@@ -44,7 +44,11 @@ export class LanguageError extends Error {
   constructor(
     code: LanguageErrorCode,
     message: string,
-    details: { readonly position?: Position; readonly limit?: LimitDetails | undefined; readonly parameter?: string | undefined } = {},
+    details: {
+      readonly position?: Position
+      readonly limit?: LimitDetails | undefined
+      readonly parameter?: string | undefined
+    } = {},
   ) {
     super(message)
     this.code = code

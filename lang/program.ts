@@ -1,6 +1,6 @@
 import { bind } from './compile/bind.ts'
 import { type Shape, shapeOfTree } from './compile/shape.ts'
-import { blaming, languageError } from './diagnostics/blame.ts'
+import { languageError, withSourcePositions } from './diagnostics/blame.ts'
 import { type Note, notesOf } from './diagnostics/notes.ts'
 import { exceeded, type LanguageError, TokenError } from './errors.ts'
 import { limits } from './limits.ts'
@@ -50,7 +50,7 @@ export interface Program {
 
 /** Compiles a program. Throws a LanguageError for every text that is not valid. */
 export function compile(text: string): Program {
-  return blaming(text, true, () => {
+  return withSourcePositions(text, true, () => {
     const { shape, literals } = scanProgram(text)
     const tree = treeOf(parseShape({ type: 'parse', shape }))
     return new BoundProgram(text, shape, shapeOfTree(tree), literals)
@@ -177,8 +177,8 @@ export class BoundProgram implements Program {
   #reads(frame: Frame): RunResult['reads'] {
     const { literalReads, parameterReads } = this.#compiled.facts
     // These values have already been validated as keys.
-    for (const slot of literalReads) frame.promise(this.#literals[slot] as string)
-    for (const name of parameterReads) frame.promise(frame.parameters.get(name) as string)
+    for (const slot of literalReads) frame.addToReadSet(this.#literals[slot] as string)
+    for (const name of parameterReads) frame.addToReadSet(frame.parameters.get(name) as string)
     const reads = new Map<string, Value>()
     for (const [key, before] of frame.readEntries()) reads.set(key, before.value)
     return reads

@@ -7,7 +7,7 @@ import type { Store, StoreSnapshot } from './store/index.ts'
 /** How long a lagging node may take to catch up before the backup fails. */
 const BEHIND_MS_MAX = 10_000
 /** The polling interval while the node catches up. */
-const LOOK_MS = 50
+const POLL_MS = 50
 
 /**
  * Yields all entries as of one slot, as encoded `BackupPiece`s: first the state, then the entries. Pauses between
@@ -53,7 +53,7 @@ async function snapshotOf(store: Store, revision: number): Promise<StoreSnapshot
       snapshot.release()
     }
     if (performance.now() > untilMs) throw new Error('this node is behind the others')
-    await after(LOOK_MS)
+    await after(POLL_MS)
   }
 }
 

@@ -40,7 +40,7 @@ export async function openData(
     return openOrReplace(() => openRedisStore(store, options), replace, settings, log)
   }
   if (dataDirectory === null) return openMemoryStore()
-  const telling = { onConversion: tellConversion(log), onCompaction: tellCompaction(log), onSync, onDeleted }
+  const telling = { onConversion: logConversion(log), onCompaction: logCompaction(log), onSync, onDeleted }
   const replace = async (): Promise<string> => {
     const kept = await setAside(dataDirectory)
     return `; the damaged files ${kept === null ? 'were deleted for lack of space' : `are now in ${kept}`}`
@@ -119,7 +119,7 @@ function isAlone({ address, addresses }: Pick<Settings, 'address' | 'addresses'>
 }
 
 /** Logs that a running node's files were deleted, or why they cannot be rewritten. */
-export function tellDeletion(directory: string | null, failure: unknown, log: ServerLog): void {
+export function logDeletion(directory: string | null, failure: unknown, log: ServerLog): void {
   if (failure === null) {
     log.error({}, `the files in ${directory} were deleted while the node was running; rewriting them`)
     return
@@ -133,7 +133,7 @@ export function tellDeletion(directory: string | null, failure: unknown, log: Se
 const PROGRESS_MS = 2_000
 
 /** Logs the progress of converting data from an older format, if it takes long. */
-function tellConversion(log: ServerLog): OnConversion {
+function logConversion(log: ServerLog): OnConversion {
   let toldAtMs = performance.now()
   return (done, all) => {
     if (performance.now() - toldAtMs < PROGRESS_MS) return
@@ -142,7 +142,7 @@ function tellConversion(log: ServerLog): OnConversion {
   }
 }
 
-function tellCompaction(log: ServerLog): OnCompaction {
+function logCompaction(log: ServerLog): OnCompaction {
   return (reusableBytes, failure) => {
     if (failure === null) log.info({ free: reusableBytes }, 'compacting the data file')
     else log.warn({}, `the data file could not be compacted, and is used as it is: ${reasonOf(failure)}`)

@@ -211,7 +211,7 @@ module lpaxos {
 
   // A candidate takes what a promiser told after its promise, and only then: earlier it need not have merged yet
   // what the decrees that the promises named rest on.
-  action completeOneself(id: NodeId): bool = {
+  action catchUpBeforeLeading(id: NodeId): bool = {
     nondet candidacy = completing(id).oneOf()
     nondet report = network.reports.filter(it => and {
       candidacy.promisers.exclude(candidacy.heard).contains(it.from),

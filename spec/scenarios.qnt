@@ -94,7 +94,7 @@ module scenarios {
       .then(holds(mergedAt(1) == Set(2, 3) and mergedAt(2) == Set(1)))
       .then(winWith(2, 1))
       .then(holds(leading(2) == Set()))
-      .then(tellMerged(1)).then(completeOneself(2))
+      .then(tellMerged(1)).then(catchUpBeforeLeading(2))
       .then(holds(leading(2) != Set() and nodes.get(2).marks.complete == 3 and mergedAt(2) == Set(1, 2, 3)))
       .then(holds(history.witnessed.contains(CompletedByUnion)))
       .then(decide(2, 1, 4))
@@ -241,6 +241,6 @@ module removals {
       .then(mergeChosen(4)).then(acceptSlot(4, 3)).then(mergeChosen(5)).then(acceptSlot(5, 3))
       .then(countVotes(3)).then(crash(3))
       .then(prepare(4)).then(makePromise(5, network.prepares.filter(it => it == 24))).then(win(4))
-      .then(tellMerged(5)).then(completeOneself(4))
+      .then(tellMerged(5)).then(catchUpBeforeLeading(4))
       .expect(leading(4) != Set() and nodes.get(4).merged.map(it => it.slot) == Set(2))
 }

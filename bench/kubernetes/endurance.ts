@@ -8,7 +8,7 @@ import type { Store, StoreOptions } from '../../test/harness/kubernetes/store.ts
 import { differences, Writer } from '../../test/harness/kubernetes/writer.ts'
 import { runningPid } from '../../test/harness/systems/system.ts'
 import { waitFor } from '../../test/support/wait.ts'
-import { type Column, type Say, tableOf } from '../report.ts'
+import { type Column, type ReportProgress, tableOf } from '../report.ts'
 import type { Outcome, StartCluster } from './outcome.ts'
 
 export interface EnduranceOptions {
@@ -81,7 +81,7 @@ const COLUMNS: readonly Column<Minute>[] = [
 ]
 
 /** Runs writers, watchers and controllers against two API servers while nodes fail, and checks what they have seen. */
-export async function endure(options: EnduranceOptions, start: StartCluster, say: Say): Promise<Outcome> {
+export async function endure(options: EnduranceOptions, start: StartCluster, say: ReportProgress): Promise<Outcome> {
   const { store, objects, rate, minutes } = options
   const cluster = await start({ store, apiServers: 2, controllers: true, tls: true, proxies: true })
   const writers: Writer[] = []

@@ -78,7 +78,12 @@ async function parseJob(): Promise<Job> {
     .option('--seconds <seconds>', 'duration of each measurement', number(0.1, 60), 5)
     .option('--warm-up <seconds>', 'warm-up before each measurement', number(0, 60), 2)
     .option('--rounds <count>', 'number of rounds', wholeNumber(1, 10), 3)
-    .option('--callers <count>', 'number of callers that create or update objects concurrently', wholeNumber(1, 256), 16)
+    .option(
+      '--callers <count>',
+      'number of callers that create or update objects concurrently',
+      wholeNumber(1, 256),
+      16,
+    )
     .option('--objects <count>', 'number of objects in each list', wholeNumber(1, 50_000), 2_000)
     .action((options: SpeedOptions & Files) => {
       job = { ...options, run: (start, stop) => compareSpeed(options, start, stop, say) }

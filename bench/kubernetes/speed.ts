@@ -7,7 +7,7 @@ import { loadAverage, processorTimeUs } from '../../test/harness/processor.ts'
 import { difference, percentile, ratio, type Spread, spreadOf, sum } from '../../test/harness/statistics.ts'
 import { etcdVersion } from '../../test/harness/systems/etcd.ts'
 import { runningPid } from '../../test/harness/systems/system.ts'
-import { type Column, type Say, tableOf } from '../report.ts'
+import { type Column, type ReportProgress, tableOf } from '../report.ts'
 import type { Outcome, StartCluster } from './outcome.ts'
 
 export interface SpeedOptions {
@@ -148,7 +148,7 @@ export async function compareSpeed(
   options: SpeedOptions,
   start: StartCluster,
   stop: AbortSignal,
-  say: Say,
+  say: ReportProgress,
 ): Promise<Outcome> {
   const etcd = etcdVersion()
   if (etcd === null) throw new Error('etcd is not installed (Debian: apt-get install etcd-server)')

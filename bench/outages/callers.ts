@@ -13,7 +13,7 @@ export type Calls = 'one' | 'two'
  * No call should reach its deadline during a fault, because the length of an outage is determined from the times of
  * successful calls.
  */
-const PATIENT_MS = 60_000
+const CALL_TIMEOUT_MS = 60_000
 /** The control caller's rate in calls per second. It should reveal machine stalls without adding load. */
 const CONTROL_RATE = 300
 
@@ -31,7 +31,13 @@ export class TrialCallers {
     const workload = calls === 'one' ? 'increment' : 'get-and-put'
     const start = async (servers: readonly string[], name: string): Promise<Callers> => {
       const keys = { keys: 1, valueBytes: 16, hasAccounts: true, prefix: `${name} ` }
-      const setup: Setup = { driver: system.driver, addresses: servers, keys, callersMax: 1, timeoutMs: PATIENT_MS }
+      const setup: Setup = {
+        driver: system.driver,
+        addresses: servers,
+        keys,
+        callersMax: 1,
+        timeoutMs: CALL_TIMEOUT_MS,
+      }
       const callers = await Callers.start(setup, { onFork: (pid) => network.started(CLIENTS, pid) })
       await callers.fill()
       await callers.start({ workload, callers: 1, keepsTimes: true })

@@ -14,7 +14,7 @@ export interface Fault {
   /** The name in reports. */
   readonly title: string
   readonly needs?: Ability
-  strike(system: System, node: string): Repair
+  inject(system: System, node: string): Repair
   /**
    * The longest acceptable wait in ms for a caller that uses all nodes, when the fault affects the leader. Null means
    * unbounded.
@@ -34,13 +34,13 @@ export const FAULTS: readonly Fault[] = [
   {
     name: 'nothing',
     title: 'nothing happens',
-    strike: () => async () => undefined,
+    inject: () => async () => undefined,
     leaderMsMax: null,
   },
   {
     name: 'kill',
     title: 'kill -9',
-    strike: (system, node) => {
+    inject: (system, node) => {
       const killed = system.processes.kill(node)
       return () => killed.then(() => system.start(node))
     },
@@ -50,7 +50,7 @@ export const FAULTS: readonly Fault[] = [
     name: 'isolation',
     title: 'isolated from its peers',
     needs: 'cut',
-    strike: (system, node) => {
+    inject: (system, node) => {
       const mend = system.cut(node, false)
       return async () => mend()
     },
@@ -60,7 +60,7 @@ export const FAULTS: readonly Fault[] = [
     name: 'cut',
     title: 'cut off from peers and callers',
     needs: 'cut',
-    strike: (system, node) => {
+    inject: (system, node) => {
       const mend = system.cut(node, true)
       return async () => mend()
     },
@@ -69,13 +69,13 @@ export const FAULTS: readonly Fault[] = [
   {
     name: 'stop',
     title: 'SIGSTOP',
-    strike: (system, node) => {
+    inject: (system, node) => {
       system.processes.signal(node, 'SIGSTOP')
       return async () => system.processes.signal(node, 'SIGCONT')
     },
     leaderMsMax: 500,
   },
-  { name: 'disk', title: 'disk full', needs: 'fillDisk', strike: fillDisk, leaderMsMax: 250 },
+  { name: 'disk', title: 'disk full', needs: 'fillDisk', inject: fillDisk, leaderMsMax: 250 },
 ]
 
 function fillDisk(system: System, node: string): Repair {

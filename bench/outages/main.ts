@@ -81,15 +81,15 @@ async function perseus(stop: AbortSignal): Promise<number> {
   const notes: string[] = []
   const wantsDisks = options.faults.includes('disk') && process.getuid?.() === 0
   for (const calls of options.calls) {
-    passes.push(await pass(stop, calls, options.tries, (network) => decreeOn(network, options.server, wantsDisks)))
+    passes.push(await runPass(stop, calls, options.tries, (network) => decreeOn(network, options.server, wantsDisks)))
   }
   if (options.compare !== undefined) {
     const version = etcdVersion()
     const { tries, compareTries = tries, inside } = options
     if (version === null) notes.push('etcd is not installed here (Debian: apt-get install etcd-server).')
-    else passes.push(await pass(stop, 'two', compareTries, (net) => etcdOn(version, net, inside !== undefined)))
+    else passes.push(await runPass(stop, 'two', compareTries, (net) => etcdOn(version, net, inside !== undefined)))
   }
-  tell(pageOf(factsWith(describeNetwork(options)), passes, notes))
+  printReport(pageOf(factsWith(describeNetwork(options)), passes, notes))
   return 0
 }
 
@@ -101,7 +101,7 @@ async function rolling(stop: AbortSignal, rounds: number): Promise<number> {
     const work = runRolling(nodes, network, rounds, (restart) => say(lineOfRestart(restart)))
     const result = await unlessStopped(stop, work)
     const facts = factsWith(describeNetwork(options))
-    tell({ title: 'Rolling restart', facts, parts: [tableOfRolling(result)], notes: sentencesOfRolling(result) })
+    printReport({ title: 'Rolling restart', facts, parts: [tableOfRolling(result)], notes: sentencesOfRolling(result) })
     return isWithinBounds(result) ? 0 : 1
   } finally {
     await nodes.stop()
@@ -113,7 +113,12 @@ async function rolling(stop: AbortSignal, rounds: number): Promise<number> {
 async function members(stop: AbortSignal): Promise<number> {
   const result = await runMembers(options.server, stop, (step) => say(lineOfStep(step)))
   const facts = factsWith('loopback')
-  tell({ title: 'Membership changes', facts, parts: [tableOfMembers(result)], notes: sentencesOfMembers(result) })
+  printReport({
+    title: 'Membership changes',
+    facts,
+    parts: [tableOfMembers(result)],
+    notes: sentencesOfMembers(result),
+  })
   return areWithinBounds(result) ? 0 : 1
 }
 
@@ -122,7 +127,7 @@ async function watchers(stop: AbortSignal, count: number): Promise<number> {
   const { seconds, server } = options
   const result = await runWatchers({ watchers: count, seconds, server }, stop, say)
   const [parts, notes] = [[tableOfWatched(result)], sentencesOfWatched(result)]
-  tell({ title: 'Watchers while nodes are killed', facts: factsWith('loopback'), parts, notes })
+  printReport({ title: 'Watchers while nodes are killed', facts: factsWith('loopback'), parts, notes })
   return result.problems.length === 0 ? 0 : 1
 }
 
@@ -134,19 +139,24 @@ function factsWith(network: string): readonly string[] {
 }
 
 /** Prints a report, and writes it to a file if requested. */
-function tell(page: Page): void {
+function printReport(page: Page): void {
   process.stdout.write(`${asText(page)}\n`)
   if (options.output !== undefined) writeFileSync(`${options.output}.md`, asMarkdown(page))
 }
 
 /** Runs all trials on a new cluster, and removes it afterwards. */
-async function pass(stop: AbortSignal, calls: Calls, tries: number, make: (network: Network) => System): Promise<Pass> {
+async function runPass(
+  stop: AbortSignal,
+  calls: Calls,
+  tries: number,
+  make: (network: Network) => System,
+): Promise<Pass> {
   const network = await openNetwork(options, NODES)
   const system = make(network)
   let callers: TrialCallers | undefined
   const run = async (): Promise<Pass> => {
     await Promise.all(system.nodes.map((node) => system.start(node)))
-    await system.settled()
+    await system.waitForLeader()
     callers = await TrialCallers.start(system, network, calls)
     const trials: Trial[] = []
     for (const { fault, role, which } of plan(system, tries)) {

@@ -40,8 +40,8 @@ const NODES = LARGEST + FOUNDERS
 /** Time observed before the first change and after each one, in ms. */
 const CALM_MS = 1_000
 /** A change fails if it makes no progress for 30 s. */
-const CHANGING = { timeoutMs: 30_000, confirm: () => true }
-const MANNERS = { clients: 4, lanes: 4, timeoutMs: 30_000, thinkMs: 30 }
+const CHANGE_OPTIONS = { timeoutMs: 30_000, confirm: () => true }
+const CALLER_OPTIONS = { clients: 4, lanes: 4, timeoutMs: 30_000, thinkMs: 30 }
 
 /** One membership change. */
 export interface Step {
@@ -80,7 +80,7 @@ export async function runMembers(
   const file = join(directory, 'history.jsonl')
   const random = new Random(1)
   const workloads = [appendWorkload(), registerWorkload(), bankWorkload(), counterWorkload()]
-  const clients = new JudgedClients([first], workloads, MANNERS, random, file)
+  const clients = new JudgedClients([first], workloads, CALLER_OPTIONS, random, file)
   const { record } = clients
   const cluster = new ProcessCluster([first], () => ({ prefix: [], options }))
   let machine: Awaited<ReturnType<typeof startControl>> | undefined
@@ -88,7 +88,7 @@ export async function runMembers(
   const waits: Span[] = []
   const problems: string[] = []
   const steps: Step[] = []
-  const tour = new Tour(cluster, first, others)
+  const tour = new MembershipScenario(cluster, first, others)
 
   const observe = async (change: () => Promise<string>): Promise<void> => {
     const fromMs = clockMs()
@@ -149,7 +149,7 @@ export async function runMembers(
 }
 
 /** Tracks the cluster's members and performs the membership changes. */
-class Tour {
+class MembershipScenario {
   members: readonly string[]
   readonly #cluster: ProcessCluster
   readonly #all: readonly string[]
@@ -186,8 +186,8 @@ class Tour {
     const address = type === 'remove' ? old : await this.#startNew()
     const leads = type !== 'add' && (await this.#leader()) === old ? ', which leads,' : ''
     const { members } = administer({ servers: this.members })
-    if (type === 'replace') await members.replace(old, address, CHANGING)
-    else await members[type](address, CHANGING)
+    if (type === 'replace') await members.replace(old, address, CHANGE_OPTIONS)
+    else await members[type](address, CHANGE_OPTIONS)
     this.members = this.members.filter((member) => member !== old)
     if (type !== 'remove') this.members = [...this.members, address]
     if (type !== 'add') this.#removed.push(old)

@@ -36,10 +36,10 @@ const SPREAD_HEADS = [
 /** One line about a trial, for the progress output. */
 export function lineOf({ fault, role, nodeNumber, away, back, load }: Trial): string {
   const who = fault.name === 'nothing' ? '' : `, ${role} (node ${nodeNumber})`
-  return `${fault.title}${who}: ${shownWaits(away)}, return ${shownWaits(back)}; load ${load.toFixed(1)}`
+  return `${fault.title}${who}: ${formatWaits(away)}, return ${formatWaits(back)}; load ${load.toFixed(1)}`
 }
 
-function shownWaits({ libraryMs, machineMs }: Measured): string {
+function formatWaits({ libraryMs, machineMs }: Measured): string {
   return `${Math.round(libraryMs)} ms (machine ${Math.round(machineMs)})`
 }
 
@@ -64,7 +64,9 @@ export function pageOf(facts: readonly string[], passes: readonly Pass[], notes:
     parts: passes.flatMap((pass) => {
       const { system, calls, skipped } = pass
       const headline = `${system}: read and write back in ${calls === 'one' ? 'one program' : 'two calls'}`
-      const end = [...skipped, 'Every counter matches the responses that its caller received.'].map((sentence) => `- ${sentence}`)
+      const end = [...skipped, 'Every counter matches the responses that its caller received.'].map(
+        (sentence) => `- ${sentence}`,
+      )
       return [`## ${headline}`, medianTable(pass), SPREAD_TITLE, spreadOf(pass), end.join('\n')]
     }),
     notes: [...NOTES, ...notes],

@@ -124,7 +124,7 @@ async function restartOne(
   await sleep(TAIL_MS)
   const startAtMs = clockMs()
   nodes.start(node)
-  await caughtUp(nodes.addresses, node)
+  await waitUntilCaughtUp(nodes.addresses, node)
   const caughtUpAtMs = clockMs()
   await sleep(TAIL_MS)
   const calls = callsIn((await callers.look()).times)
@@ -144,7 +144,7 @@ async function restartOne(
 }
 
 /** Waits until the node has merged everything that the others had applied when they were asked. */
-async function caughtUp(nodes: readonly string[], node: string): Promise<void> {
+async function waitUntilCaughtUp(nodes: readonly string[], node: string): Promise<void> {
   const isEven = async () => {
     const others = await Promise.all(nodes.filter((one) => one !== node).map((one) => statusOf(one, false)))
     const { complete, role } = await statusOf(node, false)

@@ -19,7 +19,7 @@ export interface System {
   /** Starts a node, and resolves when it listens. */
   start(node: string): Promise<void>
   /** Resolves with the leader when all nodes have joined. */
-  settled(): Promise<string>
+  waitForLeader(): Promise<string>
   /** Isolates the node from the other nodes and, with `fromCallers`, from the callers. */
   cut(node: string, fromCallers: boolean): Mend
   /** Stops all processes and removes their data. */
@@ -50,7 +50,7 @@ export function decreeOn(network: Network, options: readonly string[], ownDisks:
       nodes.start(node)
       return nodes.listens(node)
     },
-    settled: () => nodes.settled(),
+    waitForLeader: () => nodes.settled(),
     cut: (node, fromCallers) => cut(network, node, fromCallers),
     end: async () => {
       // Unmounted lazily, because the nodes may still use the file systems. Then their directories are removed.
@@ -72,7 +72,8 @@ export function etcdOn(version: string, network: Network, partitions: boolean): 
   const cannot = new Map<Ability, string>([
     ['fillDisk', 'etcd preallocates disk space, so a full disk has no effect for a long time.'],
   ])
-  if (!partitions) cannot.set('cut', 'The proxies do not support etcd; partitioning it requires network namespaces (as root).')
+  if (!partitions)
+    cannot.set('cut', 'The proxies do not support etcd; partitioning it requires network namespaces (as root).')
   return {
     title: `etcd ${version}`,
     driver: 'etcd-http',
@@ -80,7 +81,7 @@ export function etcdOn(version: string, network: Network, partitions: boolean): 
     processes: nodes,
     cannot,
     start: async (node) => nodes.start(node),
-    settled: () => nodes.leader(),
+    waitForLeader: () => nodes.leader(),
     cut: (node, fromCallers) => cut(network, partyOf(node), fromCallers),
     end: () => nodes.stop(),
   }

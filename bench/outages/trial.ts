@@ -42,23 +42,23 @@ export async function runTrial(
   fault: Fault,
   choice: { readonly role: Role; readonly which: number },
 ): Promise<Trial> {
-  const leader = await system.settled()
-  await answered(callers, clockMs())
+  const leader = await system.waitForLeader()
+  await waitForResponses(callers, clockMs())
   await callers.forget()
   await sleep(CALM_MS)
   // The leader may have changed in the meantime.
-  const leads = await system.settled().catch(() => leader)
+  const leads = await system.waitForLeader().catch(() => leader)
   const followers = system.nodes.filter((node) => node !== leads)
   const node = choice.role === 'leader' ? leads : (followers[choice.which % followers.length] ?? '')
   const faultMs = clockMs()
-  const repair = fault.strike(system, node)
+  const repair = fault.inject(system, node)
   await sleep(AWAY_MS)
   const knowsAll = system.nodes.length
-  await answered(callers, faultMs + AWAY_MS, knowsAll)
+  await waitForResponses(callers, faultMs + AWAY_MS, knowsAll)
   const returnMs = clockMs()
   await repair()
   await sleep(BACK_MS)
-  await answered(callers, clockMs())
+  await waitForResponses(callers, clockMs())
   const toMs = clockMs()
   const answersMs = await callers.answersMs()
   const afflicted = system.nodes.indexOf(node)
@@ -77,7 +77,7 @@ export async function runTrial(
 }
 
 /** Resolves when every caller (or just caller `only`) has received a response after `afterMs`. */
-async function answered(callers: TrialCallers, afterMs: number, only?: number): Promise<void> {
+async function waitForResponses(callers: TrialCallers, afterMs: number, only?: number): Promise<void> {
   const isAnswered = async () =>
     (await callers.answersMs()).every((times, n) => (only ?? n) !== n || (times.at(-1) ?? 0) > afterMs)
   await waitFor('all callers to be answered', isAnswered, RESUME_MS_MAX)

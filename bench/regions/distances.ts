@@ -6,13 +6,13 @@ import { Callers } from '../../test/harness/callers/callers.ts'
 import { callsIn, lengthMs } from '../../test/harness/callers/gaps.ts'
 import type { Network } from '../../test/harness/network/network.ts'
 import { distributionOf } from '../../test/harness/statistics.ts'
-import { besideOf, callersOf, moveApart, REGIONS, ROUND_TRIPS_MS } from './regions.ts'
+import { callersOf, directAddressOf, injectRegionDelays, REGIONS, ROUND_TRIPS_MS } from './regions.ts'
 
 /** Maximum correction of a delay in ms. Larger differences are caused by a busy machine. */
 const OWN_MS_MAX = 1
 /** Calls per second, and the measurement duration. The interval between calls must exceed the longest round trip. */
 const RATE = 5
-const LOOK_MS = 5_000
+const MEASURE_MS = 5_000
 
 /** The measured distances between the regions. */
 export interface Distances {
@@ -30,7 +30,7 @@ export interface Distances {
 /** Measures the network with echo servers at the nodes' addresses, so it must be called before the nodes start. */
 export async function measureDistances(network: Network): Promise<Distances> {
   const servers = REGIONS.map((_, region) => {
-    const address = besideOf(network, region)
+    const address = directAddressOf(network, region)
     const server = createServer({ noDelay: true }, (socket) => {
       socket.on('error', () => undefined)
       socket.on('data', (bytes) => socket.write(bytes))
@@ -54,7 +54,7 @@ export async function measureDistances(network: Network): Promise<Distances> {
 }
 
 function startCaller(network: Network, from: number, to: number): Promise<Callers> {
-  const address = from === to ? besideOf(network, to) : (network.addresses[to] ?? '')
+  const address = from === to ? directAddressOf(network, to) : (network.addresses[to] ?? '')
   const keys = { keys: 1, valueBytes: 16, hasAccounts: false, prefix: '' }
   const setup = { driver: 'echo', addresses: [address], keys, callersMax: 1 } as const
   return Callers.start(setup, { onFork: (pid) => network.started(callersOf(from), pid) })
@@ -66,9 +66,9 @@ async function measureAt(
   callers: readonly Callers[],
   ownMs: readonly number[],
 ): Promise<readonly number[]> {
-  const mend = moveApart(network, ownMs)
+  const mend = injectRegionDelays(network, ownMs)
   for (const each of callers) await each.start({ workload: 'read', callers: 1, rate: RATE, keepsTimes: true })
-  await sleep(LOOK_MS)
+  await sleep(MEASURE_MS)
   const looks = await Promise.all(callers.map((each) => each.look()))
   for (const each of callers) await each.stop()
   mend()

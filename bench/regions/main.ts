@@ -13,7 +13,7 @@ import { number, parseOutput } from '../../test/harness/option-values.ts'
 import { asMarkdown, asText } from '../../test/harness/page.ts'
 import { stopSignal, unlessStopped } from '../../test/support/stop-signal.ts'
 import { measureDistances } from './distances.ts'
-import { besideOf, callersOf, moveApart, REGIONS } from './regions.ts'
+import { callersOf, directAddressOf, injectRegionDelays, REGIONS } from './regions.ts'
 import { pageOf, type Run } from './report.ts'
 
 /**
@@ -24,7 +24,7 @@ const NEAR_MS = 6_000
 const CHOICE_MS_MAX = 25_000
 const CALL_MS_MAX = 10_000
 /** A stopping leader hands off to the next node in a fixed order, so two handoffs are normally enough. */
-const HAND_OVERS_MAX = 10
+const HANDOFFS_MAX = 10
 
 /** The leader's region by index, or `nearest` if the servers choose it. */
 type Placement = number | 'nearest'
@@ -91,7 +91,7 @@ async function run(network: Network, nodes: Nodes, ownMs: readonly number[], pla
   for (const regions of options.alone ? all.map((n) => [n]) : [all]) {
     const callers = await Promise.all(regions.map((region) => startCaller(network, region)))
     await sleep(NEAR_MS)
-    const mend = moveApart(network, ownMs)
+    const mend = injectRegionDelays(network, ownMs)
     await sleep(warmUpMs)
     await Promise.all(callers.map((each) => each.look()))
     await sleep(options.seconds * 1_000)
@@ -112,7 +112,7 @@ async function run(network: Network, nodes: Nodes, ownMs: readonly number[], pla
 async function startCaller(network: Network, region: number): Promise<Callers> {
   // The nearest server comes first, as users would configure it. Its address is the one behind the proxy, so that there
   // is no proxy between a caller and the node in its region.
-  const addresses = [besideOf(network, region), ...network.addresses.filter((_, other) => other !== region)]
+  const addresses = [directAddressOf(network, region), ...network.addresses.filter((_, other) => other !== region)]
   const keys = { keys: 1, valueBytes: 16, hasAccounts: true, prefix: `${REGIONS[region]?.name} ` }
   const setup = { driver: 'decree', addresses, keys, callersMax: 1, timeoutMs: CALL_MS_MAX } as const
   const callers = await Callers.start(setup, { onFork: (pid) => network.started(callersOf(region), pid) })
@@ -126,13 +126,13 @@ async function startCaller(network: Network, region: number): Promise<Callers> {
  * distant nodes.
  */
 async function placeLeader(nodes: Nodes, wanted: string): Promise<void> {
-  for (let times = 0; times < HAND_OVERS_MAX; times += 1) {
+  for (let times = 0; times < HANDOFFS_MAX; times += 1) {
     const leader = await nodes.settled()
     if (leader === wanted) return
     await nodes.shutDown(leader)
     nodes.start(leader)
   }
-  throw new Error(`${wanted} is not the leader after ${HAND_OVERS_MAX} handoffs`)
+  throw new Error(`${wanted} is not the leader after ${HANDOFFS_MAX} handoffs`)
 }
 
 /** Throws `UsageError` for invalid arguments and for `--help`. */

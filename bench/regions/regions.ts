@@ -19,7 +19,7 @@ export const REGIONS = [
 ] as const satisfies readonly Region[]
 
 /** The address at which the node itself listens, behind its proxy. The caller in the same region uses it. */
-export function besideOf(network: Network, region: number): string {
+export function directAddressOf(network: Network, region: number): string {
   return network.launch(network.addresses[region] ?? '').options[1] ?? ''
 }
 
@@ -39,7 +39,7 @@ export function callersOf(region: number): string {
  * Sets the distances between the regions, until the returned function is called. `ownMs`: the time that the network
  * itself adds to each round trip, in the order of `ROUND_TRIPS_MS`.
  */
-export function moveApart(network: Network, ownMs: readonly number[]): () => void {
+export function injectRegionDelays(network: Network, ownMs: readonly number[]): () => void {
   const mends = ROUND_TRIPS_MS.map(([one, other, roundTripMs], index) => {
     const condition: Condition = { type: 'delayed', delayMs: (roundTripMs - (ownMs[index] ?? 0)) / 2 }
     const [here, there] = [partiesOf(network, one), partiesOf(network, other)]

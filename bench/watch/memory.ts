@@ -10,8 +10,8 @@ const WATCHES = 10_000
 /** Number of calls that carry the watches: either one, or many to simulate many clients. */
 const CALLS = [1, 1_000]
 /** Garbage collection makes the samples vary, so the minimum is used. */
-const LOOKS = 20
-const LOOK_MS = 500
+const SAMPLES = 20
+const SAMPLE_INTERVAL_MS = 500
 
 /** A node's memory usage in bytes. Unavailable values are null. */
 interface WatchMemory {
@@ -70,8 +70,8 @@ async function open(address: string, watches: number, calls: number): Promise<()
 
 async function lowest(system: DecreeSystem, address: string): Promise<number | null> {
   let least: number | null = null
-  for (let look = 0; look < LOOKS; look += 1) {
-    await Promise.race([pause(LOOK_MS), system.died])
+  for (let look = 0; look < SAMPLES; look += 1) {
+    await Promise.race([pause(SAMPLE_INTERVAL_MS), system.died])
     const bytes = memoryOf(system.pidOf(address))?.ownBytes ?? null
     if (bytes !== null) least = Math.min(least ?? bytes, bytes)
   }

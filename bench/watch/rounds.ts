@@ -10,7 +10,7 @@ import { waitFor } from '../../test/support/wait.ts'
 import { failedCalls } from '../figures.ts'
 import type { Times } from '../measure.ts'
 import type { Options } from '../options.ts'
-import { type Column, type Findings, type Say, tableOf } from '../report.ts'
+import { type Column, type Findings, type ReportProgress, tableOf } from '../report.ts'
 import type { Contestant, Stage } from '../stage.ts'
 import { measureWatchMemory, watchMemoryTable } from './memory.ts'
 
@@ -31,7 +31,7 @@ const LAST_MS_MAX = 120_000
 type Side = Contestant<WatchableSystem>
 
 /** Measures how quickly changes reach watchers compared with etcd, and how much memory watches use. */
-export async function watch(stage: Stage, options: Options, say: Say): Promise<Findings> {
+export async function watch(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const system = await stage.system()
   const memory = await measureWatchMemory(system, say)
   const etcd = options.compare.includes('etcd') ? await stage.etcd() : null
@@ -74,7 +74,7 @@ interface WatchSeries {
 async function runWatchRounds(
   sides: readonly Side[],
   { callers, rounds, watchers, watchConnections, ...times }: Options,
-  say: Say,
+  say: ReportProgress,
 ): Promise<readonly WatchSeries[]> {
   const few = { watchers: 1, task: { workload: 'put', callers: 1, rate: FEW_PER_SECOND } } as const
   const full = { watchers, task: { workload: 'put', callers: Math.max(...callers) } } as const

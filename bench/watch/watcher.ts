@@ -33,12 +33,12 @@ export class Copy {
   apply({ revision, changes, merged, reset }: WatchBatch): void {
     this.counts[reset ? 'reset' : merged ? 'merged' : 'ordinary'] += 1
     const known = this.revision
-    if (revision < known) this.#wrong(revision, `came after ${known}`)
+    if (revision < known) this.#reportProblem(revision, `came after ${known}`)
     if (reset) {
       this.entries.clear()
       this.#sum = 0
     } else if (!merged && changes.some((change) => change.revision !== revision || revision <= known)) {
-      this.#wrong(revision, `is not one new transaction, with ${known} known`)
+      this.#reportProblem(revision, `is not one new transaction, with ${known} known`)
     }
     for (const { key, ...entry } of changes) {
       this.#sum += numberIn(entry.value) - numberIn(this.entries.get(key)?.value)
@@ -46,19 +46,20 @@ export class Copy {
       else this.entries.set(key, entry)
     }
     this.revision = revision
-    if (this.#sum !== 0) this.#wrong(revision, `contains a partial transaction: the numbers add up to ${this.#sum}`)
+    if (this.#sum !== 0)
+      this.#reportProblem(revision, `contains a partial transaction: the numbers add up to ${this.#sum}`)
   }
 
   /** Describes the first difference from the store's entries, or returns null if they match. */
   differenceFrom(stored: ReadonlyMap<string, Entry>): string | null {
     for (const key of new Set([...stored.keys(), ...this.entries.keys()])) {
-      const [own, other] = [this.entries.get(key), stored.get(key)].map(shown)
+      const [own, other] = [this.entries.get(key), stored.get(key)].map(formatEntry)
       if (own !== other) return `${key} is ${own} for a watcher, but ${other} in the store.`
     }
     return null
   }
 
-  #wrong(revision: bigint, what: string): void {
+  #reportProblem(revision: bigint, what: string): void {
     this.problems.push(`The batch of revision ${revision} ${what}.`)
   }
 }
@@ -67,7 +68,7 @@ function numberIn(value: Value | undefined): number {
   return typeof value === 'number' ? value : 0
 }
 
-function shown(entry: Entry | undefined): string {
+function formatEntry(entry: Entry | undefined): string {
   return entry === undefined ? 'absent' : `${entry.value} (version ${entry.version}, revision ${entry.revision})`
 }
 
@@ -82,7 +83,7 @@ export class Watcher {
   /** Null if the watcher never leaves. */
   readonly #leaving: Random | null
   #silenceMs = 0
-  #heardMs = 0
+  #lastBatchMs = 0
 
   constructor(db: Database, prefix: string, lastKey: string, leaving: Random | null) {
     this.#db = db
@@ -97,7 +98,7 @@ export class Watcher {
 
   /** The longest time between two batches so far, or since the last one, in ms. 0 for a watcher that leaves. */
   silenceMs(): number {
-    return this.#leaving === null ? Math.max(this.#silenceMs, performance.now() - this.#heardMs) : 0
+    return this.#leaving === null ? Math.max(this.#silenceMs, performance.now() - this.#lastBatchMs) : 0
   }
 
   async follow(): Promise<void> {
@@ -111,10 +112,10 @@ export class Watcher {
     for await (const batch of this.#db.watch(this.prefix, { after: this.copy.revision })) {
       this.copy.apply(batch)
       const nowMs = performance.now()
-      if (this.hasBegun) this.#silenceMs = Math.max(this.#silenceMs, nowMs - this.#heardMs)
+      if (this.hasBegun) this.#silenceMs = Math.max(this.#silenceMs, nowMs - this.#lastBatchMs)
       else this.copy.counts = { ordinary: 0, merged: 0, reset: 0 }
       this.hasBegun = true
-      this.#heardMs = nowMs
+      this.#lastBatchMs = nowMs
       if (this.hasEnded || this.#leaving?.chance(LEAVES)) return
     }
   }

@@ -1,22 +1,22 @@
 import type { Writable } from 'node:stream'
 import { type AccessOptions, credentialsOf, tokenFrom } from '../access.ts'
-import { checkServers, invalid, parseAddresses, shownArgument } from '../arguments.ts'
+import { checkServers, describeArgument, invalid, parseAddresses } from '../arguments.ts'
 import { type Given, withServers } from '../environment.ts'
 import { checkRange } from '../program/scan.ts'
 import type { CallOptions } from '../session/call.ts'
-import type { ClusterAccess } from './ask.ts'
 import { type Backup, backUp, restoreInto } from './backup/backup.ts'
 import type { OnEntries } from './backup/restore.ts'
 import { cancellable } from './cancellable.ts'
 import { type Examination, examine } from './doctor/examine.ts'
+import type { ClusterAccess } from './fetch-status.ts'
 import { type HandOff, handOff } from './hand-off.ts'
-import { askForLeader } from './leader-client.ts'
+import { fetchStatusAwaitingLeader } from './leader-client.ts'
 import { type MemberList, membersOf } from './member-list.ts'
-import type { Wish } from './member-plan.ts'
+import type { RequestedChange } from './member-plan.ts'
 import { type ChangeMembersOptions, changeMembers, type MembersChange } from './members.ts'
 import { type AdminModules, administerModules } from './modules/modules.ts'
 import { sendToLeader } from './modules/transports.ts'
-import { withPrograms } from './prefix/programs.ts'
+import { withBulkRunner } from './prefix/programs.ts'
 import { type PrefixMode, type PrefixRestored, restorePrefixFrom } from './prefix/restore.ts'
 import { type Readiness, readyToStop } from './ready-to-stop.ts'
 import { type ClusterStatus, statusOf } from './status.ts'
@@ -157,10 +157,10 @@ export function administer(...args: readonly Given<AdminOptions>[]): Admin {
       const present = typeof token === 'function' ? credentialsOf({ tls, token: await tokenFrom(token) }) : credentials
       return act({ servers: addresses, credentials: present, signal })
     })
-  const change = (wish: () => Wish, given: ChangeMembersOptions = {}) =>
+  const change = (wish: () => RequestedChange, given: ChangeMembersOptions = {}) =>
     call(given, (reach) => changeMembers(reach, wish(), given))
   return {
-    status: (given) => call(given, async (reach) => statusOf(await askForLeader(reach, given))),
+    status: (given) => call(given, async (reach) => statusOf(await fetchStatusAwaitingLeader(reach, given))),
     doctor: (given) => call(given, (reach) => examine(reach, given)),
     handOff: (given) =>
       call(given, async (reach) => {
@@ -171,7 +171,7 @@ export function administer(...args: readonly Given<AdminOptions>[]): Admin {
       }),
     readyToStop: (address, given) => call(given, (reach) => readyToStop(reach, nodeAddress(address), given)),
     members: {
-      list: (given) => call(given, async (reach) => membersOf(await askForLeader(reach, given))),
+      list: (given) => call(given, async (reach) => membersOf(await fetchStatusAwaitingLeader(reach, given))),
       add: (address, given) => change(() => ({ type: 'add', address: nodeAddress(address) }), given),
       replace: (member, by, given) =>
         change(() => ({ type: 'replace', old: nodeAddress(member), address: nodeAddress(by) }), given),
@@ -190,14 +190,14 @@ export function administer(...args: readonly Given<AdminOptions>[]): Admin {
     restorePrefix: (file, prefix, given) =>
       call(given, (reach) => {
         checkRange(prefix, {})
-        return restorePrefixFrom(file, prefix, given ?? {}, (act) => withPrograms(reach, given?.timeoutMs, act))
+        return restorePrefixFrom(file, prefix, given ?? {}, (act) => withBulkRunner(reach, given?.timeoutMs, act))
       }),
   }
 }
 
 /** Normalizes a node address to `host:port`. Throws `invalid_argument`. */
 export function nodeAddress(text: string): string {
-  if (typeof text !== 'string') throw invalid(`a node address must be a string, not ${shownArgument(text)}`)
+  if (typeof text !== 'string') throw invalid(`a node address must be a string, not ${describeArgument(text)}`)
   const [address = '', ...more] = parseAddresses([text])
   if (more.length === 0) return address
   throw invalid(`Expected a single node address, not ${JSON.stringify(text)}.`)

@@ -1,4 +1,4 @@
-import { checkWaiting } from '../arguments.ts'
+import { validateCallOptions } from '../arguments.ts'
 import { withCallerStack } from '../caller-stack.ts'
 import { DecreeError } from '../errors.ts'
 import type { CallOptions } from '../session/call.ts'
@@ -8,7 +8,7 @@ export async function cancellable<T>(
   options: CallOptions | undefined = {},
   act: (signal: AbortSignal | undefined) => Promise<T>,
 ): Promise<T> {
-  checkWaiting(options, 'the options')
+  validateCallOptions(options, 'the options')
   const { signal } = options
   const cancelled = (outcome: 'none' | 'unknown') =>
     new DecreeError('cancelled', 'the call was cancelled', { outcome, cause: signal?.reason })

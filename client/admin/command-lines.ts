@@ -2,7 +2,7 @@
 let programs = { client: 'decree-client', server: 'decree-server' }
 
 /** Sets the executable names used in suggested commands. */
-export function suggestAs(given: typeof programs): void {
+export function setExecutableNames(given: typeof programs): void {
   programs = given
 }
 
@@ -13,7 +13,7 @@ export function clientLine(servers: readonly string[], words: string): string {
 }
 
 /** Quotes a path for a POSIX shell if necessary. */
-export function shellWord(path: string): string {
+export function quoteForShell(path: string): string {
   return /^[\w@%+=:,./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`
 }
 

@@ -3,29 +3,29 @@ import { connectSession } from '../connect.ts'
 import { DecreeError } from '../errors.ts'
 import { dialGrpc } from '../session/grpc.ts'
 import type { Session } from '../session/session.ts'
-import { askStatus, type ClusterAccess } from './ask.ts'
-import { judge } from './health.ts'
+import { type ClusterAccess, fetchClusterStatus } from './fetch-status.ts'
+import { assessHealth } from './health.ts'
 
 /** A session, and the credentials of its connections. */
-export interface Connection {
+export interface ClusterConnection {
   readonly session: Session
   readonly credentials: ChannelCredentials
 }
 
 /** How long to wait for the servers' status after a call has timed out, or during an outage. */
-export const ANSWER_MS = 500
+export const DIAGNOSIS_TIMEOUT_MS = 500
 
 /** Returns a `ClusterAccess` for all servers known to the session. */
-export function accessOf({ session, credentials }: Connection): ClusterAccess {
+export function accessOf({ session, credentials }: ClusterConnection): ClusterAccess {
   return { servers: session.routes.all.map(({ address }) => address), credentials }
 }
 
 /** Explains a timeout by the state of the cluster, such as a missing majority. Returns other errors unchanged. */
-export async function diagnose(thrown: unknown, connection: Connection): Promise<DecreeError> {
+export async function diagnose(thrown: unknown, connection: ClusterConnection): Promise<DecreeError> {
   const error = DecreeError.from(thrown)
   if (error.code !== 'timeout') return error
-  const servers = await askStatus(accessOf(connection), { timeoutMs: ANSWER_MS })
-  const { isHealthy, summary } = judge(servers)
+  const servers = await fetchClusterStatus(accessOf(connection), { timeoutMs: DIAGNOSIS_TIMEOUT_MS })
+  const { isHealthy, summary } = assessHealth(servers)
   if (isHealthy || !servers.some(({ reached }) => reached)) return error
   const { outcome, requestId } = error
   const request = requestId === undefined ? '' : ` (request ${requestId})`
@@ -34,7 +34,10 @@ export async function diagnose(thrown: unknown, connection: Connection): Promise
 }
 
 /** Calls `act`, and closes the connection. Throws a DecreeError. */
-export async function withConnection<T>(connection: Connection, act: (session: Session) => Promise<T>): Promise<T> {
+export async function withConnection<T>(
+  connection: ClusterConnection,
+  act: (session: Session) => Promise<T>,
+): Promise<T> {
   try {
     return await act(connection.session)
   } catch (thrown) {

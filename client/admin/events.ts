@@ -1,4 +1,4 @@
-import type { ServerStatus } from './ask.ts'
+import type { ServerStatus } from './fetch-status.ts'
 
 /** An event of the cluster. See `ClusterEvent` in store.proto. */
 export interface ReportedEvent {

@@ -1,8 +1,8 @@
 import { AdminClient, type HandOffResponse } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
 import { OWN_CONNECTION_OPTIONS } from '../limits.ts'
-import { askStatus, type ClusterAccess } from './ask.ts'
-import { type Call, callNode, Refusal, routeToLeader } from './leader-client.ts'
+import { type ClusterAccess, fetchClusterStatus } from './fetch-status.ts'
+import { AdminRejection, type AdminRpc, callNode, routeToLeader } from './leader-client.ts'
 
 /** A leadership transfer. */
 export interface HandOff {
@@ -16,7 +16,7 @@ export interface HandOff {
 type FailedHandOff = { readonly [Name in keyof HandOff]: string | null } & { readonly error: DecreeError }
 
 /** Response timeout in ms, long enough for the successor to take over. */
-const ANSWER_MS = 4_000
+const HANDOFF_TIMEOUT_MS = 4_000
 /** A transfer to a different node may be in progress, in which case the request is retried on the new leader. */
 const TRIES = 5
 
@@ -24,13 +24,13 @@ const TRIES = 5
 export async function handOff(
   access: ClusterAccess,
   to: string | undefined,
-  timeoutMs = ANSWER_MS,
+  timeoutMs = HANDOFF_TIMEOUT_MS,
 ): Promise<HandOff | FailedHandOff> {
-  const route = routeToLeader(await askStatus(access, { timeoutMs }))
+  const route = routeToLeader(await fetchClusterStatus(access, { timeoutMs }))
   if ('why' in route) return { from: null, leader: null, error: new DecreeError('unreachable', route.why) }
   const from = route.leader.address
   if (from === to) return { from, leader: from }
-  const request: Call<HandOffResponse> = (client, ...rest) => client.handOff({ to: to ?? '' }, ...rest)
+  const request: AdminRpc<HandOffResponse> = (client, ...rest) => client.handOff({ to: to ?? '' }, ...rest)
   let leader = route.address
   for (let tries = 0; tries < TRIES; tries += 1) {
     const client = new AdminClient(leader, access.credentials, OWN_CONNECTION_OPTIONS)
@@ -39,7 +39,7 @@ export async function handOff(
     if ('error' in answer) return { from, leader: null, error: answer.error }
     if (answer.why === '' && (to === undefined || answer.leader === to)) return { from, leader: answer.leader }
     if (answer.leader === '' || answer.leader === leader) {
-      return { from, leader: answer.leader || null, error: new Refusal(answer.why) }
+      return { from, leader: answer.leader || null, error: new AdminRejection(answer.why) }
     }
     leader = answer.leader
     if (leader === to) return { from, leader }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { DOWN, silent } from './doctor/testing/case.ts'
 import { A, B, C, healthy, idOf } from './doctor/testing/statuses.ts'
-import { judge } from './health.ts'
+import { assessHealth } from './health.ts'
 
 const AWAY = { why: 'unknown host' }
 
@@ -9,7 +9,7 @@ it.each([
   ['that leads', { [B]: AWAY, [C]: AWAY }, A, `${B} and ${C}`],
   ['that follows', { [A]: AWAY, [B]: AWAY }, A, `${A} and ${B}`],
 ])('a client that reaches only a node %s hears from it who runs and who leads', (_, changes, leader, hidden) => {
-  expect(judge(healthy(changes))).toMatchObject({
+  expect(assessHealth(healthy(changes))).toMatchObject({
     isHealthy: true,
     leader,
     up: 3,
@@ -19,10 +19,10 @@ it.each([
 
 it('a node that hears no majority may be cut off itself, unless the others have certainly stopped', () => {
   const peers = silent(B, C)
-  expect(judge(healthy({ [A]: { peers }, [B]: DOWN, [C]: DOWN })).summary).toBe(
+  expect(assessHealth(healthy({ [A]: { peers }, [B]: DOWN, [C]: DOWN })).summary).toBe(
     '1 of 3 nodes is up: no majority, so nothing can be run',
   )
-  expect(judge(healthy({ [A]: { peers }, [B]: AWAY, [C]: DOWN }))).toMatchObject({
+  expect(assessHealth(healthy({ [A]: { peers }, [B]: AWAY, [C]: DOWN }))).toMatchObject({
     standstill: 'no-majority',
     summary: expect.stringMatching(/^only 1 of 3 nodes can be reached, and the others are down or cut off: /),
   })
@@ -30,14 +30,16 @@ it('a node that hears no majority may be cut off itself, unless the others have 
 
 it('a leader of which the other nodes hear nothing does not lead', () => {
   const servers = healthy({ [A]: AWAY, [B]: { peers: silent(A) }, [C]: { peers: silent(A), leader: idOf(A) } })
-  expect(judge(servers)).toMatchObject({ leader: null, standstill: 'no-leader', up: 2 })
+  expect(assessHealth(servers)).toMatchObject({ leader: null, standstill: 'no-leader', up: 2 })
 })
 
 it('a new node says for whom it waits, and one that has lost its data where its cluster is', () => {
   const alone = { cluster: '', members: [], peers: [] }
-  expect(judge(healthy({ [A]: alone, [B]: DOWN, [C]: DOWN })).summary).toMatch(/they are waiting for 10.0.0.2\S+ and 10.0.0.3/)
+  expect(assessHealth(healthy({ [A]: alone, [B]: DOWN, [C]: DOWN })).summary).toMatch(
+    /they are waiting for 10.0.0.2\S+ and 10.0.0.3/,
+  )
   const members = [A, B, C].map((address) => ({ id: idOf(address), address }))
-  expect(judge(healthy({ [A]: { ...alone, members }, [B]: AWAY, [C]: AWAY }))).toMatchObject({
+  expect(assessHealth(healthy({ [A]: { ...alone, members }, [B]: AWAY, [C]: AWAY }))).toMatchObject({
     standstill: 'no-answer',
     summary: expect.stringContaining(`${A} is outside the cluster of ${A}, ${B}, and ${C}`),
   })

@@ -1,6 +1,6 @@
 import type { StatusResponse } from '../../proto/gen/decree/v1/store.ts'
-import type { ServerStatus } from './ask.ts'
-import { isGone, isReached, isUp } from './presence.ts'
+import type { ServerStatus } from './fetch-status.ts'
+import { isDefinitelyDown, isReached, isUp } from './presence.ts'
 import { listText } from './words.ts'
 
 /** Why a cluster cannot run programs. `no-leader` occurs briefly during every handoff. */
@@ -26,17 +26,18 @@ export interface Health {
   readonly summary: string
 }
 
-export function judge(servers: readonly ServerStatus[]): Health {
+export function assessHealth(servers: readonly ServerStatus[]): Health {
   const answers = servers.flatMap((server) => (server.reached ? [server.status] : []))
   const formed = answers.filter(({ cluster }) => cluster !== '')
   const clusters = new Set(formed.map(({ cluster }) => cluster))
-  const members = latest(servers)?.members ?? []
+  const members = authoritativeStatus(servers)?.members ?? []
   const running = members.filter((member) => isUp(servers, member))
   const up = running.length
   const unseen = running.filter((member) => !isReached(servers, member))
   // If the leader is unreachable from here, use what the other nodes report.
   const leader =
-    first(formed.filter(({ role }) => role === 'leader')) ?? unseen.find(({ id }) => id === first(formed)?.leader)
+    withHighestBallot(formed.filter(({ role }) => role === 'leader')) ??
+    unseen.find(({ id }) => id === withHighestBallot(formed)?.leader)
   const unhashed = servers.flatMap((server) => {
     if (!server.reached || server.status.cluster === '' || server.unhashed === undefined) return []
     return [`${server.address} (${server.unhashed})`]
@@ -79,7 +80,7 @@ export function judge(servers: readonly ServerStatus[]): Health {
   }
   const count = `${up} of ${members.length} nodes ${up === 1 ? 'is' : 'are'} up`
   if (2 * up <= members.length) {
-    const isCertain = members.every((member) => running.includes(member) || isGone(servers, member))
+    const isCertain = members.every((member) => running.includes(member) || isDefinitelyDown(servers, member))
     return isCertain
       ? unhealthy(`${count}: no majority, so nothing can be run`, 'no-majority')
       : unhealthy(
@@ -108,19 +109,19 @@ export function judge(servers: readonly ServerStatus[]): Health {
 }
 
 /** The status of the node with the latest list of members: the leader, if there is one. */
-export function latest(servers: readonly ServerStatus[]): StatusResponse | undefined {
+export function authoritativeStatus(servers: readonly ServerStatus[]): StatusResponse | undefined {
   const formed = servers.flatMap((server) => (server.reached && server.status.cluster !== '' ? [server.status] : []))
-  return first(formed.filter(({ role }) => role === 'leader')) ?? first(formed)
+  return withHighestBallot(formed.filter(({ role }) => role === 'leader')) ?? withHighestBallot(formed)
 }
 
 /** Whether the servers keep their data in PostgreSQL. Such a server reports that it leads, but it has never had a ballot. */
 export function usesPostgres(servers: readonly ServerStatus[]): boolean {
-  const status = latest(servers)
+  const status = authoritativeStatus(servers)
   return status?.role === 'leader' && status.ballot === 0
 }
 
 /** The node with the highest ballot. A former leader may not know of its successor yet. */
-function first(nodes: readonly StatusResponse[]): StatusResponse | undefined {
+function withHighestBallot(nodes: readonly StatusResponse[]): StatusResponse | undefined {
   return [...nodes].sort((a, b) => b.ballot - a.ballot)[0]
 }
 

@@ -4,48 +4,54 @@ import { AdminClient, type ChangeMembersResponse, type StatusResponse } from '..
 import { DecreeError, type ErrorCode, type Outcome } from '../errors.ts'
 import { OWN_CONNECTION_OPTIONS } from '../limits.ts'
 import { isGrpcRejection, type UnaryCall, unary } from '../session/unary.ts'
-import { type AskOptions, askStatus, type ClusterAccess, explain, type ServerStatus } from './ask.ts'
-import { judge, latest } from './health.ts'
-import { isHeard } from './presence.ts'
+import {
+  type ClusterAccess,
+  describeRpcError,
+  type FetchStatusOptions,
+  fetchClusterStatus,
+  type ServerStatus,
+} from './fetch-status.ts'
+import { assessHealth, authoritativeStatus } from './health.ts'
+import { hasRecentPeerContact } from './presence.ts'
 import { sentence } from './words.ts'
 
 /** How long to wait before reporting that there is no leader. A handoff is much faster. */
 const LEADERLESS_MS_MAX = 1_500
 /** Default time in ms to retry on temporary rejections or a missing leader. An election is much faster. */
-export const REFUSALS_MS_MAX = 10_000
+export const ADMIN_RETRY_MS_MAX = 10_000
 /** Pause between two requests, in ms. */
 const POLL_MS = 100
 
 /**
  * Like `fetchClusterStatus`, but retries briefly if the only problem is a missing leader, or if a node has just exited.
  */
-export async function askForLeader(
+export async function fetchStatusAwaitingLeader(
   access: ClusterAccess,
-  options: AskOptions = {},
+  options: FetchStatusOptions = {},
   patienceMs = LEADERLESS_MS_MAX,
 ): Promise<readonly ServerStatus[]> {
   const giveUpMs = performance.now() + patienceMs
-  let servers = await askStatus(access, options)
-  while ((judge(servers).standstill === 'no-leader' || hasJustEnded(servers)) && performance.now() < giveUpMs) {
+  let servers = await fetchClusterStatus(access, options)
+  while ((assessHealth(servers).standstill === 'no-leader' || hasJustExited(servers)) && performance.now() < giveUpMs) {
     await pause(POLL_MS)
-    servers = await askStatus(access, options)
+    servers = await fetchClusterStatus(access, options)
   }
   access.signal?.throwIfAborted()
   return servers
 }
 
 /** Whether a member has exited so recently that the other nodes still count it as running. */
-function hasJustEnded(servers: readonly ServerStatus[]): boolean {
-  const members = latest(servers)?.members ?? []
+function hasJustExited(servers: readonly ServerStatus[]): boolean {
+  const members = authoritativeStatus(servers)?.members ?? []
   const ended = servers.flatMap((server) => (!server.reached && server.isStopped ? [server.address] : []))
-  return members.some((member) => ended.includes(member.address) && isHeard(servers, member))
+  return members.some((member) => ended.includes(member.address) && hasRecentPeerContact(servers, member))
 }
 
 /** Returns the leader and the address at which it was reached, or a sentence explaining why it is unavailable. */
 export function routeToLeader(
   servers: readonly ServerStatus[],
 ): { readonly address: string; readonly leader: StatusResponse } | { readonly why: string } {
-  const { leader, standstill, summary } = judge(servers)
+  const { leader, standstill, summary } = assessHealth(servers)
   if (standstill === 'no-leader') return { why: `There is no leader: ${summary}.` }
   if (standstill !== null) return { why: sentence(summary) }
   for (const server of servers) {
@@ -57,10 +63,10 @@ export function routeToLeader(
 }
 
 /** Timeout of one request, in ms. By then the leader may have changed. */
-const ANSWER_MS = 5_000
+const REQUEST_TIMEOUT_MS = 5_000
 
 /** The cluster rejected the request permanently. Retrying will not help. */
-export class Refusal extends DecreeError {
+export class AdminRejection extends DecreeError {
   constructor(why: string) {
     super('invalid_argument', why)
   }
@@ -75,10 +81,10 @@ export interface Failure {
   readonly isTemporary: boolean
 }
 
-export type Call<R> = (client: AdminClient, ...rest: Parameters<UnaryCall<R>>) => ReturnType<UnaryCall<R>>
+export type AdminRpc<R> = (client: AdminClient, ...rest: Parameters<UnaryCall<R>>) => ReturnType<UnaryCall<R>>
 
 /** Client errors. Retrying later or on another node cannot succeed. */
-const FINAL: ReadonlyMap<codes, ErrorCode> = new Map([
+const PERMANENT_ERRORS: ReadonlyMap<codes, ErrorCode> = new Map([
   [codes.INVALID_ARGUMENT, 'invalid_argument'],
   [codes.PERMISSION_DENIED, 'not_allowed'],
   [codes.UNAUTHENTICATED, 'not_allowed'],
@@ -92,16 +98,16 @@ const FINAL: ReadonlyMap<codes, ErrorCode> = new Map([
 export async function callNode<R>(
   client: AdminClient,
   address: string,
-  call: Call<R>,
+  call: AdminRpc<R>,
   given: { readonly signal?: AbortSignal | undefined; readonly timeoutMs?: number; readonly outcome?: Outcome },
 ): Promise<R | Failure> {
-  const { signal, timeoutMs = ANSWER_MS } = given
+  const { signal, timeoutMs = REQUEST_TIMEOUT_MS } = given
   return unary<R>((...rest) => call(client, ...rest), { timeoutMs, signal }).catch((cause: ServiceError) => {
-    const code = FINAL.get(cause.code)
+    const code = PERMANENT_ERRORS.get(cause.code)
     // Unless the node itself rejected the request, it may have been executed and the response lost.
     const outcome = code === undefined || !isGrpcRejection(cause) ? 'unknown' : (given.outcome ?? 'none')
     const advice = code === 'version_mismatch' ? ' If it runs an older release, upgrade all nodes first.' : ''
-    const why = `${address}: ${explain(cause, timeoutMs).replace(/\.$/, '')}.${advice}`
+    const why = `${address}: ${describeRpcError(cause, timeoutMs).replace(/\.$/, '')}.${advice}`
     const error = new DecreeError(code ?? 'unreachable', why, { outcome, cause })
     return { error, isTemporary: code === undefined }
   })
@@ -125,13 +131,13 @@ export class LeaderClient {
     this.#address = access.servers[0] ?? ''
   }
 
-  async attempt<R extends Response>(call: Call<R>): Promise<R | Failure> {
+  async attempt<R extends Response>(call: AdminRpc<R>): Promise<R | Failure> {
     if (this.#address === '') {
-      const servers = await askStatus({ ...this.#access, servers: [...this.#known] })
+      const servers = await fetchClusterStatus({ ...this.#access, servers: [...this.#known] })
       for (const { address } of servers) this.#known.add(address)
       const route = routeToLeader(servers)
       if ('why' in route) {
-        const { standstill } = judge(servers)
+        const { standstill } = assessHealth(servers)
         const [refusal] = servers.flatMap((server) =>
           !server.reached && server.isUnauthenticated ? [`${server.address}: ${server.why}`] : [],
         )
@@ -151,11 +157,11 @@ export class LeaderClient {
     const response = await callNode(this.#client, this.#address, call, given)
     if ('error' in response) {
       if (response.error.outcome === 'unknown') this.#outcome = 'unknown'
-      if (response.isTemporary) this.#turnTo('')
+      if (response.isTemporary) this.#switchTo('')
       return response
     }
-    if (response.temporary && response.leader !== this.#address) this.#turnTo(response.leader)
-    return examined(response, this.#outcome)
+    if (response.temporary && response.leader !== this.#address) this.#switchTo(response.leader)
+    return checkAdminResponse(response, this.#outcome)
   }
 
   close(): void {
@@ -163,7 +169,7 @@ export class LeaderClient {
     this.#client = undefined
   }
 
-  #turnTo(address: string): void {
+  #switchTo(address: string): void {
     this.close()
     this.#address = address
   }
@@ -172,10 +178,10 @@ export class LeaderClient {
 /**
  * Returns the response, or a failure if it reports that nothing was done. `outcome` is the outcome of earlier attempts.
  */
-export function examined<R extends Response>(response: R, outcome: Outcome = 'none'): R | Failure {
+export function checkAdminResponse<R extends Response>(response: R, outcome: Outcome = 'none'): R | Failure {
   const { why, temporary } = response
   if (why === '') return response
-  const error = temporary ? new DecreeError('unreachable', why, { outcome }) : new Refusal(why)
+  const error = temporary ? new DecreeError('unreachable', why, { outcome }) : new AdminRejection(why)
   return { error, isTemporary: temporary }
 }
 
@@ -185,12 +191,16 @@ export function withLeader<T>(access: ClusterAccess, act: (leader: LeaderClient)
 }
 
 /** Retries a request until it is executed, is rejected permanently, or `patienceMs` elapses. Throws a DecreeError. */
-export function askLeader<R extends Response>(access: ClusterAccess, patienceMs: number, call: Call<R>): Promise<R> {
-  return withLeader(access, (leader) => persist(patienceMs, () => leader.attempt(call), access.signal))
+export function callLeader<R extends Response>(
+  access: ClusterAccess,
+  patienceMs: number,
+  call: AdminRpc<R>,
+): Promise<R> {
+  return withLeader(access, (leader) => retryTemporaryFailures(patienceMs, () => leader.attempt(call), access.signal))
 }
 
 /** Retries until an attempt succeeds, fails permanently, or `patienceMs` elapses. Throws the last attempt's error. */
-export async function persist<R extends object>(
+export async function retryTemporaryFailures<R extends object>(
   patienceMs: number,
   attempt: () => Promise<R | Failure>,
   signal?: AbortSignal,

@@ -1,6 +1,6 @@
 import type { ChangeStatus, MemberStatus, StatusResponse } from '../../proto/gen/decree/v1/store.ts'
-import type { ServerStatus } from './ask.ts'
-import { type Health, judge, latest } from './health.ts'
+import type { ServerStatus } from './fetch-status.ts'
+import { assessHealth, authoritativeStatus, type Health } from './health.ts'
 import { isUp, nodeOf } from './presence.ts'
 
 /** A member, or a node that is being added. */
@@ -25,10 +25,10 @@ export interface MemberList extends Pick<Health, 'summary' | 'leader'> {
 }
 
 export function membersOf(servers: readonly ServerStatus[]): MemberList {
-  const { isHealthy: healthy, leader, summary } = judge(servers)
-  const status = latest(servers)
+  const { isHealthy: healthy, leader, summary } = assessHealth(servers)
+  const status = authoritativeStatus(servers)
   const { members = [], change } = status ?? {}
-  const spare = spares(servers, members)
+  const spare = toleratedFailures(servers, members)
   const parts = [
     summary,
     ...(healthy ? [`the cluster ${toleranceText(spare)}`] : []),
@@ -48,13 +48,13 @@ export function membersOf(servers: readonly ServerStatus[]): MemberList {
 function joiningOf(servers: readonly ServerStatus[], member: MemberStatus, leader: StatusResponse): Member {
   const node = nodeOf(servers, member)
   const version = node?.reached ? node.status.version : null
-  return { ...member, state: 'joining', detail: learningText(node, leader), version }
+  return { ...member, state: 'joining', detail: describeCatchUp(node, leader), version }
 }
 
 function memberOf(servers: readonly ServerStatus[], member: MemberStatus, isLeaving: boolean): Member {
   const node = nodeOf(servers, member)
   if (node?.reached === false && isUp(servers, member)) {
-    const state = isLeaving ? 'leaving' : judge(servers).leader === member.address ? 'leader' : 'follower'
+    const state = isLeaving ? 'leaving' : assessHealth(servers).leader === member.address ? 'leader' : 'follower'
     return { ...member, state, detail: `cannot be reached from here: ${node.why}`, version: null }
   }
   if (node?.reached !== true || !isUp(servers, member)) {
@@ -69,7 +69,7 @@ function memberOf(servers: readonly ServerStatus[], member: MemberStatus, isLeav
 
 /** Returns the membership change in progress, if any, according to the node with the latest member list. */
 export function changeOf(servers: readonly ServerStatus[]): ChangeStatus | undefined {
-  return latest(servers)?.change
+  return authoritativeStatus(servers)?.change
 }
 
 /** Describes a change: `10.0.0.4:50051 is being added`. */
@@ -82,13 +82,13 @@ export function changeText({ add, remove }: ChangeStatus): string {
 
 /** Describes the joining node's progress. Empty if no node is joining. */
 export function joiningText(servers: readonly ServerStatus[]): string {
-  const leader = latest(servers)
+  const leader = authoritativeStatus(servers)
   const add = leader?.change?.add
-  return leader === undefined || add === undefined ? '' : learningText(nodeOf(servers, add), leader)
+  return leader === undefined || add === undefined ? '' : describeCatchUp(nodeOf(servers, add), leader)
 }
 
 /** Describes a new node's progress: the percentage of entries received, or the number of slots it is behind. */
-function learningText(newcomer: ServerStatus | undefined, leader: StatusResponse): string {
+function describeCatchUp(newcomer: ServerStatus | undefined, leader: StatusResponse): string {
   if (newcomer === undefined || !newcomer.reached)
     return `unreachable: ${newcomer?.why ?? 'another node answers there'}`
   const { complete, held } = newcomer.status
@@ -103,7 +103,7 @@ function learningText(newcomer: ServerStatus | undefined, leader: StatusResponse
  * Returns how many more members can fail before the cluster loses its majority. The result is negative if the majority
  * is already lost.
  */
-export function spares(servers: readonly ServerStatus[], members: readonly MemberStatus[]): number {
+export function toleratedFailures(servers: readonly ServerStatus[], members: readonly MemberStatus[]): number {
   const up = members.filter((member) => isUp(servers, member)).length
   return up - (Math.floor(members.length / 2) + 1)
 }

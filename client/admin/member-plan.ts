@@ -1,12 +1,12 @@
 import type { ChangeMembersRequest, MemberStatus, StatusResponse } from '../../proto/gen/decree/v1/store.ts'
-import { askOne, type ClusterAccess, type ServerStatus } from './ask.ts'
 import { serverLine } from './command-lines.ts'
-import { Refusal } from './leader-client.ts'
-import { spares } from './member-list.ts'
+import { type ClusterAccess, fetchNodeStatus, type ServerStatus } from './fetch-status.ts'
+import { AdminRejection } from './leader-client.ts'
+import { toleratedFailures } from './member-list.ts'
 import { isUp } from './presence.ts'
 
 /** A membership change requested by an operator. Addresses are `host:port`. */
-export type Wish =
+export type RequestedChange =
   | { readonly type: 'add'; readonly address: string }
   /** `address` equals `old` if a node with an empty disk replaces the member at the same address. */
   | { readonly type: 'replace'; readonly old: string; readonly address: string }
@@ -34,9 +34,9 @@ interface Plan {
 const NEW_NODE_MS = 10_000
 
 /** Resolves the nodes that a requested change affects. `leader` is the leader's status. Throws an `AdminRejection`. */
-export async function plan(
+export async function planMemberChange(
   access: ClusterAccess,
-  wish: Wish,
+  wish: RequestedChange,
   servers: readonly ServerStatus[],
   leader: StatusResponse,
 ): Promise<Plan> {
@@ -76,7 +76,7 @@ function warningOf(
 ): string | null {
   const rest = members.filter((member) => member !== leaving)
   // Without a majority, the leader rejects the removal anyway. A member that is down adds no fault tolerance.
-  if (rest.length === 0 || !isUp(servers, leaving) || spares(servers, rest) !== 0) return null
+  if (rest.length === 0 || !isUp(servers, leaving) || toleratedFailures(servers, rest) !== 0) return null
   const needed = rest.filter((member) => isUp(servers, member)).map(({ address }) => address)
   if (rest.length === 1)
     return `Without ${leaving.address}, ${needed.join()} is the only member, and has the only copy of the data.`
@@ -86,24 +86,24 @@ function warningOf(
 /** Asks the new node for its id. The node must be running and must not belong to another cluster. */
 async function findNewcomer(
   access: ClusterAccess,
-  wish: Exclude<Wish, { type: 'remove' }>,
+  wish: Exclude<RequestedChange, { type: 'remove' }>,
   { cluster, members, change }: StatusResponse,
 ): Promise<MemberStatus> {
   const { address } = wish
-  const node = await askOne(access, address, { timeoutMs: NEW_NODE_MS })
+  const node = await fetchNodeStatus(access, address, { timeoutMs: NEW_NODE_MS })
   const start = `\`${serverLine(address, [...members.map((member) => member.address), address])}\``
   if (!node.reached) {
     // The node was identified earlier, and the pending change is waiting for it.
     if (change?.add?.address === address) return change.add
     const isMember = wish.type === 'add' && members.some((member) => member.address === address)
-    if (isMember) throw new Refusal(`${address} is already a member, but cannot be reached: ${node.why}.`)
-    throw new Refusal(`${address} cannot be reached: ${node.why}. Start the new node there first: ${start}.`)
+    if (isMember) throw new AdminRejection(`${address} is already a member, but cannot be reached: ${node.why}.`)
+    throw new AdminRejection(`${address} cannot be reached: ${node.why}. Start the new node there first: ${start}.`)
   }
   const { id, address: own } = node.status
   const isKnown = [...members, ...(change?.add === undefined ? [] : [change.add])].some((known) => known.id === id)
   if (node.status.cluster === '' || isKnown) return { id, address: own }
   const remedy = `Stop it, delete its data directory, and start it again: ${start}.`
-  if (node.status.cluster === cluster) throw new Refusal(`${address} was removed from this cluster. ${remedy}`)
+  if (node.status.cluster === cluster) throw new AdminRejection(`${address} was removed from this cluster. ${remedy}`)
   const others = node.status.members.map((member) => member.address).sort()
-  throw new Refusal(`${address} belongs to another cluster, with the members ${others.join(', ')}. ${remedy}`)
+  throw new AdminRejection(`${address} belongs to another cluster, with the members ${others.join(', ')}. ${remedy}`)
 }

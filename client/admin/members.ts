@@ -1,11 +1,17 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ChangeStatus, StatusResponse } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
-import { askStatus, type ClusterAccess, type ServerStatus } from './ask.ts'
-import { judge, latest } from './health.ts'
-import { askForLeader, askLeader, REFUSALS_MS_MAX, Refusal, routeToLeader } from './leader-client.ts'
-import { changeText, joiningText, spares, toleranceText } from './member-list.ts'
-import { plan, type Target, type Wish } from './member-plan.ts'
+import { type ClusterAccess, fetchClusterStatus, type ServerStatus } from './fetch-status.ts'
+import { assessHealth, authoritativeStatus } from './health.ts'
+import {
+  ADMIN_RETRY_MS_MAX,
+  AdminRejection,
+  callLeader,
+  fetchStatusAwaitingLeader,
+  routeToLeader,
+} from './leader-client.ts'
+import { changeText, joiningText, toleranceText, toleratedFailures } from './member-list.ts'
+import { planMemberChange, type RequestedChange, type Target } from './member-plan.ts'
 import { nodeOf } from './presence.ts'
 
 /** A completed membership change. */
@@ -35,7 +41,7 @@ export interface ChangeMembersOptions {
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
 }
 
-const PATIENCE_MS = 60_000
+const PROGRESS_TIMEOUT_MS = 60_000
 /** Polling interval, in ms. */
 const POLL_MS = 200
 /** A request may be lost when the leader fails, so it is resent after this many ms. */
@@ -48,30 +54,30 @@ const REPEAT_MS = 3_000
  */
 export async function changeMembers(
   access: ClusterAccess,
-  wish: Wish,
-  { timeoutMs = PATIENCE_MS, signal, onProgress, confirm = () => false }: ChangeMembersOptions = {},
+  wish: RequestedChange,
+  { timeoutMs = PROGRESS_TIMEOUT_MS, signal, onProgress, confirm = () => false }: ChangeMembersOptions = {},
 ): Promise<MembersChange> {
   /** Remember all addresses, because the seed nodes may leave the cluster. */
   const known = new Set(access.servers)
   const remember = (servers: readonly ServerStatus[]) => {
-    for (const { address } of latest(servers)?.members ?? []) known.add(address)
+    for (const { address } of authoritativeStatus(servers)?.members ?? []) known.add(address)
     return { servers, route: routeToLeader(servers) }
   }
-  const look = async () => remember(await askStatus({ ...access, servers: [...known] }))
+  const look = async () => remember(await fetchClusterStatus({ ...access, servers: [...known] }))
 
-  const { servers, route } = remember(await askForLeader(access, {}, REFUSALS_MS_MAX))
+  const { servers, route } = remember(await fetchStatusAwaitingLeader(access, {}, ADMIN_RETRY_MS_MAX))
   if ('why' in route) throw new DecreeError('unreachable', route.why)
-  const { target, request, done, already, warning } = await plan(access, wish, servers, route.leader)
+  const { target, request, done, already, warning } = await planMemberChange(access, wish, servers, route.leader)
   if (target !== null && isDone(route.leader, target)) return resultOf(already, servers)
-  if (warning !== null && !(await confirm(warning))) throw new Refusal(warning)
+  if (warning !== null && !(await confirm(warning))) throw new AdminRejection(warning)
 
   const ask = async (leader: string) => {
     const all = { ...access, servers: [leader, ...known] }
     try {
-      await askLeader(all, REFUSALS_MS_MAX, (client, ...rest) => client.changeMembers(request, ...rest))
+      await callLeader(all, ADMIN_RETRY_MS_MAX, (client, ...rest) => client.changeMembers(request, ...rest))
     } catch (error) {
       // An earlier request may have been carried out although its response was lost.
-      const now = error instanceof Refusal && target !== null ? (await look()).route : null
+      const now = error instanceof AdminRejection && target !== null ? (await look()).route : null
       if (now === null || 'why' in now || target === null || !isInForce(now.leader, target)) throw error
     }
   }
@@ -90,10 +96,10 @@ export async function changeMembers(
     if (found !== undefined) {
       const { leader, address } = found
       if (isDone(leader, target)) return resultOf(done, now)
-      if (concerns(leader.change, target)) seenVersion = leader.membersVersion
+      if (affectsTarget(leader.change, target)) seenVersion = leader.membersVersion
       else if (!isInForce(leader, target)) {
         if (seenVersion > 0 && leader.membersVersion > seenVersion) {
-          throw new Refusal('The change was cancelled by another command.')
+          throw new AdminRejection('The change was cancelled by another command.')
         }
         if (seenVersion === 0 && performance.now() - askedAtMs > REPEAT_MS) {
           await ask(address)
@@ -117,8 +123,8 @@ export async function changeMembers(
 }
 
 function resultOf(what: string, servers: readonly ServerStatus[]): MembersChange {
-  const members = latest(servers)?.members ?? []
-  const spare = spares(servers, members)
+  const members = authoritativeStatus(servers)?.members ?? []
+  const spare = toleratedFailures(servers, members)
   return {
     summary: `${what}; the cluster of ${members.length} ${toleranceText(spare)}`,
     members: members.map(({ address }) => address).sort(),
@@ -128,7 +134,7 @@ function resultOf(what: string, servers: readonly ServerStatus[]): MembersChange
 
 /** Whether the membership matches the target and the removed members are no longer needed. */
 function isDone(leader: StatusResponse, target: Target): boolean {
-  return isInForce(leader, target) && !concerns(leader.change, target) && leader.membersSettled
+  return isInForce(leader, target) && !affectsTarget(leader.change, target) && leader.membersSettled
 }
 
 function isInForce({ members }: StatusResponse, { comes, goes }: Target): boolean {
@@ -136,7 +142,7 @@ function isInForce({ members }: StatusResponse, { comes, goes }: Target): boolea
   return (comes === null || ids.includes(comes)) && !goes.some((id) => ids.includes(id))
 }
 
-function concerns(change: ChangeStatus | undefined, { comes, goes }: Target): boolean {
+function affectsTarget(change: ChangeStatus | undefined, { comes, goes }: Target): boolean {
   const ids = [change?.add?.id, change?.remove?.id].filter((id) => id !== undefined)
   return ids.some((id) => id === comes || goes.includes(id))
 }
@@ -146,7 +152,7 @@ function progressOf(
   servers: readonly ServerStatus[],
   leader: StatusResponse | undefined,
 ): { readonly text: string; readonly mark: string } {
-  if (leader === undefined) return { text: `waiting for a leader: ${judge(servers).summary}`, mark: '' }
+  if (leader === undefined) return { text: `waiting for a leader: ${assessHealth(servers).summary}`, mark: '' }
   const { change, membersVersion, membersSettled } = leader
   const list = `${membersVersion} ${membersSettled}`
   if (change === undefined) return { text: 'waiting for the new membership to take effect', mark: list }

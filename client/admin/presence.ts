@@ -1,8 +1,8 @@
 import type { MemberStatus } from '../../proto/gen/decree/v1/store.ts'
-import type { ServerStatus } from './ask.ts'
+import type { ServerStatus } from './fetch-status.ts'
 
 /** Nodes poll each other twice a second, so a running node is silent for less than this. */
-const HEARD_MS_MAX = 1_000
+const RECENT_CONTACT_MS_MAX = 1_000
 
 /** The status of the node with this id; undefined if another node answers at its address. */
 export function nodeOf(servers: readonly ServerStatus[], { id, address }: MemberStatus): ServerStatus | undefined {
@@ -12,7 +12,9 @@ export function nodeOf(servers: readonly ServerStatus[], { id, address }: Member
 
 /** Whether this member is running as part of the cluster, even if only the other nodes can reach it. */
 export function isUp(servers: readonly ServerStatus[], member: MemberStatus): boolean {
-  return isReached(servers, member) || (nodeOf(servers, member)?.reached === false && isHeard(servers, member))
+  return (
+    isReached(servers, member) || (nodeOf(servers, member)?.reached === false && hasRecentPeerContact(servers, member))
+  )
 }
 
 /** Whether this member has answered this command, as a node of the cluster. */
@@ -22,15 +24,15 @@ export function isReached(servers: readonly ServerStatus[], member: MemberStatus
 }
 
 /** Whether the member is definitely down: its host refused the connection, or a different node runs at its address. */
-export function isGone(servers: readonly ServerStatus[], member: MemberStatus): boolean {
+export function isDefinitelyDown(servers: readonly ServerStatus[], member: MemberStatus): boolean {
   const node = nodeOf(servers, member)
   return node === undefined || node.reached || node.isStopped === true
 }
 
 /** Whether another node has recently received a message from this member. */
-export function isHeard(servers: readonly ServerStatus[], member: MemberStatus): boolean {
+export function hasRecentPeerContact(servers: readonly ServerStatus[], member: MemberStatus): boolean {
   const silentMs = silenceOf(servers, member)
-  return silentMs !== null && silentMs < HEARD_MS_MAX
+  return silentMs !== null && silentMs < RECENT_CONTACT_MS_MAX
 }
 
 /** Time in ms since any node last received a message from this member, or null if unknown. */

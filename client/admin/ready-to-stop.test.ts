@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { added, D, DOWN, silent } from './doctor/testing/case.ts'
 import { A, B, C, healthy } from './doctor/testing/statuses.ts'
-import { lossTrouble } from './ready-to-stop.ts'
+import { describeStopRisk } from './ready-to-stop.ts'
 
 const troubleOf = (address: string, ...servers: Parameters<typeof healthy>) => {
   const all = healthy(...servers)
-  return lossTrouble({ servers: all, before: all }, address)
+  return describeStopRisk({ servers: all, before: all }, address)
 }
 
 test('a healthy cluster bears the loss of any member, and of one that is down', () => {

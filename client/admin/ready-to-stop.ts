@@ -1,14 +1,14 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { invalid } from '../arguments.ts'
-import type { AskOptions, ClusterAccess } from './ask.ts'
-import { isSilent, membersOf, running, type View } from './doctor/view.ts'
-import { highestApplied, judge } from './health.ts'
-import { askForLeader } from './leader-client.ts'
+import { isSilent, membersOf, runningMembers, type View } from './doctor/view.ts'
+import type { ClusterAccess, FetchStatusOptions } from './fetch-status.ts'
+import { assessHealth, highestApplied } from './health.ts'
+import { fetchStatusAwaitingLeader } from './leader-client.ts'
 import { changeOf, changeText } from './member-list.ts'
 import { listText } from './words.ts'
 
 /** Time between the two samples, in ms. A node may briefly lag behind its peers. */
-const BETWEEN_MS = 1_000
+const SAMPLE_INTERVAL_MS = 1_000
 
 /** Whether a cluster stays available if it loses a member now. */
 export interface Readiness {
@@ -21,18 +21,18 @@ export interface Readiness {
 export async function readyToStop(
   access: ClusterAccess,
   address: string,
-  options: AskOptions = {},
+  options: FetchStatusOptions = {},
 ): Promise<Readiness> {
-  const before = await askForLeader(access, options)
-  await pause(BETWEEN_MS, undefined, { signal: access.signal })
-  const why = lossTrouble({ before, servers: await askForLeader(access, options) }, address)
+  const before = await fetchStatusAwaitingLeader(access, options)
+  await pause(SAMPLE_INTERVAL_MS, undefined, { signal: access.signal })
+  const why = describeStopRisk({ before, servers: await fetchStatusAwaitingLeader(access, options) }, address)
   return { ready: why === null, why }
 }
 
 /** Explains why the cluster would be unavailable without this member. Returns null if it would stay available. */
-export function lossTrouble(view: View, address: string): string | null {
+export function describeStopRisk(view: View, address: string): string | null {
   const { servers, before } = view
-  const { isHealthy, summary } = judge(servers)
+  const { isHealthy, summary } = assessHealth(servers)
   if (!isHealthy) return `the cluster is currently unavailable: ${summary}`
   const members = membersOf(view)
   const addresses = members.map((member) => member.address).sort()
@@ -43,7 +43,7 @@ export function lossTrouble(view: View, address: string): string | null {
   if (change !== undefined) return `${changeText(change)}; wait until that is complete`
   if (members.length === 1) return `${address} is the only member`
 
-  const others = running(view).filter((node) => node.address !== address)
+  const others = runningMembers(view).filter((node) => node.address !== address)
   const current = others.filter(({ complete }) => complete >= highestApplied(before))
   // The next leader must be able to reach a majority.
   const heard = current.map((node) => current.filter((peer) => peer === node || !isSilent(node, peer)).length)

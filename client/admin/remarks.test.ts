@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { DataFault, StatusResponse } from '../../proto/gen/decree/v1/store.ts'
-import type { ServerStatus } from './ask.ts'
+import type { ServerStatus } from './fetch-status.ts'
 import { faultRemarks, hasFaults } from './remarks.ts'
 import { faultsOf } from './status.ts'
 

@@ -1,8 +1,8 @@
 import { quoted } from '../../lang/tools/visible.ts'
 import type { DataFault, DelayStatus, HeldStatus, StatusResponse } from '../../proto/gen/decree/v1/store.ts'
 import { dayOf, expiresSoon } from '../../proto/transport/tls/credentials.ts'
-import type { ServerStatus } from './ask.ts'
-import { countText, durationText, secondText } from './words.ts'
+import type { ServerStatus } from './fetch-status.ts'
+import { countText, durationText, formatIsoSeconds } from './words.ts'
 
 // Clauses that describe node problems, shared by `client status` and the doctor's findings.
 
@@ -35,7 +35,7 @@ function recordsText(faults: readonly DataFault[]): string {
 }
 
 /** Warnings and remarks about the stored data, one sentence each. */
-export function heldRemarks(servers: readonly ServerStatus[]): readonly string[] {
+export function storageRemarks(servers: readonly ServerStatus[]): readonly string[] {
   const all = servers.flatMap((server) => (server.reached ? (server.status.held ?? []) : []))
   return all.flatMap((held) => [held.warning, delayRemark(held, held.delay)]).filter((remark) => remark !== '')
 }
@@ -51,7 +51,7 @@ export function delayRemark(held: HeldStatus, delay: DelayStatus | undefined): s
   const are = tombstones + expiredSessions === 1 ? 'is' : 'are'
   switch (why) {
     case 'away': {
-      const since = sinceMs === undefined ? '' : ` since ${secondText(sinceMs)}`
+      const since = sinceMs === undefined ? '' : ` since ${formatIsoSeconds(sinceMs)}`
       const minutes = Math.max(1, Math.ceil((leftMs ?? 0) / 60_000))
       const until = leftMs === undefined ? 'until it is back' : `for another ${countText(minutes, 'minute')} at most`
       return `${address} has been unreachable${since}: ${what} ${are} kept for it ${until}`
@@ -70,7 +70,7 @@ export function deletedFilesFault(
   const deleted = server.reached ? server.status.process?.deletedFiles : undefined
   if (deleted === undefined) return []
   const { timeMs, saved: isSaved, why } = deleted
-  const what = `someone deleted the data files of ${server.address} at ${secondText(timeMs)} while it was running`
+  const what = `someone deleted the data files of ${server.address} at ${formatIsoSeconds(timeMs)} while it was running`
   const now = isSaved ? 'it has rewritten them' : 'they have not been rewritten yet'
   return [{ text: `${what}, and ${now}${why === '' ? '' : ` (${why.replace(/\.$/, '')})`}`, isSaved }]
 }

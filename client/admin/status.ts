@@ -1,7 +1,7 @@
 import type { NodeStatus as OwnStatus } from '../../node/api/status.ts'
 import type { HeldStatus, StatusResponse } from '../../proto/gen/decree/v1/store.ts'
-import { type AbsentNode, absenceOf, type ServerStatus } from './ask.ts'
-import { type Health, highestApplied, judge } from './health.ts'
+import { type AbsentNode, type ServerStatus, toAbsentNode } from './fetch-status.ts'
+import { assessHealth, type Health, highestApplied } from './health.ts'
 import { changeOf } from './member-list.ts'
 import { hasFaults } from './remarks.ts'
 
@@ -16,7 +16,7 @@ export interface ClusterStatus extends Omit<Health, 'isHealthy' | 'standstill'> 
 }
 
 /** The fields copied from a node's status into the cluster status. */
-type Told =
+type CopiedField =
   | 'version'
   | 'address'
   | 'role'
@@ -30,7 +30,7 @@ type Told =
   | 'cluster'
 
 /** A node that has responded. */
-export interface NodeStatus extends Pick<OwnStatus, Told> {
+export interface NodeStatus extends Pick<OwnStatus, CopiedField> {
   readonly reached: true
   /** Empty if the node has no id yet. */
   readonly id: string
@@ -51,7 +51,7 @@ export interface NodeStatus extends Pick<OwnStatus, Told> {
 }
 
 export function statusOf(servers: readonly ServerStatus[]): ClusterStatus {
-  const { isHealthy, leader, up, members, states, summary } = judge(servers)
+  const { isHealthy, leader, up, members, states, summary } = assessHealth(servers)
   const highest = highestApplied(servers)
   const { add = null, remove = null, timeMs } = changeOf(servers) ?? {}
   return {
@@ -62,7 +62,7 @@ export function statusOf(servers: readonly ServerStatus[]): ClusterStatus {
     members,
     states,
     change: timeMs === undefined ? null : { add, remove, timeMs },
-    nodes: servers.map((server) => (server.reached ? describe(server, highest) : absenceOf(server))),
+    nodes: servers.map((server) => (server.reached ? describe(server, highest) : toAbsentNode(server))),
   }
 }
 

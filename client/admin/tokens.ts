@@ -3,8 +3,8 @@ import { hasToken } from '../../proto/transport/channel.ts'
 import { hashOfSecret, newSecret } from '../../proto/util/secret.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
-import type { ClusterAccess } from './ask.ts'
-import { askLeader, type Call, REFUSALS_MS_MAX } from './leader-client.ts'
+import type { ClusterAccess } from './fetch-status.ts'
+import { ADMIN_RETRY_MS_MAX, type AdminRpc, callLeader } from './leader-client.ts'
 
 /** An access token. Its secret is known to its holder only. */
 export interface Token {
@@ -37,8 +37,8 @@ export interface AddedToken {
   readonly isFirst: boolean
 }
 
-export async function listTokens(access: ClusterAccess, patienceMs = REFUSALS_MS_MAX): Promise<readonly Token[]> {
-  const { tokens } = await askLeader<TokensResponse>(access, patienceMs, (client, ...rest) =>
+export async function listTokens(access: ClusterAccess, patienceMs = ADMIN_RETRY_MS_MAX): Promise<readonly Token[]> {
+  const { tokens } = await callLeader<TokensResponse>(access, patienceMs, (client, ...rest) =>
     client.listTokens({}, ...rest),
   )
   return tokens.map(({ expiresMs, createdMs, ...rights }) => ({
@@ -52,7 +52,7 @@ export async function listTokens(access: ClusterAccess, patienceMs = REFUSALS_MS
 export async function addToken(
   access: ClusterAccess,
   { name, read = [], write = [], call = [], admin = false, expires = null }: NewToken,
-  patienceMs = REFUSALS_MS_MAX,
+  patienceMs = ADMIN_RETRY_MS_MAX,
 ): Promise<AddedToken> {
   if (expires !== null && !(expires instanceof Date && expires.getTime() > 0)) {
     throw invalid(`expires is ${String(expires)}; it must be a Date`)
@@ -63,13 +63,13 @@ export async function addToken(
   const request = { token, hash: hashOfSecret(secret) }
   // An older leader would accept `addToken` and silently drop the grants.
   const method = call.length === 0 ? 'addToken' : 'addTokenWithGrants'
-  const add: Call<TokensResponse> = (client, ...rest) => client[method](request, ...rest)
-  const { tokens } = await askLeader(access, patienceMs, add).catch((error: unknown) => {
+  const add: AdminRpc<TokensResponse> = (client, ...rest) => client[method](request, ...rest)
+  const { tokens } = await callLeader(access, patienceMs, add).catch((error: unknown) => {
     const isLockedOut = error instanceof DecreeError && error.code === 'not_allowed' && !hasToken(access.credentials)
     if (!isLockedOut) throw error
     // If the first token was added but the response was lost, the retry was rejected for not carrying that token. With
     // the token, the same request succeeds without adding a duplicate.
-    return askLeader<TokensResponse>(access, patienceMs, (client, metadata, ...rest) => {
+    return callLeader<TokensResponse>(access, patienceMs, (client, metadata, ...rest) => {
       metadata.set('authorization', `Bearer ${secret}`)
       return add(client, metadata, ...rest)
     }).catch(() => {
@@ -79,8 +79,8 @@ export async function addToken(
   return { name, secret, isFirst: tokens.length === 1 }
 }
 
-export async function revokeToken(access: ClusterAccess, name: string, patienceMs = REFUSALS_MS_MAX): Promise<void> {
-  await askLeader(access, patienceMs, (client, ...rest) => client.revokeToken({ name }, ...rest))
+export async function revokeToken(access: ClusterAccess, name: string, patienceMs = ADMIN_RETRY_MS_MAX): Promise<void> {
+  await callLeader(access, patienceMs, (client, ...rest) => client.revokeToken({ name }, ...rest))
 }
 
 const UNITS_MS: Readonly<Record<string, number>> = { m: 60_000, h: 3_600_000, d: 86_400_000 }

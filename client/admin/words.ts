@@ -42,7 +42,7 @@ export function sentence(clause: string): string {
 }
 
 /** A time as `2026-12-20T10:11:12Z`. */
-export function secondText(ms: number): string {
+export function formatIsoSeconds(ms: number): string {
   return new Date(ms).toISOString().replace(/\.\d+/, '')
 }
 

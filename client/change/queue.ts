@@ -122,13 +122,13 @@ class ChangeQueue {
 
   #enqueue(call: PendingChange): void {
     const release = call.deadline.onEnd((error) => {
-      this.#leave(call).reject(error.code === 'timeout' && call.conflicts > 0 ? beaten(call) : error)
+      this.#dequeue(call).reject(error.code === 'timeout' && call.conflicts > 0 ? conflictTimeoutError(call) : error)
     })
     this.#waiting.set(call, release)
-    if (!this.#isBusy) this.#work()
+    if (!this.#isBusy) this.#drain()
   }
 
-  async #work(): Promise<void> {
+  async #drain(): Promise<void> {
     this.#isBusy = true
     while (this.#waiting.size > 0) {
       await this.#round(this.#take())
@@ -136,7 +136,7 @@ class ChangeQueue {
       if (next === undefined || this.#conflicts === 0) continue
       await pause(next.deadline.restMs(this.#conflicts, this.#answerMs))
       for (const call of this.#waiting.keys()) {
-        if (call.conflicts > 0 && !call.deadline.hasTime()) this.#leave(call).reject(beaten(call))
+        if (call.conflicts > 0 && !call.deadline.hasTime()) this.#dequeue(call).reject(conflictTimeoutError(call))
       }
     }
     this.#isBusy = false
@@ -148,10 +148,10 @@ class ChangeQueue {
     const [first] = this.#waiting.keys()
     return [...this.#waiting.keys()]
       .filter(({ deadline }) => first?.deadline.isNear(deadline))
-      .map((call) => this.#leave(call))
+      .map((call) => this.#dequeue(call))
   }
 
-  #leave(call: PendingChange): PendingChange {
+  #dequeue(call: PendingChange): PendingChange {
     this.#waiting.get(call)?.()
     this.#waiting.delete(call)
     return call
@@ -166,10 +166,10 @@ class ChangeQueue {
       for (const { reject } of calls) reject(copyError(DecreeError.from(error)))
       return
     }
-    const { made, late, left } = await applyInTurn(calls, state.value)
+    const { made, late, left } = await applyInOrder(calls, state.value)
     for (const call of left) this.#enqueue(call)
     const written = await this.#write(made, state)
-    if (late !== undefined) this.#finish(late, written)
+    if (late !== undefined) this.#writeLateResult(late, written)
   }
 
   /** Writes the last value if the key is unchanged. Returns the new state of the key, or null if it is unknown. */
@@ -182,7 +182,7 @@ class ChangeQueue {
     if (isAbsent && state.revision === 0n) return this.#succeed(made, state)
     try {
       const answer = await this.#commit(made, state.revision, value)
-      if (answer.$case === 'aborted') return this.#beAgain(made)
+      if (answer.$case === 'aborted') return this.#requeueAfterConflict(made)
       return this.#succeed(made, { value, revision: isAbsent ? 0n : BigInt(answer.value.revision) })
     } catch (thrown) {
       const error = DecreeError.from(thrown)
@@ -218,7 +218,7 @@ class ChangeQueue {
   }
 
   /** Requeues the calls for the next round after a write conflict. */
-  #beAgain(made: readonly ComputedValue[]): null {
+  #requeueAfterConflict(made: readonly ComputedValue[]): null {
     this.#conflicts += 1
     for (const { call } of made) {
       call.conflicts += 1
@@ -228,10 +228,10 @@ class ChangeQueue {
   }
 
   /** Writes the result of a slow function if the key has not changed since the function began. */
-  async #finish(late: Promise<ComputedValue | null>, state: State | null): Promise<void> {
+  async #writeLateResult(late: Promise<ComputedValue | null>, state: State | null): Promise<void> {
     const made = await late
     if (made === null) return
-    if (state === null) this.#beAgain([made])
+    if (state === null) this.#requeueAfterConflict([made])
     else await this.#write([made], state)
   }
 
@@ -252,7 +252,7 @@ class ChangeQueue {
  * the same key. Each conflict of a call doubles the time that its function gets. The batch also ends after a large
  * value: if that value exceeds a limit, only the last call fails.
  */
-async function applyInTurn(calls: readonly PendingChange[], value: WireValue): Promise<Applied> {
+async function applyInOrder(calls: readonly PendingChange[], value: WireValue): Promise<Applied> {
   const made: ComputedValue[] = []
   for (const [index, call] of calls.entries()) {
     const making = make(call, made.at(-1)?.value ?? value)
@@ -293,7 +293,7 @@ function lastTtl(made: readonly ComputedValue[], exists: boolean): Ttl {
   return made.reduce<Ttl>((last, { call, value }) => nextTtl(last, value, call.ttlMs), none)
 }
 
-function beaten({ conflicts, deadline }: PendingChange): DecreeError {
+function conflictTimeoutError({ conflicts, deadline }: PendingChange): DecreeError {
   const times = conflicts === 1 ? 'once' : `${conflicts} times`
   const message = `the key was changed by others ${times} within ${deadline.timeoutMs} ms; it had no effect`
   return new DecreeError('timeout', message)

@@ -3,16 +3,14 @@ import type { ChannelCredentials } from '@grpc/grpc-js'
 import { credentialsOf } from '../access.ts'
 import { VARIABLES, variable } from '../environment.ts'
 import { DecreeError } from '../errors.ts'
-import type { SharedOptions } from './given.ts'
+import type { SharedOptions } from './shared-options.ts'
 import { UsageError } from './usage.ts'
 
 /** Loads the certificates and token specified by options and environment variables. Throws `UsageError`. */
 export async function readCredentials(given: SharedOptions): Promise<ChannelCredentials> {
   const { ca = variable('ca'), cert = variable('cert'), key = variable('key') } = given
   if (ca === undefined && (cert ?? key) !== undefined) {
-    throw new UsageError(
-      '--cert and --key need --ca, the CA certificates used to verify servers.',
-    )
+    throw new UsageError('--cert and --key need --ca, the CA certificates used to verify servers.')
   }
   const token = given.askToken ? await askToken(given) : tokenOf(given)
   try {

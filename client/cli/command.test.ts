@@ -341,7 +341,9 @@ describe('client status', () => {
     const { leader, follower } = await cluster()
     Object.assign(follower.status!, { clockAheadMs: 3_600_400 })
     const { stdout } = await run(['status', '--server-ip', leader.address])
-    expect(stdout).toContain(`the clock of ${follower.address} is 3,600.4 s ahead of most members'; correct the clock\n`)
+    expect(stdout).toContain(
+      `the clock of ${follower.address} is 3,600.4 s ahead of most members'; correct the clock\n`,
+    )
     const asked = await run(['status', '--json', '--server-ip', leader.address])
     const { nodes } = JSON.parse(asked.stdout) as { nodes: unknown[] }
     expect(nodes).toContainEqual(expect.objectContaining({ address: follower.address, clockAheadMs: 3_600_400 }))

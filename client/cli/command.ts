@@ -4,7 +4,7 @@ import { nearestName } from '../../lang/diagnostics/suggestion.ts'
 import { VERSION } from '../../node/shared/version.ts'
 import { withConnection } from '../admin/diagnosis.ts'
 import { handOff } from '../admin/hand-off.ts'
-import { askForLeader } from '../admin/leader-client.ts'
+import { fetchStatusAwaitingLeader } from '../admin/leader-client.ts'
 import { statusOf } from '../admin/status.ts'
 import { misspelledVariable, VARIABLES } from '../environment.ts'
 import { answerJson } from '../json/answer.ts'
@@ -18,33 +18,40 @@ import { addDeleteCommand } from './admin/prefix.ts'
 import { statusTable } from './admin/status-table.ts'
 import { addTokenCommands } from './admin/tokens.ts'
 import { addCertificateCommands } from './certificates/commands.ts'
+import { runAndReport } from './command-result.ts'
 import { addCompletionCommand, COMPLETE, completeArguments } from './completion.ts'
-import { connecting } from './connect-aloud.ts'
+import { createConnector } from './connect-with-progress.ts'
 import { addCopyCommand } from './copy/copy.ts'
-import { tellDone } from './done.ts'
 import { addEntryCommands } from './entries/commands.ts'
-import { addressOf, clusterOf, commandsOf, type SharedOptions, type Streams, timeoutOf } from './given.ts'
 import { extendHelp, needsServer } from './help.ts'
 import { addCallCommand } from './modules/call.ts'
 import { addCheckCommand } from './modules/check.ts'
 import { addDeployCommand, addModuleCommands } from './modules/deploy.ts'
 import { addTypesCommand } from './modules/types.ts'
-import { describeNotes, tellFailure } from './output.ts'
+import { describeNotes, reportCommandFailure } from './output.ts'
 import { parseParameters } from './parameters.ts'
 import { formatAnswer } from './pretty.ts'
 import { historyFile } from './repl/history.ts'
 import { repl } from './repl/repl.ts'
+import {
+  addressOf,
+  clusterOf,
+  createCommandDefiner,
+  type SharedOptions,
+  type Streams,
+  timeoutOf,
+} from './shared-options.ts'
 import { checkArgument, parseEncoding, readInput, readText } from './text-input.ts'
-import { explainCommand, type FormatGiven, formatCommand } from './tool-commands.ts'
+import { explainCommand, type FormatCommandOptions, formatCommand } from './tool-commands.ts'
 import { addTopCommand } from './top/index.ts'
 import { addTransferCommands } from './transfer/commands.ts'
 import { parseArguments, UsageError } from './usage.ts'
 import { addWatchCommand } from './watch/command.ts'
 
 /** Options that apply only when running a program. */
-const OF_PROGRAMS = ['param', 'text', 'repl'] as const
+const RUN_OPTIONS = ['param', 'text', 'repl'] as const
 /** Options rejected by commands that take no program. */
-const WITH_TEXT = ['execute', 'file', ...OF_PROGRAMS] as const
+const PROGRAM_OPTIONS = ['execute', 'file', ...RUN_OPTIONS] as const
 
 /**
  * Runs the `client` command with its arguments. Returns the exit status: 0 for success, 1 if the program aborted or
@@ -79,7 +86,11 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
     )
     .option('-e, --execute <program>', 'run this program')
     .option('--file <path>', 'run the program in this file (-: standard input)')
-    .option('--encoding <name>', 'encoding of the file or standard input, such as windows-1252 (default: utf-8)', parseEncoding)
+    .option(
+      '--encoding <name>',
+      'encoding of the file or standard input, such as windows-1252 (default: utf-8)',
+      parseEncoding,
+    )
     .option(
       '--param <name=value>',
       'a parameter: JSON if it parses, else a string; @FILE reads a file; repeatable',
@@ -98,10 +109,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
     )
     .option('--cert <file>', `this client's certificate for TLS (default: ${VARIABLES.cert})`)
     .option('--key <file>', `this client's private key (default: ${VARIABLES.key})`)
-    .option(
-      '--token-file <file>',
-      `read the access token from this file (default: the token in ${VARIABLES.token})`,
-    )
+    .option('--token-file <file>', `read the access token from this file (default: the token in ${VARIABLES.token})`)
     .option('--ask-token', 'prompt for the access token without echoing it')
     .option('--repl', 'read line by line, with prompts, even if standard input is not a terminal')
     .version(VERSION, '--version', 'print the version of this client')
@@ -117,13 +125,14 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
       if (word !== undefined) throw new UsageError(notACommand(word, command))
       exit(await run(given, streams))
     })
-  const defining = (group: Command, ...refused: readonly (keyof SharedOptions)[]) => commandsOf(group, refused, exit)
+  const defining = (group: Command, ...refused: readonly (keyof SharedOptions)[]) =>
+    createCommandDefiner(group, refused, exit)
   const group = (name: string, description: string, ...refused: readonly (keyof SharedOptions)[]) =>
-    defining(command.command(name).description(description), ...WITH_TEXT, ...refused)
-  const define = defining(command, ...WITH_TEXT)
+    defining(command.command(name).description(description), ...PROGRAM_OPTIONS, ...refused)
+  const define = defining(command, ...PROGRAM_OPTIONS)
   const defineStatus = defining(command, 'execute', 'file')
-  const defineWithoutText = defining(command, ...WITH_TEXT, 'encoding')
-  const defineTool = defining(command, ...OF_PROGRAMS)
+  const defineWithoutText = defining(command, ...PROGRAM_OPTIONS, 'encoding')
+  const defineTool = defining(command, ...RUN_OPTIONS)
 
   command.commandsGroup('Data commands:')
   addEntryCommands(defineWithoutText, streams)
@@ -140,7 +149,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
     explainCommand(await programText(given, streams.stdin), given.json ?? false, streams),
   )
   const format = 'formats a program (from a file, -e or standard input) without running it'
-  defineTool<FormatGiven>('format [files...]', format, async (given, files) => {
+  defineTool<FormatCommandOptions>('format [files...]', format, async (given, files) => {
     if (given.file !== undefined) throw new UsageError('--file cannot be used with format.')
     return formatCommand(files, given, streams)
   })
@@ -152,7 +161,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
   command.commandsGroup('Cluster commands:')
   const status = 'shows the nodes of the cluster; succeeds if programs can be run'
   defineStatus<SharedOptions & { readonly hash?: boolean }>('status', status, async (given) => {
-    const servers = await askForLeader(clusterOf(given), { hash: given.hash, timeoutMs: timeoutOf(given) })
+    const servers = await fetchStatusAwaitingLeader(clusterOf(given), { hash: given.hash, timeoutMs: timeoutOf(given) })
     const found = statusOf(servers)
     streams.stdout.write(`${given.json ? JSON.stringify(found) : statusTable(servers, given.verbose)}\n`)
     return found.healthy ? 0 : 1
@@ -172,14 +181,14 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
       const text = `${leader} is ${from === leader ? 'already the leader' : `now the leader; the handoff from ${from} took ${tookMs} ms`}`
       return { text, fields: { from, leader, why: null } }
     }
-    return tellDone(given, streams, act, ({ message }) =>
+    return runAndReport(given, streams, act, ({ message }) =>
       JSON.stringify({ status: 'refused', from, leader, why: message }),
     )
   }).argument('[address]', 'ip or ip:port of the member')
   addMemberCommands(group('member', 'lists the members of the cluster, and adds, removes or replaces one'), streams)
   addTokenCommands(group('token', 'adds, lists and revokes access tokens'), streams)
   addBackupCommands(define, streams)
-  addCopyCommand(defining(command, ...WITH_TEXT, 'serverIp'), streams)
+  addCopyCommand(defining(command, ...PROGRAM_OPTIONS, 'serverIp'), streams)
   const cert = 'creates a simple CA in the current directory, and certificates for nodes and clients'
   addCertificateCommands(group('cert', cert, 'encoding'), streams)
 
@@ -197,7 +206,7 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
   const { stdin, stdout, stderr } = streams
   const timeoutMs = timeoutOf(given)
   const parameters = parseParameters(given)
-  const connect = connecting(given, streams)
+  const connect = createConnector(given, streams)
   const isProgram = given.execute !== undefined || given.file !== undefined
   const isTyped = !isProgram && (given.repl === true || stdin.isTTY === true)
   if (isProgram && given.repl) throw new UsageError('--repl and a program (-e, --file) cannot be used together.')
@@ -225,7 +234,7 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
     if (!given.json) for (const note of describeNotes(notesIn(answer.value), text)) stderr.write(`${note}\n`)
     return answer.$case === 'committed' ? 0 : 1
   } catch (error) {
-    return tellFailure(error, given.json, streams, text)
+    return reportCommandFailure(error, given.json, streams, text)
   }
 }
 

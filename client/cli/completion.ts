@@ -1,5 +1,5 @@
 import { Argument, type Command, type Option } from 'commander'
-import type { Define, Streams } from './given.ts'
+import type { Define, Streams } from './shared-options.ts'
 
 /** The hidden first argument with which a shell asks for completions. The words up to the cursor follow it. */
 export const COMPLETE = '__complete'

@@ -47,7 +47,7 @@ export const START_COMMAND = process.env.npm_lifecycle_event === 'start' ? 'npm 
 /** Server processes on this machine. They exit when this process does, even if it is killed. */
 export class LocalServers {
   readonly #running = new Map<string, ChildProcess>()
-  readonly #lastWords = new Map<string, string>()
+  readonly #recentOutput = new Map<string, string>()
   /** For each server, the size of its log file when it was started. */
   readonly #logStarts = new Map<string, number>()
   readonly #onDeath: (server: LocalServer, why: string) => void
@@ -77,17 +77,17 @@ export class LocalServers {
       this.#logStarts.set(address, log.bytes)
     }
     const onOutput = (chunk: Buffer) => {
-      const words = (this.#lastWords.get(address) ?? '') + chunk.toString()
-      this.#lastWords.set(address, words.split('\n').slice(-LAST_LINES).join('\n'))
+      const words = (this.#recentOutput.get(address) ?? '') + chunk.toString()
+      this.#recentOutput.set(address, words.split('\n').slice(-LAST_LINES).join('\n'))
     }
     child.stdout?.on('data', onOutput)
     child.stderr?.on('data', onOutput)
     // Ignore errors from writing to a server that has just exited.
     child.stdin?.on('error', () => {})
-    child.on('error', (error) => this.#ended(server, error.message))
+    child.on('error', (error) => this.#onExit(server, error.message))
     // `close` instead of `exit`, because the last output may still be unread at `exit`.
     child.on('close', (code, signal) =>
-      this.#ended(server, signal === null ? `exit status ${code}` : `signal ${signal}`),
+      this.#onExit(server, signal === null ? `exit status ${code}` : `signal ${signal}`),
     )
     this.#running.set(address, child)
   }
@@ -104,8 +104,8 @@ export class LocalServers {
   }
 
   /** The last lines that a server has printed since it was started. */
-  lastWords({ address, dataDirectory }: LocalServer): string {
-    if (dataDirectory === null) return (this.#lastWords.get(address) ?? '').trim()
+  recentOutput({ address, dataDirectory }: LocalServer): string {
+    if (dataDirectory === null) return (this.#recentOutput.get(address) ?? '').trim()
     try {
       const said = readFileSync(logFiles(dataDirectory)[0]).subarray(this.#logStarts.get(address) ?? 0)
       return said.toString().trim().split('\n').slice(-LAST_LINES).join('\n')
@@ -128,7 +128,7 @@ export class LocalServers {
     )
   }
 
-  #ended(server: LocalServer, why: string): void {
+  #onExit(server: LocalServer, why: string): void {
     if (!this.#running.delete(server.address) || this.#stopping) return
     this.#onDeath(server, why)
   }

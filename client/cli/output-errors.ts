@@ -7,7 +7,7 @@ import { systemReason } from '../admin/words.ts'
  *
  * If standard error cannot be written, the messages are lost but the command continues.
  */
-export function endWithOutput(): void {
+export function exitOnOutputError(): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') process.exit()
     process.stderr.write(`error: standard output cannot be written: ${systemReason(error)}\n`)

@@ -5,7 +5,7 @@ import { errorJson } from '../json/answer.ts'
 import { formatEntries, formatValue } from '../json/value.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { isNull } from '../wire/parts.ts'
-import type { Streams } from './given.ts'
+import type { Streams } from './shared-options.ts'
 
 /** Formats the result of a transaction for a pipe: a line `result: {…}`, then one with the value of `return` or `abort`. */
 export function describeAnswer(answer: ProgramResult): readonly string[] {
@@ -31,7 +31,7 @@ export function describeError({ message, position, notes = [] }: DecreeError, te
  * Prints a command's error, as JSON on standard output or as text on standard error. `text` is the program that the
  * error may refer to. `jsonOf` formats the JSON. Returns the exit status.
  */
-export function tellFailure(
+export function reportCommandFailure(
   thrown: unknown,
   json: boolean | undefined,
   { stdout, stderr }: Pick<Streams, 'stdout' | 'stderr'>,

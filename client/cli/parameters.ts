@@ -1,9 +1,9 @@
-import { shown } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/shown.ts'
 import { DecreeError } from '../errors.ts'
 import { parseValue } from '../json/value.ts'
 import type { Parameters } from '../program/program.ts'
 import { encodeValue, type Input } from '../value.ts'
-import type { SharedOptions } from './given.ts'
+import type { SharedOptions } from './shared-options.ts'
 import { checkArgument, readText } from './text-input.ts'
 import { UsageError } from './usage.ts'
 
@@ -22,7 +22,7 @@ export function parseParameters({
   ]
   const names = new Set<string>()
   for (const [name] of pairs) {
-    if (names.has(name)) throw new UsageError(`--param and --text give the same name twice: ${shown(name)}.`)
+    if (names.has(name)) throw new UsageError(`--param and --text give the same name twice: ${abbreviate(name)}.`)
     names.add(name)
   }
   return Object.fromEntries(pairs)
@@ -48,11 +48,14 @@ export function readValue(name: string, written: string, { from, asString, encod
     encodeValue(value, `$${name}`)
     return value
   } catch (error) {
-    if (error instanceof DecreeError) throw new UsageError(`${from} ${shown(name)}: ${error.message}; ${asString}.`)
+    if (error instanceof DecreeError)
+      throw new UsageError(`${from} ${abbreviate(name)}: ${error.message}; ${asString}.`)
     if (!(error instanceof SyntaxError)) throw error
     // A JSON file with a syntax error would otherwise be stored as a string, without any notice.
     if (file?.endsWith('.json')) {
-      throw new UsageError(`${from} ${shown(name)}: ${file} is not valid JSON: ${error.message.replace(/\s+/g, ' ')}.`)
+      throw new UsageError(
+        `${from} ${abbreviate(name)}: ${file} is not valid JSON: ${error.message.replace(/\s+/g, ' ')}.`,
+      )
     }
     return text
   }
@@ -61,6 +64,7 @@ export function readValue(name: string, written: string, { from, asString, encod
 /** Splits `name=value`. Throws a `UsageError` that names `option`. */
 export function split(text: string, option: string): [name: string, value: string] {
   const match = /^\$?([A-Za-z_][A-Za-z0-9_]*)=(.*)$/s.exec(text)
-  if (match?.[1] === undefined) throw new UsageError(`${option} takes name=value, not ${JSON.stringify(shown(text))}.`)
+  if (match?.[1] === undefined)
+    throw new UsageError(`${option} takes name=value, not ${JSON.stringify(abbreviate(text))}.`)
   return [match[1], checkArgument(match[2] ?? '', `${option} ${match[1]}`)]
 }

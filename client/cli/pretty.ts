@@ -7,9 +7,9 @@ import { formatValue } from '../json/value.ts'
 import { callText } from '../program/named.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { asList, asPairs, isNull, mapValue } from '../wire/parts.ts'
-import type { OutputStream } from './given.ts'
 import { describeAnswer, describeCallResult } from './output.ts'
-import { colouredJson, showsColours } from './repl/colours.ts'
+import { colourJson, showsColours } from './repl/colours.ts'
+import type { OutputStream } from './shared-options.ts'
 import { type Display, listTable } from './value-table.ts'
 
 /** Returns the terminal's width and colour support, or undefined if the output is not a terminal. */
@@ -48,8 +48,8 @@ export function prettyAnswer(answer: ProgramResult, text: string, display: Displ
 
 /** Formats a whole value as indented and coloured JSON, after a label. */
 export function prettyJson(value: WireValue | undefined, { columns, hasColours }: Display, label = ''): string {
-  const json = indented(value, columns, label.length)
-  return label + (hasColours ? colouredJson(json) : json)
+  const json = formatIndented(value, columns, label.length)
+  return label + (hasColours ? colourJson(json) : json)
 }
 
 /** Whether the program contains `return` with a value. Responses do not distinguish a returned null from no value. */
@@ -67,10 +67,11 @@ const INDENT = '  '
  * Formats a value, with one line per element if a list or map is too wide. `used` is the number of columns already
  * occupied on the first line.
  */
-function indented(value: WireValue | undefined, columns: number, used: number): string {
+function formatIndented(value: WireValue | undefined, columns: number, used: number): string {
   const flat = formatValue(value, 'spaced')
   if (flat.length <= columns - used) return flat
-  const element = (item: WireValue, label = '') => label + indented(item, columns - INDENT.length, label.length + 1)
+  const element = (item: WireValue, label = '') =>
+    label + formatIndented(item, columns - INDENT.length, label.length + 1)
   const items = asList(value)?.map((item) => element(item))
   if (items !== undefined) return group('[]', items)
   // Keep bytes on one line, because they are printed as one long string. The same applies to a map whose first key is

@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
-import { placeOf, syncDirectory } from '../admin/backup/whole-file.ts'
+import { resolveOutputPath, syncDirectory } from '../admin/backup/whole-file.ts'
 import { SIGNALS } from './signals.ts'
 
 /** A file's content and permissions. The permissions default to those of the file being replaced. */
@@ -32,7 +32,7 @@ export function replaceFiles(files: readonly NewFile[]): void {
   for (const signal of SIGNALS) process.on(signal, ignore)
   const partials: string[] = []
   try {
-    const places = files.map(({ path }) => placeOf(path))
+    const places = files.map(({ path }) => resolveOutputPath(path))
     for (const [index, file] of files.entries()) {
       const place = places[index] ?? file.path
       partials.push(`${place}${suffix}`)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { programText, type Started } from './started.ts'
+import { executableCommand, type Invocation } from './started.ts'
 
-test.each<[string, Started['env'], string, string]>([
+test.each<[string, Invocation['env'], string, string]>([
   ['/opt/decree/dist/client/main.js', { npm_lifecycle_event: 'client' }, 'npm run client --', 'npm run server --'],
   ['/opt/decree/dist/client/main.js', {}, 'node dist/client/main.js', 'node dist/node/main.js'],
   ['/srv/dist/client/main.js', {}, 'node /srv/dist/client/main.js', 'node /srv/dist/node/main.js'],
@@ -10,5 +10,5 @@ test.each<[string, Started['env'], string, string]>([
   ['/app/operate.js', { npm_command: 'exec' }, 'decree-client', 'decree-server'],
 ])('commands are suggested as %s was started with %o', (script, env, client, server) => {
   const started = { script, env, directory: '/opt/decree' }
-  expect([programText('client', started), programText('server', started)]).toEqual([client, server])
+  expect([executableCommand('client', started), executableCommand('server', started)]).toEqual([client, server])
 })

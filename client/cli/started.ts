@@ -1,8 +1,8 @@
 import { basename, isAbsolute, relative } from 'node:path'
-import { suggestAs } from '../admin/command-lines.ts'
+import { setExecutableNames } from '../admin/command-lines.ts'
 
 /** How the current process was invoked, for use in suggested commands. */
-export interface Started {
+export interface Invocation {
   /** The script, as in `process.argv[1]`. */
   readonly script: string
   /** The variables that npm sets. */
@@ -14,7 +14,7 @@ export interface Started {
  * Returns the command for a Decree executable in the style of the current invocation: through npm or npx, by path, or
  * by name.
  */
-export function programText(program: 'client' | 'server', { script, env, directory }: Started): string {
+export function executableCommand(program: 'client' | 'server', { script, env, directory }: Invocation): string {
   if (env.npm_lifecycle_event === 'client') return `npm run ${program} --`
   if (basename(script) === 'decree-client') {
     return `${env.npm_command === 'exec' ? 'npx ' : ''}decree-${program}`
@@ -27,7 +27,7 @@ export function programText(program: 'client' | 'server', { script, env, directo
 }
 
 /** Makes suggested commands match the way the current process was invoked. */
-export function suggestAsStarted(): void {
-  const started: Started = { script: process.argv[1] ?? '', env: process.env, directory: process.cwd() }
-  suggestAs({ client: programText('client', started), server: programText('server', started) })
+export function detectExecutableNames(): void {
+  const started: Invocation = { script: process.argv[1] ?? '', env: process.env, directory: process.cwd() }
+  setExecutableNames({ client: executableCommand('client', started), server: executableCommand('server', started) })
 }

@@ -12,13 +12,13 @@ export function readText(file: string, encoding?: string): DecodedText {
   } catch (error) {
     throw new UsageError(`${file} cannot be read: ${error instanceof Error ? error.message : String(error)}`)
   }
-  return decoding(file, () => decodeText(bytes, encoding))
+  return withDecodeErrors(file, () => decodeText(bytes, encoding))
 }
 
 /** Reads all of standard input. `encoding` is as for `readText`. */
 export async function readInput(stdin: Readable, encoding?: string): Promise<string> {
   const bytes = await readAll(stdin)
-  return decoding('standard input', () => decodeText(bytes, encoding)).text
+  return withDecodeErrors('standard input', () => decodeText(bytes, encoding)).text
 }
 
 /** Checks the name of an encoding and returns its standard name. Throws `UsageError`. */
@@ -43,7 +43,7 @@ export function checkArgument(text: string, from: string): string {
 }
 
 /** Runs `act`, which decodes the file `name`. If decoding fails, throws a `UsageError` that suggests a remedy. */
-export function decoding<T>(name: string, act: () => T): T {
+export function withDecodeErrors<T>(name: string, act: () => T): T {
   try {
     return act()
   } catch (error) {

@@ -4,13 +4,13 @@ import { systemReason } from '../admin/words.ts'
 import { DecreeError } from '../errors.ts'
 import { explain, format } from '../program/tools.ts'
 import { describeExplanation } from './explain-text.ts'
-import type { SharedOptions, Streams } from './given.ts'
-import { describeError, tellFailure } from './output.ts'
+import { describeError, reportCommandFailure } from './output.ts'
 import { replaceFiles } from './replace-files.ts'
+import type { SharedOptions, Streams } from './shared-options.ts'
 import { readInput, readText } from './text-input.ts'
 import { UsageError } from './usage.ts'
 
-export interface FormatGiven extends SharedOptions {
+export interface FormatCommandOptions extends SharedOptions {
   readonly check?: boolean
   readonly write?: boolean
 }
@@ -33,7 +33,7 @@ export async function explainCommand(text: string, json: boolean, output: Output
     )
     return 0
   } catch (error) {
-    return tellFailure(error, json, output, text)
+    return reportCommandFailure(error, json, output, text)
   }
 }
 
@@ -43,7 +43,7 @@ export async function explainCommand(text: string, json: boolean, output: Output
  */
 export async function formatCommand(
   files: readonly string[],
-  given: FormatGiven,
+  given: FormatCommandOptions,
   { stdin, stdout, stderr }: Streams,
 ): Promise<0 | 1> {
   const { check, write, json, encoding, execute } = given
@@ -62,7 +62,7 @@ export async function formatCommand(
   const results = await Promise.all(programs.map(formatted))
   for (const result of results) if (write && isChanged(result)) writeProgram(result)
   if (json) stdout.write(`${formattedJson(results, given)}\n`)
-  else for (const result of results) tell(result, given, { stdout, stderr })
+  else for (const result of results) printFormatResult(result, given, { stdout, stderr })
   return results.some((result) => 'error' in result || (check && isChanged(result))) ? 1 : 0
 }
 
@@ -88,7 +88,11 @@ function isChanged(result: Formatted): result is Extract<Formatted, { formatted:
   return 'formatted' in result && result.formatted !== result.text
 }
 
-function tell(result: Formatted, { check, write }: FormatGiven, { stdout, stderr }: Output): void {
+function printFormatResult(
+  result: Formatted,
+  { check, write }: FormatCommandOptions,
+  { stdout, stderr }: Output,
+): void {
   const name = result.name ?? 'the program'
   if ('error' in result) {
     stderr.write(`${result.name === null ? '' : `${name}: `}${describeError(result.error, result.text)}\n`)
@@ -96,7 +100,7 @@ function tell(result: Formatted, { check, write }: FormatGiven, { stdout, stderr
   else if (isChanged(result)) stdout.write(`${name} ${check ? 'is not formatted' : 'was formatted'}\n`)
 }
 
-function formattedJson(results: readonly Formatted[], { check, write }: FormatGiven): string {
+function formattedJson(results: readonly Formatted[], { check, write }: FormatCommandOptions): string {
   const programs = results.map((result) => {
     const file = result.name === null ? {} : { file: result.name }
     if ('error' in result) {

@@ -36,7 +36,7 @@ export function exitWithUsage(error: unknown): Promise<never> {
   const { message, status } = error
   const output = status === 0 ? process.stdout : process.stderr
   return new Promise(() => {
-    // If the help cannot be written, `endWithOutput` reports the error.
+    // If the help cannot be written, `exitOnOutputError` reports the error.
     output.write(`${message}\n`, (failure) => {
       if (!failure || status !== 0) process.exit(status)
     })

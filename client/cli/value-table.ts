@@ -2,7 +2,7 @@ import { quoted } from '../../lang/tools/visible.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { formatValue } from '../json/value.ts'
 import { asList, asPairs, asString, type Pair } from '../wire/parts.ts'
-import { colouredJson } from './repl/colours.ts'
+import { colourJson } from './repl/colours.ts'
 import { truncate, widthOf } from './width.ts'
 
 /** The properties of a terminal that decide how values are shown. */
@@ -88,7 +88,7 @@ function render(columns: readonly Column[], display: Display): string {
     const align = (cell: string, hasColours: boolean) => {
       const text = truncate(cell, width)
       const padding = ' '.repeat(Math.max(0, width - widthOf(text)))
-      const shown = hasColours ? colouredJson(text) : text
+      const shown = hasColours ? colourJson(text) : text
       return isNumeric ? padding + shown : shown + padding
     }
     return [align(name, false), '─'.repeat(width), ...cells.map((cell) => align(cell, display.hasColours && !isKey))]

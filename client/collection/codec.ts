@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { shown } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/shown.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { withJson } from '../program/result.ts'
@@ -148,6 +148,6 @@ export function asStored(value: Input): Value {
 }
 
 function unreadable(key: string, reason: string, cause?: unknown): DecreeError {
-  const message = `the value for ${JSON.stringify(shown(key))} could not be read back: ${reason}`
+  const message = `the value for ${JSON.stringify(abbreviate(key))} could not be read back: ${reason}`
   return new DecreeError('invalid_argument', message, { cause })
 }

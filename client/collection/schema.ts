@@ -1,4 +1,4 @@
-import { shown } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/shown.ts'
 import { DecreeError, type ErrorCode } from '../errors.ts'
 import type { Input, Value } from '../value.ts'
 
@@ -88,13 +88,15 @@ function rejectThrown(error: unknown, reject: Reject): DecreeError {
 
 function unfitting(code: ErrorCode, subject: string, key: string): Reject {
   return (issues, cause) =>
-    new DecreeError(code, `${subject} ${JSON.stringify(shown(key))} does not match the schema: ${issues}`, { cause })
+    new DecreeError(code, `${subject} ${JSON.stringify(abbreviate(key))} does not match the schema: ${issues}`, {
+      cause,
+    })
 }
 
 function describeIssues(issues: readonly Issue[]): string {
   const shownIssues = issues.slice(0, ISSUES_SHOWN).map(({ path = [], message }) => {
     const names = path.map((part) => String(typeof part === 'object' ? part.key : part))
-    return names.length === 0 ? message : `${shown(names.join('.'))}: ${message}`
+    return names.length === 0 ? message : `${abbreviate(names.join('.'))}: ${message}`
   })
   const more = issues.length > ISSUES_SHOWN ? [`${issues.length - ISSUES_SHOWN} more`] : []
   return [...shownIssues, ...more].join('; ')

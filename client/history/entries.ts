@@ -3,7 +3,7 @@ import { compareKeys } from '../../lang/values.ts'
 import type { KeyChange, KeyRange, RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import { asking } from '../program/requests.ts'
+import { createRequester } from '../program/requests.ts'
 import {
   type Bounds,
   type CountOptions,
@@ -64,7 +64,7 @@ export async function countKeys(session: Executor, prefix: string, options: Coun
   } catch (error) {
     if (at !== undefined || !(error instanceof DecreeError) || error.code !== 'version_mismatch') throw error
   }
-  const ask = asking(session)
+  const ask = createRequester(session)
   const pages = scanPages((program) => ask(program, waitingOf(options)), prefix, { from, to, after, keysOnly: true })
   let count = 0
   for await (const { entries } of pages) count += entries.length

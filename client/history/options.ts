@@ -1,4 +1,4 @@
-import { invalid, shownArgument } from '../arguments.ts'
+import { describeArgument, invalid } from '../arguments.ts'
 import type { CallOptions } from '../session/call.ts'
 
 /** Options of a read that can see an earlier state. */
@@ -16,7 +16,7 @@ export function parseAt(at: unknown): number | undefined {
   if (at === undefined || at === 'now') return undefined
   const isNumber = typeof at === 'bigint' || typeof at === 'number'
   if (isNumber && at >= 0 && Number.isSafeInteger(Number(at))) return Number(at)
-  throw invalid(`at is ${shownArgument(at)}; it must be a revision, which is a non-negative integer, or "now"`)
+  throw invalid(`at is ${describeArgument(at)}; it must be a revision, which is a non-negative integer, or "now"`)
 }
 
 /** Throws `invalid_argument` if the options contain `at`. Ignoring it would return the current state as an earlier one. */

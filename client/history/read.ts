@@ -1,6 +1,6 @@
 import type { KeyChange, RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
-import { unexpected } from '../program/requests.ts'
+import { unexpectedResponse } from '../program/requests.ts'
 import type { CallOptions } from '../session/call.ts'
 import type { Connection } from '../session/connection.ts'
 
@@ -29,7 +29,7 @@ export async function readRows(
   options?: CallOptions,
 ): Promise<RowsPage> {
   const answer = await session.execute({ text: '', parameters: [], rows: { ...DEFAULTS, ...query } }, false, options)
-  if (answer.$case !== 'committed') throw unexpected('an empty program')
+  if (answer.$case !== 'committed') throw unexpectedResponse('an empty program')
   const { rows, revision } = answer.value
   if (rows === undefined) throw new DecreeError('version_mismatch', NO_HISTORY)
   return { ...rows, current: revision }

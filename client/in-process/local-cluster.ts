@@ -9,7 +9,7 @@ import {
 } from '../../node/runtime/local.ts'
 import type { AdminModules } from '../admin/modules/modules.ts'
 import { modulesInProcess } from '../admin/modules/transports.ts'
-import { checkWaiting, invalid, shownArgument } from '../arguments.ts'
+import { describeArgument, invalid, validateCallOptions } from '../arguments.ts'
 import { type ConnectOptions, connectSession } from '../connect.ts'
 import { Database } from '../database.ts'
 import { DecreeError } from '../errors.ts'
@@ -105,11 +105,11 @@ export class LocalCluster implements Cluster {
   }
 
   async leader(options: { readonly timeoutMs?: number } = {}): Promise<LocalNode> {
-    checkWaiting(options, 'the options')
+    validateCallOptions(options, 'the options')
     return this.#leaderBy(endOf(options, LIMITS.timeoutMs))
   }
 
-  async #leaderBy({ timeoutMs, endMs }: End): Promise<LocalNode> {
+  async #leaderBy({ timeoutMs, endMs }: OperationDeadline): Promise<LocalNode> {
     for (;;) {
       if (this.#closing !== null) throw closedError()
       const candidates = await Promise.all(this.nodes.map(async (node) => ({ node, status: await node.status() })))
@@ -123,7 +123,11 @@ export class LocalCluster implements Cluster {
   }
 
   /** Polls the leader until `isDone` returns true. At the deadline, throws `timeout` with `state` in the message. */
-  async #until(end: End, state: string, isDone: (leader: LocalNode) => boolean | Promise<boolean>): Promise<void> {
+  async #until(
+    end: OperationDeadline,
+    state: string,
+    isDone: (leader: LocalNode) => boolean | Promise<boolean>,
+  ): Promise<void> {
     while (!(await isDone(await this.#leaderBy(end)))) {
       if (performance.now() > end.endMs) throw new DecreeError('timeout', `${state} after ${end.timeoutMs} ms`)
       await pause(POLL_MS)
@@ -132,7 +136,7 @@ export class LocalCluster implements Cluster {
 
   async advance(ms: number): Promise<void> {
     if (!Number.isSafeInteger(ms) || ms < 0 || ms > ADVANCE_MS_MAX) {
-      const given = `advance was called with ${shownArgument(ms)}`
+      const given = `advance was called with ${describeArgument(ms)}`
       throw invalid(`${given}; it takes whole milliseconds, from 0 to ${ADVANCE_MS_MAX}`)
     }
     if (this.#closing !== null) throw closedError()
@@ -144,7 +148,7 @@ export class LocalCluster implements Cluster {
   }
 
   async add(options: { readonly timeoutMs?: number } = {}): Promise<LocalNode> {
-    checkWaiting(options, 'the options')
+    validateCallOptions(options, 'the options')
     return this.#inTurn(async () => {
       if (this.#nodes.size >= NODES_MAX) {
         throw invalid(`the cluster already has ${NODES_MAX} nodes, which is the maximum`)
@@ -168,7 +172,7 @@ export class LocalCluster implements Cluster {
   }
 
   async remove(node: ClusterNode, options: { readonly timeoutMs?: number } = {}): Promise<void> {
-    checkWaiting(options, 'the options')
+    validateCallOptions(options, 'the options')
     return this.#inTurn(async () => {
       if (!(node instanceof LocalNode) || this.#nodes.get(node.address) !== node) {
         const name = node instanceof LocalNode ? node.address : 'the argument of remove'
@@ -192,7 +196,7 @@ export class LocalCluster implements Cluster {
   }
 
   /** Waits until the membership of `address` matches `isMember`, and the current members have decided a slot. */
-  #changed(end: End, address: string, isMember: boolean): Promise<void> {
+  #changed(end: OperationDeadline, address: string, isMember: boolean): Promise<void> {
     return this.#until(end, 'the membership change is not complete', async (leader) => {
       const status = await leader.status()
       const isIncluded = status?.members.some((member) => member.address === address)
@@ -312,7 +316,7 @@ function closedError(): DecreeError {
 }
 
 /** An operation's deadline and timeout. */
-type End = ReturnType<typeof endOf>
+type OperationDeadline = ReturnType<typeof endOf>
 
 function endOf({ timeoutMs }: { readonly timeoutMs?: number }, defaultMs: number) {
   return { timeoutMs: timeoutMs ?? defaultMs, endMs: performance.now() + (timeoutMs ?? defaultMs) }

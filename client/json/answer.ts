@@ -42,14 +42,14 @@ export function errorJson({ code, message, outcome, notes, readable }: DecreeErr
 }
 
 /** The chunk size for large output, in characters. */
-const PIECE_LENGTH = 64 * 1024
+const CHUNK_LENGTH = 64 * 1024
 
 /** Joins short strings into chunks. */
-export function* inPieces(parts: Iterable<string>): Generator<string> {
+export function* joinIntoChunks(parts: Iterable<string>): Generator<string> {
   let piece = ''
   for (const part of parts) {
     piece += part
-    if (piece.length < PIECE_LENGTH) continue
+    if (piece.length < CHUNK_LENGTH) continue
     yield piece
     piece = ''
   }

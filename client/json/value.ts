@@ -1,4 +1,4 @@
-import { shown } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/shown.ts'
 import { type Reading, readJson } from '../../lang/json/read.ts'
 import type { Entry } from '../../proto/gen/decree/v1/store.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
@@ -79,5 +79,5 @@ function exactNumber(digits: string): Input {
   if (!/[.eE]/.test(digits)) return BigInt(digits)
   const value = Number(digits)
   if (Number.isFinite(value)) return new Float(value)
-  throw invalid(`${shown(digits)} is beyond the range of floats, whose maximum is 1.8e308`)
+  throw invalid(`${abbreviate(digits)} is beyond the range of floats, whose maximum is 1.8e308`)
 }

@@ -1,6 +1,6 @@
-import { shown } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/shown.ts'
 import { invalid } from '../arguments.ts'
-import { programOf, type Request, unexpected } from '../program/requests.ts'
+import { programOf, type Request, unexpectedResponse } from '../program/requests.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { decodeValue, encodeValue } from '../value.ts'
 import { type Puts, type Range, RETURN_EXPIRED } from './part.ts'
@@ -29,7 +29,7 @@ ${usesTtl ? RETURN_EXPIRED : ''}
  */
 export async function openProgress(request: Request, key: string) {
   const at = encodeValue(key, 'progressKey')
-  const name = () => JSON.stringify(shown(key))
+  const name = () => JSON.stringify(abbreviate(key))
   const found = decodeValue((await request(programOf(OPEN, { at }))).value.value)
   if (!isRanges(found)) throw invalid(`the key ${name()} holds other data; choose another progressKey`)
   let stored = found
@@ -48,7 +48,7 @@ export async function openProgress(request: Request, key: string) {
       if (answer.$case === 'committed') return answer
       const now = decodeValue(answer.value.value)
       if (now === null) throw invalid(`the key ${name()} was deleted while the load was using it`)
-      if (!isRanges(now)) throw unexpected('a load')
+      if (!isRanges(now)) throw unexpectedResponse('a load')
       stored = now
       return null
     },

@@ -1,4 +1,4 @@
-import { shown } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/shown.ts'
 import { limits } from '../../lang/limits.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
@@ -123,6 +123,6 @@ export function openWriter(
 
 /** Adds the entry's one-based position and its key to an error. */
 function named({ code, message }: DecreeError, [key]: LoadEntry, index: number): DecreeError {
-  const name = typeof key === 'string' ? `, ${JSON.stringify(shown(key))}` : ''
+  const name = typeof key === 'string' ? `, ${JSON.stringify(abbreviate(key))}` : ''
   return new DecreeError(code, `entry ${index + 1}${name}: ${message}`)
 }

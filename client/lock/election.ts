@@ -1,4 +1,4 @@
-import { checkWaiting } from '../arguments.ts'
+import { validateCallOptions } from '../arguments.ts'
 import { withCallerStack } from '../caller-stack.ts'
 import { DecreeError } from '../errors.ts'
 import type { Input, Value } from '../value.ts'
@@ -36,7 +36,7 @@ export async function* leaders(
   options: LeaderOptions = {},
 ): AsyncGenerator<Leader | null, void, undefined> {
   checkName(name)
-  checkWaiting(options, 'the options')
+  validateCallOptions(options, 'the options')
   const leader = prefixOf(options) + keyOf(name)
   const { signal } = options
   const waiting = { timeoutMs: Number.POSITIVE_INFINITY, signal }

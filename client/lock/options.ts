@@ -1,4 +1,4 @@
-import { checkWaiting, invalid } from '../arguments.ts'
+import { invalid, validateCallOptions } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { checkTtl } from '../program/ttl.ts'
 import { checkText } from '../value.ts'
@@ -36,7 +36,7 @@ export type LockTerms = ReturnType<typeof termsOf>
 /** Throws `invalid_argument` for an invalid name or option. */
 export function termsOf(name: unknown, options: LockOptions = {}) {
   checkName(name)
-  checkWaiting(options, 'the options')
+  validateCallOptions(options, 'the options')
   const { ttlMs = TTL_MS, timeoutMs, signal } = options
   checkTtl(ttlMs, TTL_MS_MIN)
   return { ttlMs, timeoutMs, signal, prefix: prefixOf(options) }

@@ -35,7 +35,7 @@ interface Taken {
 /** The place directly ahead; empty if there is none. */
 type Ahead = readonly (readonly [key: string, owner: Value])[]
 
-type Call = readonly [text: string, parameters: Parameters]
+type LockRequest = readonly [text: string, parameters: Parameters]
 
 /**
  * How long a caller that gives up waits for its place to be deleted. Without a connection, the place expires instead.
@@ -169,8 +169,8 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
   if (onlyIfFree && result.value === null) return null
   const { place: key, token, ahead } = result.value as unknown as Taken
   const held = { place: key, ms: ttlMs }
-  const renewal: Call = candidacy === undefined ? [RENEW, held] : [LEAD, { ...held, ...candidacy }]
-  const departure: Call =
+  const renewal: LockRequest = candidacy === undefined ? [RENEW, held] : [LEAD, { ...held, ...candidacy }]
+  const departure: LockRequest =
     candidacy === undefined ? [UNLOCK, { place: key }] : [RESIGN, { place: key, leader: candidacy.leader }]
   // Both times are on the `performance.now()` clock.
   let triedAtMs = Number.NEGATIVE_INFINITY

@@ -1,4 +1,4 @@
-import { checkWaiting, invalid } from '../arguments.ts'
+import { invalid, validateCallOptions } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { CallOptions, ProgramResult } from '../session/call.ts'
@@ -84,7 +84,7 @@ export class Entries {
     options: CallOptions = {},
     { reads } = WITHOUT_READS,
   ): Promise<ProgramResult> {
-    checkWaiting(options, 'the options')
+    validateCallOptions(options, 'the options')
     return await this.#ask(encodeProgram(text, parameters, !reads), options)
   }
 }

@@ -1,4 +1,4 @@
-import { shown } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/shown.ts'
 import { calledName, programName } from '../../lang/module/names.ts'
 import { checkObject, invalid } from '../arguments.ts'
 import { copyError, DecreeError } from '../errors.ts'
@@ -26,7 +26,7 @@ export function callText(program: string | ModuleProgram): string {
   }
   const text = `call ${program}`
   if (calledName(text) === program) return text
-  throw invalid(`${JSON.stringify(shown(program))} is not the name of a program, such as "bank.transfer"`)
+  throw invalid(`${JSON.stringify(abbreviate(program))} is not the name of a program, such as "bank.transfer"`)
 }
 
 /** Returns the arguments that are not undefined. Throws `invalid_argument` if `args` is not an object. */

@@ -1,4 +1,4 @@
-import { shown } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/shown.ts'
 import { calledName } from '../../lang/module/names.ts'
 import type { Program as WireProgram } from '../../proto/gen/decree/v1/store.ts'
 import { checkObject, invalid } from '../arguments.ts'
@@ -76,7 +76,7 @@ export function encodeProgram(
     text: checkText(text, 'the program'),
     parameters: Object.entries(parameters).map(([name, value]) => {
       if (!/^[A-Za-z_][A-Za-z0-9_]*$/.test(name)) {
-        throw invalid(`${JSON.stringify(shown(name))} is not a valid parameter name: use letters, digits and _`)
+        throw invalid(`${JSON.stringify(abbreviate(name))} is not a valid parameter name: use letters, digits and _`)
       }
       return { name, value: encodeValue(value, `$${name}`) }
     }),

@@ -13,7 +13,7 @@ export type Ask = (program: WireProgram, options: CallOptions) => Promise<Progra
 export type Request = (program: WireProgram) => Promise<ProgramResult>
 
 /** Sends requests through the session. Removes positions from errors, since the caller did not write the program. */
-export function asking(session: Pick<Session, 'execute'>): Ask {
+export function createRequester(session: Pick<Session, 'execute'>): Ask {
   return async (program, options) => {
     try {
       return await session.execute(program, mayWrite(program.text), options)
@@ -40,7 +40,7 @@ export function programOf(
 /** Unwraps a list returned by one of the library's own programs. */
 export function listOf(value: WireValue | undefined): readonly WireValue[] {
   const items = asList(value)
-  if (items === undefined) throw unexpected('a list')
+  if (items === undefined) throw unexpectedResponse('a list')
   return items
 }
 
@@ -65,7 +65,7 @@ export interface State {
 
 /** The state that a read-only program saw. */
 export function stateOf(answer: ProgramResult): State {
-  if (answer.$case !== 'committed') throw unexpected('a read')
+  if (answer.$case !== 'committed') throw unexpectedResponse('a read')
   return { at: BigInt(answer.value.revision), isExact: answer.value.inexact !== true }
 }
 
@@ -83,7 +83,7 @@ const READ = 'get $key; return revision $key;'
 export async function readKey(request: Request, key: WireValue): Promise<StoredValue> {
   const answer = await request(programOf(READ, { key }, false))
   const revision = asInt(answer.value.value)
-  if (revision === undefined) throw unexpected('a read')
+  if (revision === undefined) throw unexpectedResponse('a read')
   return { value: answer.value.reads[0]?.value, revision, ...stateOf(answer) }
 }
 
@@ -91,7 +91,7 @@ export async function readKey(request: Request, key: WireValue): Promise<StoredV
  * Awaits a library program that uses keywords unknown to older servers, and converts their `syntax_error` to
  * `version_mismatch`. `feature` names the feature that requires those keywords.
  */
-export async function needing<T>(feature: string, call: Promise<T>): Promise<T> {
+export async function requireFeature<T>(feature: string, call: Promise<T>): Promise<T> {
   try {
     return await call
   } catch (error) {
@@ -106,6 +106,6 @@ export async function needing<T>(feature: string, call: Promise<T>): Promise<T> 
 }
 
 /** The error for a response that the library's own program cannot produce. */
-export function unexpected(what: string): DecreeError {
+export function unexpectedResponse(what: string): DecreeError {
   return new DecreeError('protocol_error', `${what} received an unexpected response`)
 }

@@ -1,5 +1,5 @@
 import type { WireValue } from '../../proto/wire/wire-value.ts'
-import { invalid, shownArgument } from '../arguments.ts'
+import { describeArgument, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import type { ReadOptions } from '../history/options.ts'
 import { LIMITS } from '../limits.ts'
@@ -7,7 +7,16 @@ import type { ProgramResult } from '../session/call.ts'
 import { checkText, decodeValue, encodeValue, type Value } from '../value.ts'
 import { asInt, asString } from '../wire/parts.ts'
 import { countedBytes } from '../wire/size.ts'
-import { listOf, needing, programOf, type Request, readsOf, type State, stateOf, unexpected } from './requests.ts'
+import {
+  listOf,
+  programOf,
+  type Request,
+  readsOf,
+  requireFeature,
+  type State,
+  stateOf,
+  unexpectedResponse,
+} from './requests.ts'
 import { withJson } from './result.ts'
 
 /** An entry of a scan. `revision` is that of the transaction that last wrote the key. */
@@ -131,14 +140,14 @@ export function checkRange(prefix: unknown, { from, to, after, reverse, limit }:
   if (after !== undefined && typeof after !== 'string') throw invalid('after must be a key')
   for (const [name, text] of Object.entries({ from, to })) {
     if (text === undefined || typeof text === 'string') continue
-    const message = `${name} is ${shownArgument(text)}; it must be a string, which follows the prefix`
+    const message = `${name} is ${describeArgument(text)}; it must be a string, which follows the prefix`
     throw invalid(message)
   }
   if (reverse !== undefined && typeof reverse !== 'boolean') {
-    throw invalid(`reverse is ${shownArgument(reverse)}; it must be true or false`)
+    throw invalid(`reverse is ${describeArgument(reverse)}; it must be true or false`)
   }
   if (limit !== undefined && !(Number.isSafeInteger(limit) && limit >= 0)) {
-    throw invalid(`limit is ${shownArgument(limit)}; it must be a non-negative integer`)
+    throw invalid(`limit is ${describeArgument(limit)}; it must be a non-negative integer`)
   }
 }
 
@@ -166,7 +175,7 @@ export async function* scanPages(
     try {
       const omitReads = program === text
       const page = request(programOf(program, { ...parameters, limit: encodeValue(asked, 'limit') }, omitReads))
-      answer = await (isBounded(range) ? needing('scans with from, to or reverse', page) : page)
+      answer = await (isBounded(range) ? requireFeature('scans with from, to or reverse', page) : page)
     } catch (error) {
       if (!(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
       if (asked === 1) {
@@ -204,7 +213,7 @@ function entriesOf(answer: ProgramResult): readonly FoundEntry[] {
     const [name, value] = listOf(pair)
     const key = asString(name)
     const revision = asInt(numbers[index])
-    if (key === undefined || value === undefined || revision === undefined) throw unexpected('a scan')
+    if (key === undefined || value === undefined || revision === undefined) throw unexpectedResponse('a scan')
     const end = asInt(times[index])
     return { key, value: reads.get(key) ?? value, revision, expiresMs: end === undefined ? undefined : Number(end) }
   })

@@ -19,7 +19,7 @@ export type { KeySet, KeySets } from '../../lang/tools/explain-keys.ts'
 export async function explain(program: string | Program): Promise<Explanation> {
   const text = textOf(program)
   const language = await import('../../lang/tools/explain.ts')
-  return compiling(() => language.explain(text))
+  return convertLanguageErrors(() => language.explain(text))
 }
 
 /**
@@ -29,7 +29,7 @@ export async function explain(program: string | Program): Promise<Explanation> {
 export async function format(program: string): Promise<string> {
   const text = textOf(program)
   const language = await import('../../lang/tools/format.ts')
-  return compiling(() => language.format(text))
+  return convertLanguageErrors(() => language.format(text))
 }
 
 function textOf(program: string | Program): string {
@@ -39,7 +39,7 @@ function textOf(program: string | Program): string {
 }
 
 /** Calls `act`, and converts a `LanguageError` to a `DecreeError`. */
-export function compiling<T>(act: () => T): T {
+export function convertLanguageErrors<T>(act: () => T): T {
   try {
     return act()
   } catch (error) {

@@ -1,9 +1,9 @@
 import type { WireValue } from '../../proto/wire/wire-value.ts'
-import { invalid, shownArgument } from '../arguments.ts'
+import { describeArgument, invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import type { CallOptions } from '../session/call.ts'
 import { isNull } from '../wire/parts.ts'
-import { needing } from './requests.ts'
+import { requireFeature } from './requests.ts'
 
 /** Options of `Database.put`. */
 export interface PutOptions extends CallOptions {
@@ -30,7 +30,7 @@ export interface ChangeOptions extends CallOptions, TtlOption {}
 /** Throws `invalid_argument` unless `ttlMs` is an integer of at least `min`. */
 export function checkTtl(ttlMs: unknown, min = 1): void {
   if (Number.isSafeInteger(ttlMs) && Number(ttlMs) >= min) return
-  const message = `ttlMs is ${shownArgument(ttlMs)}; it must be a whole number of milliseconds, at least ${min}`
+  const message = `ttlMs is ${describeArgument(ttlMs)}; it must be a whole number of milliseconds, at least ${min}`
   throw invalid(message)
 }
 
@@ -39,7 +39,7 @@ export function ttlFor({ ttlMs, owner }: Pick<PutOptions, 'ttlMs' | 'owner'> = {
   if (ttlMs !== undefined) checkTtl(ttlMs)
   if (owner === undefined) return ttlMs
   if (ttlMs !== undefined) throw invalid('a key with an owner cannot have a ttlMs: it is deleted with its owner')
-  if (typeof owner !== 'string') throw invalid(`owner is ${shownArgument(owner)}; it must be a key`)
+  if (typeof owner !== 'string') throw invalid(`owner is ${describeArgument(owner)}; it must be a key`)
   return owner
 }
 
@@ -50,7 +50,7 @@ export function checkTtlOption({ ttlMs }: TtlOption = {}): void {
 
 /** Awaits a library program that uses `ttl`. */
 export function needingTtl<T>(call: Promise<T>): Promise<T> {
-  return needing('keys that expire, and for locks', call)
+  return requireFeature('keys that expire, and for locks', call)
 }
 
 /**

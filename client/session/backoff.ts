@@ -1,5 +1,5 @@
 import { LIMITS } from '../limits.ts'
-import type { Call } from './call.ts'
+import type { SessionCall } from './call.ts'
 
 /**
  * Holds calls that are waiting to be retried. The backoff doubles with each consecutive failure, up to a limit, and is
@@ -10,31 +10,31 @@ import type { Call } from './call.ts'
  * known sooner.
  */
 export class Backoff {
-  readonly #wake: (call: Call) => boolean
+  readonly #wake: (call: SessionCall) => boolean
   readonly #isSearching: () => boolean
-  readonly #resting = new Set<Call>()
+  readonly #resting = new Set<SessionCall>()
   #failuresInARow = 0
   #timer: NodeJS.Timeout | undefined
 
   /** `wake` sends the call, or returns false if that is pointless. */
-  constructor(wake: (call: Call) => boolean, isSearching: () => boolean) {
+  constructor(wake: (call: SessionCall) => boolean, isSearching: () => boolean) {
     this.#wake = wake
     this.#isSearching = isSearching
   }
 
-  has(call: Call): boolean {
+  has(call: SessionCall): boolean {
     return this.#resting.has(call) || call.pause !== undefined
   }
 
-  add(call: Call): void {
+  add(call: SessionCall): void {
     this.#resting.add(call)
     this.#start()
   }
 
   /** Calls `wake` after the delay requested by a server, capped at `msMax`. */
-  addFor(call: Call, ms: number, msMax: number, wake: () => void): void {
+  addFor(call: SessionCall, ms: number, msMax: number, wake: () => void): void {
     this.remove(call)
-    const restMs = Math.min(ms * (1 + Math.random() / 2), msMax, TOLD_MS_MAX)
+    const restMs = Math.min(ms * (1 + Math.random() / 2), msMax, RETRY_AFTER_MS_MAX)
     call.pause = setTimeout(() => {
       call.pause = undefined
       wake()
@@ -42,7 +42,7 @@ export class Backoff {
   }
 
   /** Removes a call that has settled. */
-  remove(call: Call): void {
+  remove(call: SessionCall): void {
     this.#resting.delete(call)
     clearTimeout(call.pause)
     call.pause = undefined
@@ -86,4 +86,4 @@ export class Backoff {
 }
 
 /** Limits the wait that a server can ask for. It also keeps timers within their range. */
-const TOLD_MS_MAX = 60_000
+const RETRY_AFTER_MS_MAX = 60_000

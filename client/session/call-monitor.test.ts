@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
 import { NO_WATCHES } from '../testing/call.ts'
-import { Call } from './call.ts'
+import { SessionCall } from './call.ts'
 import { isSilent } from './call-monitor.ts'
 import { Stream } from './stream.ts'
 
-const OWNER = { acked: () => 1, greeted: () => {}, answered: () => {}, informed: () => {}, broke: () => {} }
+const OWNER = { acked: () => 1, onAccepted: () => {}, answered: () => {}, onMembers: () => {}, onStreamError: () => {} }
 
 /** A call of this size that has waited for a server since time 0, and the number of bytes received from that server. */
 function waiting(bytes: number) {
@@ -13,18 +13,18 @@ function waiting(bytes: number) {
   const channel = { ...NO_WATCHES, open, arrived: () => line.arrived, close: () => {} }
   const stream = new Stream('a:1', channel, OWNER)
   const kind = { $case: 'program' as const, value: { text: '', parameters: [] } }
-  const call = new Call({ kind, bytes, mayWrite: true, resolve: () => {}, reject: () => {} }, 5_000)
+  const call = new SessionCall({ kind, bytes, mayWrite: true, resolve: () => {}, reject: () => {} }, 5_000)
   call.askedOn.push(stream)
-  stream.look(0)
+  stream.checkActivity(0)
   return { line, stream, call }
 }
 
 describe('a server', () => {
   it('is silent when nothing arrives from it for a tenth of a second', () => {
     const { stream, call } = waiting(100)
-    stream.look(99)
+    stream.checkActivity(99)
     expect(isSilent(call, 99)).toBe(false)
-    stream.look(101)
+    stream.checkActivity(101)
     expect(isSilent(call, 101)).toBe(true)
   })
 
@@ -32,12 +32,12 @@ describe('a server', () => {
     const { line, stream, call } = waiting(100)
     for (let now = 0; now < 3_000; now += 50) {
       line.arrived += 1_460
-      stream.look(now)
+      stream.checkActivity(now)
       expect(isSilent(call, now)).toBe(false)
     }
     // The count falls to 0 when the connection is closed.
     line.arrived = 0
-    stream.look(3_200)
+    stream.checkActivity(3_200)
     expect(isSilent(call, 3_200)).toBe(true)
   })
 
@@ -45,7 +45,7 @@ describe('a server', () => {
     const { line, stream, call } = waiting(500_000)
     for (let now = 0; now < 5_000; now += 10) {
       if (now % 500 === 490) line.arrived += 13
-      stream.look(now)
+      stream.checkActivity(now)
       expect(isSilent(call, now)).toBe(false)
     }
     expect(isSilent(call, 5_800)).toBe(true)

@@ -1,5 +1,5 @@
 import { LIMITS } from '../limits.ts'
-import type { Call } from './call.ts'
+import type { SessionCall } from './call.ts'
 import type { Calls } from './calls.ts'
 import type { Routes } from './routes.ts'
 import type { Stream } from './stream.ts'
@@ -11,8 +11,8 @@ import type { Stream } from './stream.ts'
 export function monitorOf(
   calls: Calls,
   routes: Routes,
-  isOver: (call: Call) => void,
-  ask: (call: Call, stream: Stream) => void,
+  isOver: (call: SessionCall) => void,
+  ask: (call: SessionCall, stream: Stream) => void,
 ) {
   let timer: NodeJS.Timeout | undefined
   // All times are on the `performance.now()` clock.
@@ -35,8 +35,8 @@ export function monitorOf(
   const look = (): void => {
     timer = undefined
     const now = performance.now()
-    for (const stream of routes.all) stream.look(now)
-    let waiting: Call | undefined
+    for (const stream of routes.all) stream.checkActivity(now)
+    let waiting: SessionCall | undefined
     // No call started after now can count as silent any sooner. In a process with few calls, each check costs as much
     // as a call.
     let nextMs = now + LIMITS.silenceMs
@@ -61,7 +61,7 @@ export function monitorOf(
    * While another server is in use, sends a copy of a pending call to the home server once a second. If the home server
    * responds in time, the client switches back to it.
    */
-  const goHome = (call: Call, now: number): void => {
+  const goHome = (call: SessionCall, now: number): void => {
     const { home, leader } = routes
     if (home === undefined || home === leader || call.askedOn.includes(home) || now - homeAtMs < LIMITS.homeMs) return
     homeAtMs = now
@@ -70,7 +70,7 @@ export function monitorOf(
   }
 
   /** If a server is silent, sends the longest-waiting call to another server as a probe on behalf of all calls. */
-  const probe = (call: Call, now: number): void => {
+  const probe = (call: SessionCall, now: number): void => {
     const silent = isSilent(call, now)
     if (!silent && now - call.sentAtMs < LIMITS.patienceMs + call.bytes / LIMITS.slowBytesPerMs) return
     if (now - probedAtMs < (silent ? LIMITS.probeMs : LIMITS.patienceMs)) return
@@ -88,7 +88,7 @@ export function monitorOf(
       if (isClosed || (timer !== undefined && deadlineMs >= dueMs)) return
       const now = performance.now()
       // Otherwise the first check would mistake data that arrived before this call for a sign of life.
-      if (timer === undefined) for (const stream of routes.all) stream.look(now)
+      if (timer === undefined) for (const stream of routes.all) stream.checkActivity(now)
       lookAt(Math.min(now + LIMITS.silenceMs, deadlineMs), now)
     },
 
@@ -106,29 +106,29 @@ export function monitorOf(
 }
 
 /** Orders calls: those that wait for a silent server first, then by waiting time. */
-export function isMoreUrgent(one: Call, other: Call, now: number): boolean {
+export function isMoreUrgent(one: SessionCall, other: SessionCall, now: number): boolean {
   const isFirst = isSilent(one, now)
   if (isFirst !== isSilent(other, now)) return isFirst
   return one.sentAtMs < other.sentAtMs
 }
 
 /** Whether the call has waited a long time and none of its servers has sent anything recently. */
-export function isSilent(call: Call, now: number): boolean {
+export function isSilent(call: SessionCall, now: number): boolean {
   const waitedMs = now - call.sentAtMs
   const silenceMs = LIMITS.silenceMs + takingInMs(call)
-  if (waitedMs < silenceMs || isHeard(call, now)) return false
+  if (waitedMs < silenceMs || hasRecentResponse(call, now)) return false
   // The slowest server may be far away.
   const usualMs = Math.max(...Array.from(call.askedOn, ({ waitMs }) => waitMs.value))
   return waitedMs >= silenceMs + usualMs
 }
 
 /** Extra time for a large request. While the server receives one, it reports its progress twice a second. */
-function takingInMs({ bytes }: Call): number {
+function takingInMs({ bytes }: SessionCall): number {
   return bytes < LIMITS.largeBytes ? 0 : LIMITS.takingInMs
 }
 
 /** Whether a server that the call waits for has sent anything recently. */
-export function isHeard(call: Call, now: number): boolean {
+export function hasRecentResponse(call: SessionCall, now: number): boolean {
   const heardMs = LIMITS.heardMs + takingInMs(call)
   for (const { heardAtMs } of call.askedOn) if (now - heardAtMs < heardMs) return true
   return false

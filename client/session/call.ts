@@ -1,9 +1,9 @@
-import { legacySubject } from './legacy-errors.ts'
 import type { Aborted, Committed, Failed, Program, Request } from '../../proto/gen/decree/v1/store.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError, type ErrorCode, isAboutTheProgram, isCompileError, type Outcome } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { notesIn } from '../program/notes.ts'
+import { legacySubject } from './legacy-errors.ts'
 import type { Stream } from './stream.ts'
 
 export type RequestKind = NonNullable<Request['kind']>
@@ -43,7 +43,7 @@ export interface CallStart {
 }
 
 /** One logical call. It may send several copies of its request. */
-export class Call implements CallStart {
+export class SessionCall implements CallStart {
   readonly kind: RequestKind
   readonly bytes: number
   readonly mayWrite: boolean
@@ -124,13 +124,13 @@ export class Call implements CallStart {
  * Returns `unknown` if the call can write and a copy may have been executed, or if it queries an earlier request's
  * outcome.
  */
-export function outcomeOf(call: Call): Outcome {
+export function outcomeOf(call: SessionCall): Outcome {
   if (call.kind.$case === 'outcome') return 'unknown'
   return call.mayWrite && call.uncertain > 0 ? 'unknown' : 'none'
 }
 
 /** Builds the error for a failed call. The message states whether the call may have taken effect. */
-export function failureOf(call: Call, code: ErrorCode, why: string, cause?: unknown): DecreeError {
+export function failureOf(call: SessionCall, code: ErrorCode, why: string, cause?: unknown): DecreeError {
   const outcome = outcomeOf(call)
   if (outcome === 'none') return new DecreeError(code, `${why}; it had no effect`, { outcome, cause })
   const requestId = requestIdOf(call)
@@ -142,7 +142,7 @@ export function failureOf(call: Call, code: ErrorCode, why: string, cause?: unkn
 }
 
 /** Builds the error for a call that timed out. The message includes each server's last error. */
-export function timeoutOf(call: Call, servers: readonly Stream[]): DecreeError {
+export function timeoutOf(call: SessionCall, servers: readonly Stream[]): DecreeError {
   const troubles = servers.flatMap(({ lastError }) => (lastError === undefined ? [] : [lastError.message]))
   const noted = troubles.length === 0 ? '' : ` (${troubles.join('; ')})`
   return failureOf(call, 'timeout', `no answer within the deadline${noted}`)
@@ -152,7 +152,7 @@ export function timeoutOf(call: Call, servers: readonly Stream[]): DecreeError {
  * Builds the error for a request that a proxy rejected as too large. An earlier copy may have been executed, so the
  * code is not `limit_exceeded`, which guarantees that the call had no effect.
  */
-export function tooLargeForProxy(call: Call, cause: DecreeError): DecreeError {
+export function tooLargeForProxy(call: SessionCall, cause: DecreeError): DecreeError {
   const why = `a request of about ${call.bytes} bytes is too large for the proxy: ${cause.message}`
   return failureOf(call, 'protocol_error', why, cause)
 }
@@ -166,7 +166,7 @@ export function checkStart(bytes: number, signal: AbortSignal | undefined): void
 }
 
 /** The id of the request that the call makes or asks about: its session and its number in that session. */
-export function requestIdOf({ kind, session = 0, number }: Call): string {
+export function requestIdOf({ kind, session = 0, number }: SessionCall): string {
   return `${session}/${kind.$case === 'outcome' ? kind.value.number : number}`
 }
 
@@ -193,7 +193,7 @@ export function isRefusal(code: ErrorCode, { unknown }: Failed): boolean {
  * copy of the call receives it.
  */
 export function endOf(
-  call: Call,
+  call: SessionCall,
   code: ErrorCode,
   { message, position, unknown, notes, readable, subject = legacySubject(code, message) }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {

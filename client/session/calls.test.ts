@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import { idleCall } from '../testing/call.ts'
-import type { Call } from './call.ts'
+import type { SessionCall } from './call.ts'
 import { Calls } from './calls.ts'
 
-function numbered(calls: Calls, count: number): readonly Call[] {
+function numbered(calls: Calls, count: number): readonly SessionCall[] {
   const made = Array.from({ length: count }, () => idleCall(1_000))
   for (const one of made) calls.number(one)
   return made
@@ -34,7 +34,7 @@ describe('calls', () => {
 
   test('that wait have no number and hold none; the next one is never an old one', () => {
     const calls = new Calls()
-    const [first, second] = numbered(calls, 2) as [Call, Call]
+    const [first, second] = numbered(calls, 2) as [SessionCall, SessionCall]
     calls.wait(first)
     expect(first.number).toBe(0)
     expect(calls.settledBelow).toBe(2)
@@ -60,8 +60,8 @@ describe('calls', () => {
     const made = numbered(calls, 1_500)
     for (const one of made) if (one.number !== 7 && one.number !== 1_500) calls.delete(one)
     const heir = idleCall(1_000)
-    calls.replace(calls.get(7) as Call, heir)
+    calls.replace(calls.get(7) as SessionCall, heir)
     expect(calls.settledBelow).toBe(7)
-    expect([calls.get(7), calls.size, calls.has(made[6] as Call)]).toEqual([heir, 2, false])
+    expect([calls.get(7), calls.size, calls.has(made[6] as SessionCall)]).toEqual([heir, 2, false])
   })
 })

@@ -1,10 +1,10 @@
-import type { Call } from './call.ts'
+import type { SessionCall } from './call.ts'
 
 /** The number of calls in a chunk. */
 const CHUNK_CALLS = 1_024
 
 interface Chunk {
-  readonly calls: (Call | undefined)[]
+  readonly calls: (SessionCall | undefined)[]
   /** How many calls the chunk holds. */
   size: number
   /** There is no call before this index. */
@@ -19,12 +19,12 @@ interface Chunk {
  * be rehashed every few hundred calls, and its old tables would keep settled calls alive through young-generation
  * garbage collections.
  */
-export class Calls implements Iterable<Call> {
+export class Calls implements Iterable<SessionCall> {
   readonly #chunks = new Map<number, Chunk>()
   #numbered = 0
   #nextNumber = 1
   /** Calls without a number. */
-  readonly #waiting = new Set<Call>()
+  readonly #waiting = new Set<SessionCall>()
 
   get size(): number {
     return this.#numbered + this.#waiting.size
@@ -41,16 +41,16 @@ export class Calls implements Iterable<Call> {
     return this.#nextNumber
   }
 
-  get(number: number): Call | undefined {
+  get(number: number): SessionCall | undefined {
     return this.#chunkOf(number)?.calls[number % CHUNK_CALLS]
   }
 
-  has(call: Call): boolean {
+  has(call: SessionCall): boolean {
     return call.number === 0 ? this.#waiting.has(call) : this.get(call.number) === call
   }
 
   /** Assigns the next number to the call, if it has none. */
-  number(call: Call): void {
+  number(call: SessionCall): void {
     if (call.number !== 0) return
     this.#waiting.delete(call)
     call.number = this.#nextNumber++
@@ -67,19 +67,19 @@ export class Calls implements Iterable<Call> {
   }
 
   /** Adds a call that has not been sent yet. */
-  enrol(call: Call): void {
+  enrol(call: SessionCall): void {
     this.#waiting.add(call)
   }
 
   /** Releases the call's number and moves the call to the waiting set. The number is never reused. */
-  wait(call: Call): void {
+  wait(call: SessionCall): void {
     if (!this.#remove(call)) return
     call.number = 0
     this.#waiting.add(call)
   }
 
   /** Replaces `one` with `other`, which inherits its number. */
-  replace(one: Call, other: Call): void {
+  replace(one: SessionCall, other: SessionCall): void {
     const chunk = this.#chunkOf(one.number)
     const place = one.number % CHUNK_CALLS
     if (chunk?.calls[place] !== one) return
@@ -89,12 +89,12 @@ export class Calls implements Iterable<Call> {
   }
 
   /** Returns false if the call is not there. */
-  delete(call: Call): boolean {
+  delete(call: SessionCall): boolean {
     return call.number === 0 ? this.#waiting.delete(call) : this.#remove(call)
   }
 
   /** Iterates over a snapshot of the calls, skipping any that are removed during the iteration. */
-  *[Symbol.iterator](): IterableIterator<Call> {
+  *[Symbol.iterator](): IterableIterator<SessionCall> {
     const waiting = [...this.#waiting]
     for (const { calls, from } of [...this.#chunks.values()]) {
       for (const call of calls.slice(from)) if (call !== undefined && this.has(call)) yield call
@@ -102,7 +102,7 @@ export class Calls implements Iterable<Call> {
     for (const call of waiting) if (this.has(call)) yield call
   }
 
-  #remove(call: Call): boolean {
+  #remove(call: SessionCall): boolean {
     const chunk = this.#chunkOf(call.number)
     const place = call.number % CHUNK_CALLS
     if (chunk?.calls[place] !== call) return false

@@ -1,5 +1,5 @@
 import { DecreeError } from '../errors.ts'
-import type { Call, CallStart } from './call.ts'
+import type { CallStart, SessionCall } from './call.ts'
 import type { Stream } from './stream.ts'
 
 /**
@@ -7,24 +7,24 @@ import type { Stream } from './stream.ts'
  * Reads need no session, so a client that only reads leaves no record in the cluster.
  */
 export class ClusterSession {
-  readonly #ask: (start: CallStart) => Call
-  readonly #fail: (call: Call, error: DecreeError) => void
+  readonly #ask: (start: CallStart) => SessionCall
+  readonly #fail: (call: SessionCall, error: DecreeError) => void
   /** The session's id, which is a revision; 0 if there is no session. */
   id = 0
   /** All sessions that this client has opened. */
   readonly ids = new Set<number>()
-  #opening: Call | undefined
+  #opening: SessionCall | undefined
   /** Calls that wait for a session, in order. */
-  readonly #waiting = new Set<Call>()
+  readonly #waiting = new Set<SessionCall>()
 
   /** `ask` starts a call without a deadline. `fail` rejects a call. */
-  constructor(ask: (start: CallStart) => Call, fail: (call: Call, error: DecreeError) => void) {
+  constructor(ask: (start: CallStart) => SessionCall, fail: (call: SessionCall, error: DecreeError) => void) {
     this.#ask = ask
     this.#fail = fail
   }
 
   /** Whether the call must wait for a session before it can be sent to this server. */
-  holdsBack(call: Call, { readsNeedSession }: Stream): boolean {
+  holdsBack(call: SessionCall, { readsNeedSession }: Stream): boolean {
     if (this.id !== 0 || call.session !== undefined || isOpening(call)) return false
     return call.mayWrite || readsNeedSession
   }
@@ -42,25 +42,25 @@ export class ClusterSession {
   }
 
   /** Adds a call that waits for a session, and opens one. */
-  wait(call: Call): void {
+  wait(call: SessionCall): void {
     this.#waiting.add(call)
     this.open()
   }
 
   /** The session was opened. Returns the calls that waited for it, in order. */
-  opened(id: number): readonly Call[] {
+  opened(id: number): readonly SessionCall[] {
     this.id = id
     this.ids.add(id)
     return this.#takeWaiting()
   }
 
   /** Forgets the call, which is settled or can be sent. */
-  remove(call: Call): void {
+  remove(call: SessionCall): void {
     if (call === this.#opening) this.#opening = undefined
     if (this.#waiting.size > 0) this.#waiting.delete(call)
   }
 
-  #takeWaiting(): readonly Call[] {
+  #takeWaiting(): readonly SessionCall[] {
     const waiting = [...this.#waiting]
     this.#waiting.clear()
     return waiting
@@ -68,6 +68,6 @@ export class ClusterSession {
 }
 
 /** Whether the call opens a session, and therefore does not belong to one. */
-export function isOpening({ kind }: Call): boolean {
+export function isOpening({ kind }: SessionCall): boolean {
   return kind.$case === 'open'
 }

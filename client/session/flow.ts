@@ -1,6 +1,6 @@
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import { type Call, failureOf } from './call.ts'
+import { failureOf, type SessionCall } from './call.ts'
 
 /** After a sign of overload, the limit is reduced to this share of the calls in flight. */
 const CUT = 0.7
@@ -72,7 +72,7 @@ export class Flow {
  * and leave the outcome unknown. Always false if a copy may already have been executed. Also false for an outcome
  * query, which holds a request number for as long as it is pending.
  */
-export function isTooLate({ kind, uncertain, deadlineMs }: Call, answerMs = 0): boolean {
+export function isTooLate({ kind, uncertain, deadlineMs }: SessionCall, answerMs = 0): boolean {
   return (
     kind.$case !== 'outcome' &&
     uncertain === 0 &&
@@ -81,7 +81,7 @@ export function isTooLate({ kind, uncertain, deadlineMs }: Call, answerMs = 0): 
 }
 
 /** The error for a call that waited until it was too late to send it. `answerMs` is the current response time. */
-export function tooMany(call: Call, answerMs: number): DecreeError {
+export function tooMany(call: SessionCall, answerMs: number): DecreeError {
   const why = 'more calls are queued than the cluster can answer in time'
   const { code, message, outcome, requestId } = failureOf(call, 'overloaded', why)
   return new DecreeError(code, message, { outcome, requestId, retryAfterMs: answerMs })

@@ -3,14 +3,14 @@ import { type ChannelCredentials, Metadata, status } from '@grpc/grpc-js'
 import { ClientFrame, ServerFrame, StoreService, WatchRequest, WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import type { CallEvents } from '../../proto/transport/http2/outgoing.ts'
 import type { Status } from '../../proto/transport/http2/stream.ts'
-import { encodedBriefly } from '../../proto/wire/encode.ts'
+import { encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import { decodeMembers, HEADERS } from '../../proto/wire/headers.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { DecreeError, type ErrorCode } from '../errors.ts'
 import type { Channel, Dial, Ending, Greeting, Line, LineEvents } from './channel.ts'
+import { describeConnectError } from './connect-errors.ts'
 import { Link } from './link.ts'
 import { Nearness } from './nearness.ts'
-import { plainTrouble } from './network-trouble.ts'
 
 /** Makes channels to servers over the network. */
 export function dialGrpc(credentials: ChannelCredentials): Dial {
@@ -76,7 +76,7 @@ export function channelOf(address: string, credentials: ChannelCredentials, begi
       },
     })
     return {
-      write: (frame) => call.write(encodedBriefly((writer) => sent.encode(frame, writer))),
+      write: (frame) => call.write(encodeToSharedBuffer((writer) => sent.encode(frame, writer))),
       cancel: () => call.cancel(),
       proxiedBytes: () => call.proxiedBytes?.(),
     }
@@ -132,7 +132,7 @@ export function explain(address: string, cause: Status | undefined, isTaken = tr
       return { error, fatal: true, arrived: isTaken }
     }
     default: {
-      const why = details === '' ? 'closed the stream' : `cannot be reached: ${plainTrouble(details)}`
+      const why = details === '' ? 'closed the stream' : `cannot be reached: ${describeConnectError(details)}`
       const error = new DecreeError('unreachable', `${address} ${why}`, { cause })
       return { error, fatal: false, arrived: wasSent }
     }
@@ -149,6 +149,6 @@ const PERMANENT: ReadonlyMap<number | undefined, ErrorCode> = new Map([
 /** A proxy forwards requests as it receives them, so no status proves that they did not reach a node. */
 function explainHttpStatus(address: string, cause: Status, wasSent: boolean): Ending {
   const code = PERMANENT.get(cause.httpStatus)
-  const error = new DecreeError(code ?? 'unreachable', `${address}: ${plainTrouble(cause.details)}`, { cause })
+  const error = new DecreeError(code ?? 'unreachable', `${address}: ${describeConnectError(cause.details)}`, { cause })
   return { error, fatal: code !== undefined, arrived: wasSent, isTooLarge: cause.httpStatus === 413 }
 }

@@ -44,7 +44,7 @@ export class Nearness {
     this.#calls += responses.length
     if (responses.length === 0 || this.#isClosed || this.#timer !== undefined) return
     this.#timer = setTimeout(() => {
-      this.#tell().finally(() => {
+      this.#report().finally(() => {
         this.#timer = undefined
       })
     }, this.#everyMs).unref()
@@ -68,7 +68,7 @@ export class Nearness {
     }
   }
 
-  async #tell(): Promise<void> {
+  async #report(): Promise<void> {
     const calls = this.#calls
     this.#calls = 0
     const measured = await Promise.all(

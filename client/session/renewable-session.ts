@@ -55,7 +55,7 @@ export class RenewableSession implements Connection {
   async renewed(routes: Routes, refusal: DecreeError): Promise<void> {
     let isNew: boolean
     try {
-      isNew = routes !== this.routes || (await this.#lookForToken())
+      isNew = routes !== this.routes || (await this.#refreshToken())
     } catch (cause) {
       const why = DecreeError.from(cause).message
       throw new DecreeError('not_allowed', `${refusal.message}; no other token could be used: ${why}`, { cause })
@@ -73,7 +73,7 @@ export class RenewableSession implements Connection {
     const beganMs = performance.now()
     // The next token is usually available before the current one expires, so no call is rejected. If fetching it fails,
     // the call that is eventually rejected reports the reason.
-    if (beganMs - this.#askedAtMs > LIMITS.tokenMs) this.#lookForToken().catch(() => {})
+    if (beganMs - this.#askedAtMs > LIMITS.tokenMs) this.#refreshToken().catch(() => {})
     const { routes } = this
     try {
       return await this.#session.execute(program, mayWrite, options)
@@ -92,7 +92,7 @@ export class RenewableSession implements Connection {
   }
 
   /** Resolves with whether there was a new token. */
-  #lookForToken(): Promise<boolean> {
+  #refreshToken(): Promise<boolean> {
     this.#askedAtMs = performance.now()
     this.#renewal ??= this.#replace().finally(() => {
       this.#renewal = undefined

@@ -20,10 +20,10 @@ function routesTo(...named: readonly string[]) {
   const frames: ClientFrame[] = []
   const owner = {
     acked: () => 1,
-    greeted: () => undefined,
+    onAccepted: () => undefined,
     answered: () => undefined,
-    informed: () => undefined,
-    broke: (stream: Stream) => routes.lost(stream),
+    onMembers: () => undefined,
+    onStreamError: (stream: Stream) => routes.lost(stream),
   }
   const dial = (address: string) => ({
     ...NO_WATCHES,

@@ -90,7 +90,7 @@ export class Routes {
   lost(stream: Stream): void {
     this.leave(stream)
     this.#forgetFormer()
-    if (this.#members.version > 0) this.#stayInformed()
+    if (this.#members.version > 0) this.#ensureStream()
   }
 
   #add(address: string): Stream {
@@ -126,7 +126,7 @@ export class Routes {
    * Ensures that a stream is opened soon. Otherwise an idle client would miss membership changes, and every server that
    * it knows could be replaced in the meantime.
    */
-  #stayInformed(): void {
+  #ensureStream(): void {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined
       if (!this.all.some(({ isOpen }) => isOpen)) this.leader.open()

@@ -5,7 +5,6 @@ import { DecreeError, type ErrorCode, errorCode } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { Backoff } from './backoff.ts'
 import {
-  Call,
   type CallOptions,
   type CallStart,
   type Conclusion,
@@ -17,24 +16,25 @@ import {
   outcomeOf,
   type ProgramResult,
   programBytes,
+  SessionCall,
   timeoutOf,
   tooLargeForProxy,
 } from './call.ts'
-import { isHeard, isSilent, monitorOf } from './call-monitor.ts'
+import { hasRecentResponse, isSilent, monitorOf } from './call-monitor.ts'
 import { Calls } from './calls.ts'
 import { onAbort } from './cancellation.ts'
 import type { Dial, Ending } from './channel.ts'
 import { ClusterSession, isOpening } from './cluster-session.ts'
 import { isTooLate, tooMany } from './flow.ts'
 import { Routes } from './routes.ts'
-import type { ServerNews } from './server-news.ts'
+import type { ServerListener } from './server-listener.ts'
 import { StoredCalls } from './stored-calls.ts'
 import type { Stream, StreamOwner } from './stream.ts'
 import { isDoubtful, type RequestName, UnknownOutcomes } from './unknown-outcomes.ts'
 import { Window } from './window.ts'
 
 /** How many consecutive redirects are followed without a backoff. More than this means that there is no leader yet. */
-const HOPS_AT_ONCE = 2
+const IMMEDIATE_REDIRECTS_MAX = 2
 
 /**
  * A client's connection to the cluster. It numbers the calls, finds the leader, and retries each call under the same
@@ -49,7 +49,7 @@ const HOPS_AT_ONCE = 2
  */
 export class Session implements StreamOwner {
   readonly routes: Routes
-  readonly #hear: (error?: DecreeError) => void
+  readonly #onConnect: (error?: DecreeError) => void
   readonly #note: (what: string) => void
   readonly #calls = new Calls()
   readonly #window = new Window(() => this.routes.isLeaderKnown)
@@ -64,7 +64,7 @@ export class Session implements StreamOwner {
     (start) => this.#ask(start),
     (call, error) => this.#fail(call, error),
   )
-  readonly #news: ServerNews | undefined
+  readonly #onServer: ServerListener | undefined
   /** Whether the session closes when its last call has ended. */
   #isRetired = false
   isClosed = false
@@ -75,10 +75,10 @@ export class Session implements StreamOwner {
     note: (what: string) => void = () => {},
     dial: Dial,
     willWrite = false,
-    news?: ServerNews,
+    news?: ServerListener,
   ) {
-    this.#hear = hear
-    this.#news = news
+    this.#onConnect = hear
+    this.#onServer = news
     this.#note = note
     this.routes = new Routes(addresses, dial, this)
     this.#monitor = monitorOf(
@@ -149,9 +149,9 @@ export class Session implements StreamOwner {
     return session === 0 || this.#cluster.ids.has(session) ? this.#calls.settledBelow : 0
   }
 
-  greeted({ address }: Stream): void {
-    this.#news?.({ status: 'found', address })
-    this.#hear()
+  onAccepted({ address }: Stream): void {
+    this.#onServer?.({ status: 'found', address })
+    this.#onConnect()
     // A redirect or failover to another server then need not wait for the connection.
     for (const { channel } of this.routes.all) channel.connect?.()
   }
@@ -170,7 +170,7 @@ export class Session implements StreamOwner {
       case 'aborted':
         this.#leads(stream, call)
         this.#window.answered(call)
-        this.#settle(call)
+        this.#removeCall(call)
         call.resolve(kind)
         break
       case 'opened':
@@ -190,13 +190,13 @@ export class Session implements StreamOwner {
     }
   }
 
-  informed(stream: Stream, members: Membership): void {
+  onMembers(stream: Stream, members: Membership): void {
     this.routes.learn(stream, members)
   }
 
-  broke(stream: Stream, { error, fatal, arrived }: Ending, oversized?: number): void {
+  onStreamError(stream: Stream, { error, fatal, arrived }: Ending, oversized?: number): void {
     this.#note(error.message)
-    if (!this.#isRetired) this.#news?.({ status: 'lost', address: stream.address, error })
+    if (!this.#isRetired) this.#onServer?.({ status: 'lost', address: stream.address, error })
     this.routes.lost(stream)
     for (const call of this.#calls) {
       if (!call.answered(stream)) continue
@@ -209,7 +209,7 @@ export class Session implements StreamOwner {
       else if (call.number === oversized) this.#fail(call, tooLargeForProxy(call, error))
       else this.#sendLater(call)
     }
-    if (fatal) this.#hear(error)
+    if (fatal) this.#onConnect(error)
   }
 
   /** Throws if the call cannot be made. The caller's promise is then rejected with that error. */
@@ -219,7 +219,7 @@ export class Session implements StreamOwner {
     checkStart(start.bytes, signal)
     const cancel = () => this.#fail(call, failureOf(call, 'cancelled', 'the call was cancelled', signal?.reason))
     const release = signal === undefined ? undefined : onAbort(signal, cancel)
-    const call = new Call(start, timeoutMs, release)
+    const call = new SessionCall(start, timeoutMs, release)
     this.#monitor.begin(call.deadlineMs)
     const { leader } = this.routes
     if (!this.#cluster.holdsBack(call, leader) && this.#window.enter(call)) return this.#send(call, leader)
@@ -228,20 +228,23 @@ export class Session implements StreamOwner {
   }
 
   /** Starts an internal call without a deadline. */
-  #ask(start: CallStart): Call {
-    const call = new Call(start, Number.POSITIVE_INFINITY)
+  #ask(start: CallStart): SessionCall {
+    const call = new SessionCall(start, Number.POSITIVE_INFINITY)
     this.#monitor.begin(call.deadlineMs)
     this.#send(call, this.routes.leader)
     return call
   }
 
-  #opened(call: Call, stream: Stream, session: number): void {
+  #opened(call: SessionCall, stream: Stream, session: number): void {
     if (!isOpening(call) || session < 1) {
-      return this.#fail(call, failureOf(call, 'protocol_error', `the server opened session ${session} without a request`))
+      return this.#fail(
+        call,
+        failureOf(call, 'protocol_error', `the server opened session ${session} without a request`),
+      )
     }
     for (const waiting of this.#cluster.opened(session)) this.#window.enqueue(waiting)
     this.#leads(stream, call)
-    this.#settle(call)
+    this.#removeCall(call)
   }
 
   /** Sends waiting calls while there is room in the window. */
@@ -253,7 +256,7 @@ export class Session implements StreamOwner {
     for (const call of this.#window.takeLate()) this.#fail(call, tooMany(call, this.#window.answerMs))
   }
 
-  #send(call: Call, stream: Stream): void {
+  #send(call: SessionCall, stream: Stream): void {
     if (this.#cluster.holdsBack(call, stream)) return this.#awaitSession(call)
     if (this.#cluster.id !== 0) call.session ??= this.#cluster.id
     else call.isBare = call.session === undefined && !isOpening(call)
@@ -269,7 +272,7 @@ export class Session implements StreamOwner {
   }
 
   /** Returns false if the call is settled or it is too late to send it. */
-  #sendAgain(call: Call): boolean {
+  #sendAgain(call: SessionCall): boolean {
     if (!this.#calls.has(call)) return false
     const isLate = isTooLate(call)
     if (!isLate) this.#send(call, this.routes.leader)
@@ -278,7 +281,7 @@ export class Session implements StreamOwner {
   }
 
   /** Sends the call to the presumed leader after a short backoff. */
-  #sendLater(call: Call): void {
+  #sendLater(call: SessionCall): void {
     if (this.isClosed) return
     call.tries++
     this.#letWait(call)
@@ -289,7 +292,7 @@ export class Session implements StreamOwner {
    * Retries the call after the delay requested by the server. If that would be too late and the call definitely had no
    * effect, fails it immediately.
    */
-  #sendAfter(call: Call, code: ErrorCode, { message, retryAfterMs }: Failed): void {
+  #sendAfter(call: SessionCall, code: ErrorCode, { message, retryAfterMs }: Failed): void {
     this.#window.overloaded(call)
     const leftMs = call.deadlineMs - performance.now() - LIMITS.lastSendMs
     if (leftMs < retryAfterMs && outcomeOf(call) === 'none') {
@@ -306,20 +309,21 @@ export class Session implements StreamOwner {
     this.#pump()
   }
 
-  #timedOut(call: Call): void {
+  #timedOut(call: SessionCall): void {
     // Counts as overload only if the leader responds to other calls. A silent leader has failed or is cut off.
-    if (call.isAdmitted && this.routes.isLeaderKnown && isHeard(call, performance.now())) this.#window.overloaded(call)
+    if (call.isAdmitted && this.routes.isLeaderKnown && hasRecentResponse(call, performance.now()))
+      this.#window.overloaded(call)
     this.#fail(call, timeoutOf(call, this.routes.all))
   }
 
-  #enqueue(call: Call): void {
+  #enqueue(call: SessionCall): void {
     this.#letWait(call)
     if (this.#cluster.holdsBack(call, this.routes.leader)) this.#awaitSession(call)
     else this.#window.enqueue(call)
     this.#pump()
   }
 
-  #awaitSession(call: Call): void {
+  #awaitSession(call: SessionCall): void {
     this.#letWait(call)
     this.#window.remove(call)
     this.#cluster.wait(call)
@@ -329,7 +333,7 @@ export class Session implements StreamOwner {
    * Releases the number of a call that is not in flight and had no effect, so that the cluster need not retain results
    * for it. An outcome query keeps its number, which it inherited from the original call.
    */
-  #letWait(call: Call): void {
+  #letWait(call: SessionCall): void {
     if (call.isUnderWay || this.#unknown.open.has(call)) return
     if (call.kind.$case === 'program' && outcomeOf(call) === 'unknown') return
     // A call that writes nothing can start over, whatever happened to its earlier copies.
@@ -337,11 +341,11 @@ export class Session implements StreamOwner {
     this.#calls.wait(call)
   }
 
-  #redirected(call: Call, stream: Stream, { address, proposed }: Redirect): void {
+  #redirected(call: SessionCall, stream: Stream, { address, proposed }: Redirect): void {
     // A request that was part of a proposed decree may have been executed; any other certainly was not.
     if (!proposed) call.forgetCopy()
     const known = this.routes.find(address)
-    if (known?.isOutOfReach === true && stream.askToPassOn()) return this.#send(call, stream)
+    if (known?.isOutOfReach === true && stream.requestForwarding()) return this.#send(call, stream)
     if (address === '' || address === stream.address || known?.isBroken) {
       this.routes.leave(stream)
       if (!call.isUnderWay) this.#sendLater(call)
@@ -349,12 +353,12 @@ export class Session implements StreamOwner {
     }
     const leader = this.#follow(address, `${stream.address} reports that ${address} is the leader`)
     if (call.askedOn.includes(leader)) return
-    if (call.tries++ < HOPS_AT_ONCE) this.#send(call, leader)
+    if (call.tries++ < IMMEDIATE_REDIRECTS_MAX) this.#send(call, leader)
     else if (!call.isUnderWay) this.#sendLater(call)
   }
 
   /** Handles a response that only a leader can send. `call` is set if the call was still pending. */
-  #leads(stream: Stream, call?: Call): void {
+  #leads(stream: Stream, call?: SessionCall): void {
     this.#backoff.succeeded()
     // Only first attempts are measured, because a repeated call may get a recorded result, which comes sooner.
     if (call?.tries === 0) stream.waitMs.add(stream.heardAtMs - call.sentAtMs)
@@ -380,11 +384,11 @@ export class Session implements StreamOwner {
     return leader
   }
 
-  #failed(call: Call, stream: Stream, failed: Failed): void {
+  #failed(call: SessionCall, stream: Stream, failed: Failed): void {
     const code = errorCode(failed.code)
     if (code === 'session_expired') return this.#expired(call, failed.message)
     if (!failed.unknown) call.forgetCopy()
-    if (code === 'protocol_error' && call.isBare && stream.readsNeedSession) return this.#sendAnew(call)
+    if (code === 'protocol_error' && call.isBare && stream.readsNeedSession) return this.#resendInNewSession(call)
     if (isRefusal(code, failed) || (code === 'timeout' && isOpening(call))) {
       if (code === 'closed') this.routes.leave(stream)
       if (call.isUnderWay) return
@@ -392,31 +396,31 @@ export class Session implements StreamOwner {
     }
     const { error, isRecord } = endOf(call, code, failed)
     if (!isRecord || call.kind.$case !== 'outcome') return this.#fail(call, error)
-    this.#settle(call)
+    this.#removeCall(call)
     // This call is an outcome query. `cancelled` means that the original request will never be executed.
     call.resolve(error.code === 'cancelled' ? { $case: 'not_executed' } : { $case: 'failed', error })
   }
 
   /** The server does not know the session of the call, and did not execute this copy. */
-  #expired(call: Call, message: string): void {
+  #expired(call: SessionCall, message: string): void {
     if (call.session === this.#cluster.id) this.#cluster.id = 0
     call.forgetCopy()
     if (outcomeOf(call) === 'unknown') return this.#fail(call, failureOf(call, 'session_expired', message))
-    this.#sendAnew(call)
+    this.#resendInNewSession(call)
   }
 
   /** Sends the call in another session or in none, unless a copy is still in flight. */
-  #sendAnew(call: Call): void {
+  #resendInNewSession(call: SessionCall): void {
     call.session = undefined
     call.isBare = false
     if (call.isUnderWay || this.#backoff.has(call)) return
     this.#enqueue(call)
   }
 
-  #fail(call: Call, error: DecreeError): void {
+  #fail(call: SessionCall, error: DecreeError): void {
     if (!this.#calls.has(call)) return
     if (isDoubtful(call, error) && !this.isClosed) this.#doubt(call)
-    else this.#settle(call)
+    else this.#removeCall(call)
     call.reject(error)
   }
 
@@ -424,7 +428,7 @@ export class Session implements StreamOwner {
    * Handles a call that was abandoned but may have taken effect, by replacing it with an outcome query under the same
    * number. The cluster retains the result until the query is answered, times out or is dropped.
    */
-  #doubt(call: Call): void {
+  #doubt(call: SessionCall): void {
     const question = this.#unknown.about(call)
     this.#leave(call)
     this.#calls.replace(call, question)
@@ -436,7 +440,7 @@ export class Session implements StreamOwner {
   }
 
   /** Removes the call everywhere. */
-  #settle(call: Call): void {
+  #removeCall(call: SessionCall): void {
     if (!this.#calls.delete(call)) return
     this.#unknown.open.delete(call)
     this.#leave(call)
@@ -445,7 +449,7 @@ export class Session implements StreamOwner {
   }
 
   /** Stops all work on the call. */
-  #leave(call: Call): void {
+  #leave(call: SessionCall): void {
     this.#window.remove(call)
     this.#cluster.remove(call)
     this.#backoff.remove(call)

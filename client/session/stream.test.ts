@@ -20,7 +20,7 @@ describe('a stream', () => {
       close: () => undefined,
     }
     const nothing = () => undefined
-    const owner = { acked: () => 1, greeted: nothing, answered: nothing, informed: nothing, broke: nothing }
+    const owner = { acked: () => 1, onAccepted: nothing, answered: nothing, onMembers: nothing, onStreamError: nothing }
     const stream = new Stream('a:1', channel, owner)
     const send = (number: number) => {
       const kind = { $case: 'open', value: {} } as const

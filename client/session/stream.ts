@@ -22,15 +22,15 @@ export interface StreamOwner {
   /** All requests of the session with lower numbers are settled. Called when a frame is written. */
   acked(session: number): number
   /** The server has accepted the stream, so it is a Decree node of a compatible version. */
-  greeted(stream: Stream): void
+  onAccepted(stream: Stream): void
   answered(stream: Stream, response: Response): void
   /** The server has announced the members of its cluster. */
-  informed(stream: Stream, members: Membership): void
+  onMembers(stream: Stream, members: Membership): void
   /**
    * The stream has ended. Requests sent on it get no response. The next `send` opens a new stream. `oversized` is the number of a
    * request that a proxy has rejected as too large, although it was the only one on the stream.
    */
-  broke(stream: Stream, ending: Ending, oversized?: number): void
+  onStreamError(stream: Stream, ending: Ending, oversized?: number): void
 }
 
 /**
@@ -43,8 +43,8 @@ export class Stream {
   /** Whether the server forwards requests to the leader. It says so when it accepts a stream. */
   passesOn: boolean
   /** Until when the server is asked to forward requests, on the `performance.now()` clock. */
-  #passOnUntilMs = Number.NEGATIVE_INFINITY
-  #canPassOn = false
+  #forwardUntilMs = Number.NEGATIVE_INFINITY
+  #canForward = false
   /** When the latest stream was opened, on the `performance.now()` clock. */
   #openedAtMs = Number.POSITIVE_INFINITY
   /** Whether the server requires a session even for read-only programs, as older servers do. */
@@ -97,9 +97,9 @@ export class Stream {
    * Asks the server to forward requests for a while, because this client cannot reach the leader. Returns false if the
    * server does not support forwarding.
    */
-  askToPassOn(): boolean {
-    if (this.#canPassOn) this.#passOnUntilMs = performance.now() + LIMITS.passOnMs
-    return this.#canPassOn
+  requestForwarding(): boolean {
+    if (this.#canForward) this.#forwardUntilMs = performance.now() + LIMITS.passOnMs
+    return this.#canForward
   }
 
   /** Opens a stream without a request, in order to receive membership changes. */
@@ -115,7 +115,7 @@ export class Stream {
   }
 
   /** Updates `heardAtMs` if any bytes have arrived: a server that sends a large response slowly is not silent. */
-  look(now: number): void {
+  checkActivity(now: number): void {
     const arrived = this.arrivedBytes
     if (arrived > this.#arrived) this.heardAtMs = now
     this.#arrived = arrived
@@ -151,7 +151,7 @@ export class Stream {
     }
     // An outcome query is small, but inherits the `bytes` of the call that it replaces.
     for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
-    const passOn = performance.now() < this.#passOnUntilMs
+    const passOn = performance.now() < this.#forwardUntilMs
     frames(waiting).forEach((frame, index) => {
       const session = frame[0]?.session ?? 0
       line.write({
@@ -167,7 +167,7 @@ export class Stream {
   #open(): Line {
     this.#openedAtMs = performance.now()
     const line = this.channel.open({
-      taken: (greeting) => this.#greeted(line, greeting),
+      taken: (greeting) => this.#onWelcome(line, greeting),
       received: (frame) => this.#received(line, frame),
       ended: (ending) => this.#ended(line, ending),
     })
@@ -181,21 +181,21 @@ export class Stream {
     return line
   }
 
-  #greeted(line: Line, { passesOn, canPassOn, readsNeedSession, members }: Greeting): void {
+  #onWelcome(line: Line, { passesOn, canPassOn, readsNeedSession, members }: Greeting): void {
     if (line !== this.#line) return
     this.passesOn = passesOn
-    this.#canPassOn = canPassOn
+    this.#canForward = canPassOn
     this.readsNeedSession = readsNeedSession
     this.heardAtMs = performance.now()
     this.lastError = undefined
-    this.#owner.greeted(this)
-    if (members !== undefined) this.#owner.informed(this, members)
+    this.#owner.onAccepted(this)
+    if (members !== undefined) this.#owner.onMembers(this, members)
   }
 
   #received(line: Line, frame: ServerFrame): void {
     if (line !== this.#line) return
     this.heardAtMs = performance.now()
-    // Otherwise `look` would mistake these bytes for new data.
+    // Otherwise `checkActivity` would mistake these bytes for new data.
     this.#arrived = this.arrivedBytes
     this.lastError = undefined
     this.#liveness?.answered(frame.responses.length)
@@ -203,7 +203,7 @@ export class Stream {
       this.#soleRequest = undefined
       this.#write()
     }
-    if (frame.members !== undefined) this.#owner.informed(this, frame.members)
+    if (frame.members !== undefined) this.#owner.onMembers(this, frame.members)
     for (const response of frame.responses) {
       // Handling a response may make the owner close this stream.
       if (line !== this.#line) return
@@ -224,7 +224,7 @@ export class Stream {
     const oversized = ending.isTooLarge ? this.#soleRequest : undefined
     this.#soleRequest = undefined
     if (ending.isTooLarge) this.#isSizeLimited = true
-    this.#owner.broke(this, ending, oversized)
+    this.#owner.onStreamError(this, ending, oversized)
   }
 }
 

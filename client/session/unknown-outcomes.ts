@@ -4,12 +4,12 @@ import { DecreeError, type ErrorCode, isCompileError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { NULL_VALUE } from '../wire/parts.ts'
 import {
-  Call,
   type CallOptions,
   type CallStart,
   type Conclusion,
   type ProgramResult,
   requestIdOf,
+  SessionCall,
   valueBytes,
 } from './call.ts'
 import { Deadline } from './deadline.ts'
@@ -36,10 +36,10 @@ export function parseRequestId(id: unknown): RequestName {
 export class UnknownOutcomes {
   readonly #conclusions = new Map<string, Promise<Conclusion>>()
   /** The pending outcome queries, oldest first. */
-  readonly open = new Set<Call>()
+  readonly open = new Set<SessionCall>()
 
   /** Creates an outcome query for a call. The query replaces the call and inherits its number. */
-  about(call: Call): Call {
+  about(call: SessionCall): SessionCall {
     const { number, bytes, session } = call
     const kind = { $case: 'outcome', value: { number } } as const
     let end: Pick<CallStart, 'resolve' | 'reject'> = { resolve: () => {}, reject: () => {} }
@@ -47,7 +47,7 @@ export class UnknownOutcomes {
       end = { resolve, reject }
     })
     this.#hold(requestIdOf(call), conclusion.then(withoutMuch))
-    const question = new Call({ kind, bytes, mayWrite: false, session, ...end }, LIMITS.doubtMs)
+    const question = new SessionCall({ kind, bytes, mayWrite: false, session, ...end }, LIMITS.doubtMs)
     this.open.add(question)
     return question
   }
@@ -78,7 +78,7 @@ export class UnknownOutcomes {
 const DOUBTFUL: ReadonlySet<ErrorCode> = new Set(['timeout', 'cancelled', 'internal', 'protocol_error'])
 
 /** Whether the call failed with an unknown outcome that can be queried from the cluster. */
-export function isDoubtful({ kind, session }: Call, { code, outcome }: DecreeError): boolean {
+export function isDoubtful({ kind, session }: SessionCall, { code, outcome }: DecreeError): boolean {
   const canAsk = DOUBTFUL.has(code) || isCompileError(code)
   return outcome === 'unknown' && canAsk && kind.$case === 'program' && session !== undefined
 }

@@ -1,14 +1,14 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { LIMITS } from '../limits.ts'
 import { idleCall } from '../testing/call.ts'
-import type { Call } from './call.ts'
+import type { SessionCall } from './call.ts'
 import { Window } from './window.ts'
 
 beforeEach(() => vi.useFakeTimers({ now: 0, toFake: ['performance'] }))
 afterEach(() => vi.useRealTimers())
 
-function sendAll(window: Window): readonly Call[] {
-  const sent: Call[] = []
+function sendAll(window: Window): readonly SessionCall[] {
+  const sent: SessionCall[] = []
   for (let next = window.next(); next !== undefined; next = window.next()) {
     next.sentAtMs = performance.now()
     sent.push(next)
@@ -32,7 +32,7 @@ function narrow(answerMs: number): Window {
   const window = new Window()
   refuseOften(window)
   for (let n = 0; n < 1_000; n += 1) {
-    window.answered({ ...idleCall(60_000), isAdmitted: true, sentAtMs: performance.now() - answerMs } as Call)
+    window.answered({ ...idleCall(60_000), isAdmitted: true, sentAtMs: performance.now() - answerMs } as SessionCall)
   }
   refuseOften(window)
   return window
@@ -44,9 +44,9 @@ describe('calls that wait', () => {
     const calls = Array.from({ length: LIMITS.inFlightMax + 3 }, () => idleCall(1_000))
     for (const one of calls) window.enqueue(one)
     expect(sendAll(window)).toHaveLength(LIMITS.inFlightMax)
-    expect(window.remove(calls[5] as Call)).toBe(true)
+    expect(window.remove(calls[5] as SessionCall)).toBe(true)
     expect(sendAll(window)).toEqual([calls[LIMITS.inFlightMax]])
-    expect(window.remove(calls[5] as Call)).toBe(false)
+    expect(window.remove(calls[5] as SessionCall)).toBe(false)
   })
 
   test('are few while a server refuses them', () => {
@@ -96,7 +96,7 @@ describe('calls that wait', () => {
 test('the limit has its full size again when nobody has needed it for a while', () => {
   const window = narrow(10)
   const calls = Array.from({ length: LIMITS.inFlightMax }, () => idleCall(1_000))
-  for (let n = 0; n < 1_000; n += 1) window.answered({ ...idleCall(1_000), isAdmitted: true } as Call)
+  for (let n = 0; n < 1_000; n += 1) window.answered({ ...idleCall(1_000), isAdmitted: true } as SessionCall)
   for (const one of calls) window.enqueue(one)
   expect(sendAll(window)).toHaveLength(LIMITS.inFlightMax)
 })

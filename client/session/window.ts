@@ -1,14 +1,14 @@
 import { LIMITS } from '../limits.ts'
-import type { Call } from './call.ts'
+import type { SessionCall } from './call.ts'
 import { Flow, isTooLate } from './flow.ts'
 
 /** Limits the calls in flight. Further calls wait here in a queue. */
 export class Window {
   readonly #isAnswering: () => boolean
-  readonly #queue = new Set<Call>()
+  readonly #queue = new Set<SessionCall>()
   readonly #flow = new Flow()
   /** Calls dropped from the queue because their response was unlikely to arrive in time. */
-  #late: Call[] = []
+  #late: SessionCall[] = []
   /** The number of calls in flight. */
   #count = 0
   #bytes = 0
@@ -23,23 +23,23 @@ export class Window {
   }
 
   /** The call got a response. */
-  answered({ isAdmitted, sentAtMs }: Call): void {
+  answered({ isAdmitted, sentAtMs }: SessionCall): void {
     if (isAdmitted) this.#flow.answered(performance.now() - sentAtMs, this.#queue.size > 0)
   }
 
   /** The server refused the call because of overload, or did not respond in time. */
-  overloaded({ sentAtMs }: Call): void {
+  overloaded({ sentAtMs }: SessionCall): void {
     this.#flow.overloaded(sentAtMs, this.#count, performance.now())
   }
 
   /** Puts the call in the queue. It does not count as in flight any more. */
-  enqueue(call: Call): void {
+  enqueue(call: SessionCall): void {
     this.#leave(call)
     this.#queue.add(call)
   }
 
   /** Admits a new call immediately if the queue is empty and the window has room. Returns whether it was admitted. */
-  enter(call: Call): boolean {
+  enter(call: SessionCall): boolean {
     if (this.#queue.size > 0 || !this.#hasRoom(call)) return false
     this.#admit(call)
     return true
@@ -49,7 +49,7 @@ export class Window {
    * Admits and returns the next queued call, or undefined if none fits. After an overload, calls whose response is
    * unlikely to arrive in time are skipped and left for `takeLate`.
    */
-  next(): Call | undefined {
+  next(): SessionCall | undefined {
     if (this.#queue.size === 0) return undefined
     for (const call of this.#queue) {
       if (!this.#hasRoom(call)) return undefined
@@ -71,14 +71,14 @@ export class Window {
    * estimate is twice the current response time, capped at half the call's timeout so that calls with short timeouts
    * are still sent.
    */
-  #isLate(call: Call): boolean {
+  #isLate(call: SessionCall): boolean {
     return (
       this.#flow.isCut && this.#isAnswering() && isTooLate(call, Math.min(2 * this.#flow.answerMs, call.allowedMs / 2))
     )
   }
 
   /** Returns the calls that were too late to send. They certainly had no effect. */
-  takeLate(): readonly Call[] {
+  takeLate(): readonly SessionCall[] {
     if (this.#late.length === 0) return this.#late
     const late = this.#late
     this.#late = []
@@ -91,24 +91,24 @@ export class Window {
   }
 
   /** Removes a call that has settled or is entering a long backoff. Returns whether it was in flight. */
-  remove(call: Call): boolean {
+  remove(call: SessionCall): boolean {
     if (this.#queue.size > 0) this.#queue.delete(call)
     return this.#leave(call)
   }
 
   /** A call always has room if no other is in flight, however large it is. */
-  #hasRoom({ bytes }: Call): boolean {
+  #hasRoom({ bytes }: SessionCall): boolean {
     if (this.#count === 0) return true
     return this.#count < this.#flow.limit && this.#bytes + bytes <= LIMITS.inFlightBytesMax
   }
 
-  #admit(call: Call): void {
+  #admit(call: SessionCall): void {
     call.isAdmitted = true
     this.#count += 1
     this.#bytes += call.bytes
   }
 
-  #leave(call: Call): boolean {
+  #leave(call: SessionCall): boolean {
     if (!call.isAdmitted) return false
     call.isAdmitted = false
     this.#count -= 1

@@ -1,8 +1,12 @@
-import { Call, type RequestKind } from '../session/call.ts'
+import { type RequestKind, SessionCall } from '../session/call.ts'
 
 /** A call whose result is ignored. */
-export function idleCall(allowedMs: number, kind: RequestKind = { $case: 'open', value: {} }, session?: number): Call {
-  return new Call({ kind, bytes: 1, mayWrite: true, session, resolve: () => {}, reject: () => {} }, allowedMs)
+export function idleCall(
+  allowedMs: number,
+  kind: RequestKind = { $case: 'open', value: {} },
+  session?: number,
+): SessionCall {
+  return new SessionCall({ kind, bytes: 1, mayWrite: true, session, resolve: () => {}, reject: () => {} }, allowedMs)
 }
 
 /** A stub for the channel method that session tests do not use. */

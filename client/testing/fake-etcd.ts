@@ -12,7 +12,7 @@ import type {
   RangeRequest,
   RangeResponse,
 } from '../../proto/gen/etcd.ts'
-import { type Call, headerAt } from '../frontends/etcd/call.ts'
+import { type EtcdCall, headerAt } from '../frontends/etcd/call.ts'
 import { acceptCalls, detectProtocol } from '../frontends/etcd/connection.ts'
 import { authenticationFailed, EtcdError } from '../frontends/etcd/errors.ts'
 import { serveGrpc } from '../frontends/etcd/grpc.ts'
@@ -50,7 +50,7 @@ export class FakeEtcd {
     this.address = `127.0.0.1:${(server.address() as AddressInfo).port}`
     const methods = new Map(methodsOf({ url: '' }, true))
     const serve = <Request, Response>(path: string, answer: (request: Request) => Response) => {
-      const checked = async ({ token }: Call, request: unknown) => {
+      const checked = async ({ token }: EtcdCall, request: unknown) => {
         const needsToken = this.password !== undefined && !path.includes('Auth')
         if (needsToken && token !== this.token) throw new EtcdError(status.UNAUTHENTICATED, 'invalid auth token')
         return answer(request as Request)

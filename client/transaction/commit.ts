@@ -1,7 +1,7 @@
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { type Row, withRows } from '../program/deep-rows.ts'
-import { programOf, type Request, unexpected } from '../program/requests.ts'
+import { programOf, type Request, unexpectedResponse } from '../program/requests.ts'
 import { keepingExpiry, keepingPuts, needingTtl } from '../program/ttl.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { decodeValue, encodeValue } from '../value.ts'
@@ -78,7 +78,7 @@ async function expiringOf(request: Request, writes: Writes): Promise<ReadonlySet
     const keys = encodeValue(names.slice(from, from + LIMITS.pageEntriesMax), 'keys')
     const answer = await request(programOf(EXPIRING, { keys }))
     const found = answer.value.value && decodeValue(answer.value.value)
-    if (!Array.isArray(found)) throw unexpected('a read')
+    if (!Array.isArray(found)) throw unexpectedResponse('a read')
     for (const key of found) expiring.add(String(key))
   }
   return expiring

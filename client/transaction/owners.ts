@@ -1,5 +1,5 @@
 import { DecreeError } from '../errors.ts'
-import { listOf, programOf, type Request, unexpected } from '../program/requests.ts'
+import { listOf, programOf, type Request, unexpectedResponse } from '../program/requests.ts'
 import { encodeValue } from '../value.ts'
 import { asInt, asString } from '../wire/parts.ts'
 
@@ -26,7 +26,7 @@ export async function readOwners(request: Request, keys: readonly string[]): Pro
     return listOf(answer.value.value).map((pair) => {
       const [first, owner] = listOf(pair)
       const revision = asInt(first)
-      if (revision === undefined) throw unexpected('a read')
+      if (revision === undefined) throw unexpectedResponse('a read')
       return { revision, owner: asString(owner) }
     })
   } catch (error) {

@@ -2,7 +2,7 @@ import { getHeapStatistics } from 'node:v8'
 import { compareKeys } from '../../lang/values.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
-import { type Request, unexpected } from '../program/requests.ts'
+import { type Request, unexpectedResponse } from '../program/requests.ts'
 import type { Connection } from '../session/connection.ts'
 import { type Feed, openFeed } from './feed.ts'
 import { Parts, type WholeBatch } from './parts.ts'
@@ -17,13 +17,13 @@ const SILENT_MS_MAX = 30_000
  * initial batch of a watch. Throws a DecreeError: `limit_exceeded` if the entries are too large, or `version_mismatch`
  * if no server supports watches.
  */
-export async function entriesAtOnce(
+export async function snapshotEntries(
   session: Pick<Connection, 'routes'>,
   request: Request,
   prefix: string,
 ): Promise<{ readonly revision: number; readonly entries: readonly KeyChange[] }> {
   const answer = await request({ text: '', parameters: [] })
-  if (answer.$case !== 'committed') throw unexpected('an empty program')
+  if (answer.$case !== 'committed') throw unexpectedResponse('an empty program')
   const feed = openFeed(session)
   // The node that serves the watch may be behind the leader.
   for (;;) {

@@ -1,5 +1,5 @@
 import { limits } from '../../lang/limits.ts'
-import { checkWaiting, invalid } from '../arguments.ts'
+import { invalid, validateCallOptions } from '../arguments.ts'
 import { checkText, type Value } from '../value.ts'
 
 /** Options of a watch. */
@@ -45,7 +45,7 @@ export interface WatchBatch<T = Value> {
 
 /** Throws `invalid_argument` for an invalid prefix or option. */
 export function checkWatch(prefix: unknown, options: WatchOptions): void {
-  checkWaiting(options, 'the options')
+  validateCallOptions(options, 'the options')
   if (typeof prefix !== 'string') throw invalid('the prefix must be a string')
   const bytes = Buffer.byteLength(checkText(prefix, 'the prefix'))
   if (bytes > limits.keyBytesMax) {

@@ -127,7 +127,7 @@ export class Subscription implements Fed {
     other.#isAwaited ||= this.#isAwaited
     for (const subscriber of this.subscribers) {
       subscriber.backlog.join(other.batches)
-      this.#handOver(subscriber, other)
+      this.#moveSubscriber(subscriber, other)
     }
   }
 
@@ -154,10 +154,10 @@ export class Subscription implements Fed {
     own.cluster = this.cluster
     own.#state = 'paused'
     subscriber.backlog.moveTo(own.batches)
-    this.#handOver(subscriber, own)
+    this.#moveSubscriber(subscriber, own)
   }
 
-  #handOver(subscriber: Subscriber, to: Subscription): void {
+  #moveSubscriber(subscriber: Subscriber, to: Subscription): void {
     subscriber.subscription = to
     to.subscribers.add(subscriber)
     this.leave(subscriber)

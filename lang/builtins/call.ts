@@ -7,7 +7,7 @@ import type { Builtin, CallContext, OwnedPage } from './builtin.ts'
 import { collisionWeight, entriesWeight, Meter } from './weights.ts'
 
 /** One call of a built-in function: the context, and checks with uniform error messages. */
-export class Call {
+export class BuiltinCall {
   readonly context: CallContext
   readonly #signature: string
   readonly #at: number
@@ -166,9 +166,9 @@ export function define(signature: string, summary: string, run: Run, change?: Ru
     signature,
     summary,
     arity: parameters.includes('...') ? [Math.min(1, least - 1), Number.POSITIVE_INFINITY] : [least, parameters.length],
-    call: (args, context, at) => run(args, new Call(signature, context, at)),
-    ...(change && { change: (args, context, at) => change(args, new Call(signature, context, at)) }),
+    call: (args, context, at) => run(args, new BuiltinCall(signature, context, at)),
+    ...(change && { change: (args, context, at) => change(args, new BuiltinCall(signature, context, at)) }),
   }
 }
 
-type Run = (args: readonly Value[], call: Call) => Value
+type Run = (args: readonly Value[], call: BuiltinCall) => Value

@@ -1,7 +1,7 @@
 import { elements } from '../diagnostics/shown.ts'
 import { opened, type Value } from '../value.ts'
 import { compareKeys, isList, isMap, typeName } from '../values.ts'
-import { type Call, define } from './call.ts'
+import { type BuiltinCall, define } from './call.ts'
 import { inKeyOrder } from './order.ts'
 import { collisionWeight, entriesWeight, weights } from './weights.ts'
 
@@ -32,7 +32,7 @@ const set = define(
  * Returns the map or list `x` with key or index `k` set to `v`. `mayChange` means that `x` is unshared and may be
  * mutated.
  */
-export function withPart(x: Value, k: Value, v: Value, call: Call, mayChange = false): Value {
+export function withPart(x: Value, k: Value, v: Value, call: BuiltinCall, mayChange = false): Value {
   const holder = opened(x)
   if (isMap(holder)) return withEntry(holder, call.mapKey(k, 'k'), v, call, mayChange)
   if (isList(holder)) return withElement(holder, call.int(k, 'k'), v, call, mayChange)
@@ -91,7 +91,7 @@ function withElement(
   list: readonly Value[],
   index: bigint,
   value: Value,
-  call: Call,
+  call: BuiltinCall,
   mayChange: boolean,
 ): readonly Value[] {
   if (index < 0n || index >= BigInt(list.length)) {
@@ -110,7 +110,7 @@ function withEntry(
   map: ReadonlyMap<string, Value>,
   key: string,
   value: Value,
-  call: Call,
+  call: BuiltinCall,
   mayChange: boolean,
 ): ReadonlyMap<string, Value> {
   const isThere = map.has(key)

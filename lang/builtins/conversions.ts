@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { Value } from '../value.ts'
 import { typeName } from '../values.ts'
-import { type Call, define } from './call.ts'
+import { type BuiltinCall, define } from './call.ts'
 import { formatFloat } from './number-text.ts'
 
 const str = define('str(x)', 'the text of a string, number, bool or UTF-8 bytes', ([x = null], call) => toText(x, call))
@@ -9,7 +9,7 @@ const str = define('str(x)', 'the text of a string, number, bool or UTF-8 bytes'
 const type = define('type(x)', 'the name of the type of x, such as "int"', ([x = null]) => typeName(x))
 
 /** The string conversion used by `str` and by templates. */
-export function toText(x: Value, call: Call): string {
+export function toText(x: Value, call: BuiltinCall): string {
   switch (typeof x) {
     case 'string':
       return x
@@ -32,7 +32,7 @@ const bytes = define('bytes(s)', 's as UTF-8', ([s = null], call) => {
 
 export const conversions = [str, bytes, type]
 
-function decoded(x: Value, call: Call): string {
+function decoded(x: Value, call: BuiltinCall): string {
   if (!(x instanceof Uint8Array)) {
     const advice = x === null ? 'a ?? "" where a may be absent' : 'text(x) for its JSON text'
     throw call.typeError(`x must be a string, number, bool or bytes, not ${typeName(x)}; write ${advice}`)

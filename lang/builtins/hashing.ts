@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { opened, type Value } from '../value.ts'
 import { isList, isMap } from '../values.ts'
-import { type Call, define } from './call.ts'
+import { type BuiltinCall, define } from './call.ts'
 import { weights } from './weights.ts'
 
 const sha256 = define('sha256(x)', 'the SHA-256 hash of a string or bytes, in hexadecimal', ([x = null], call) => {
@@ -19,20 +19,20 @@ const unique = define('unique(list)', 'the list without repeated elements', ([li
 
 export const hashing = [sha256, unique]
 
-function digest(data: string | Uint8Array, call: Call): string {
+function digest(data: string | Uint8Array, call: BuiltinCall): string {
   call.weigh(weights.hash + Buffer.byteLength(data))
   return createHash('sha256').update(data).digest('hex')
 }
 
 /** A string that only equal values share. Long ones are replaced by their digest, because V8 does not hash their contents. */
-function fingerprint(value: Value, depth: number, call: Call): string {
+function fingerprint(value: Value, depth: number, call: BuiltinCall): string {
   call.checkDepth(depth)
   const text = serialize(value, depth, call)
   call.weigh(2 * weights.call + text.length)
   return text.length > FINGERPRINT_LENGTH_MAX ? `#${digest(text, call)}` : text
 }
 
-function serialize(given: Value, depth: number, call: Call): string {
+function serialize(given: Value, depth: number, call: BuiltinCall): string {
   const value = opened(given)
   const inner = (part: Value): string => fingerprint(part, depth + 1, call)
   if (typeof value === 'string') return `"${value.length}:${value}`

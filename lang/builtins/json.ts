@@ -1,9 +1,9 @@
-import { shown } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/shown.ts'
 import type { TokenError } from '../errors.ts'
 import { type Reading, readJson } from '../json/read.ts'
 import { writeJson } from '../json/write.ts'
 import type { Value } from '../value.ts'
-import { type Call, define } from './call.ts'
+import { type BuiltinCall, define } from './call.ts'
 import { characterCount } from './characters.ts'
 import { floatOf, intOf } from './number-text.ts'
 import { inKeyOrder } from './order.ts'
@@ -22,11 +22,11 @@ export const jsonText = [json, text]
 /** Builds Decree values. Errors report a zero-based character offset. */
 class LanguageReading implements Reading<bigint | number | ReadonlyMap<string, Value>> {
   readonly allowsHalfPairs = false
-  readonly call: Call
+  readonly call: BuiltinCall
   readonly meter: Meter
   readonly #text: string
 
-  constructor(text: string, call: Call) {
+  constructor(text: string, call: BuiltinCall) {
     this.#text = text
     this.call = call
     this.meter = call.meter()
@@ -36,7 +36,7 @@ class LanguageReading implements Reading<bigint | number | ReadonlyMap<string, V
     const number = isFloat ? floatOf(digits) : intOf(digits)
     if (number !== 'overflow') return number
     const type = isFloat ? 'float' : 'int, 64 bits'
-    throw this.call.overflow(`${this.#place(at)}, ${JSON.stringify(shown(digits))} is beyond the range of ${type}`)
+    throw this.call.overflow(`${this.#place(at)}, ${JSON.stringify(abbreviate(digits))} is beyond the range of ${type}`)
   }
 
   map(map: ReadonlyMap<string, Value>, isOrdered: boolean): ReadonlyMap<string, Value> {

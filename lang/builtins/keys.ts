@@ -2,7 +2,7 @@ import { joinKey, type KeyPart, keyPartProblem } from '../key-parts.ts'
 import { limits } from '../limits.ts'
 import type { Value } from '../value.ts'
 import { typeName } from '../values.ts'
-import { type Call, define } from './call.ts'
+import { type BuiltinCall, define } from './call.ts'
 import { weights } from './weights.ts'
 
 const key = define('key(part, ...)', 'a key made of strings and numbers, as in the library', build)
@@ -13,7 +13,7 @@ const keyPrefix = define('keyPrefix(...)', 'the prefix of all keys that continue
 
 export const keyFunctions = [key, keyPrefix]
 
-function build(parts: readonly Value[], call: Call): string {
+function build(parts: readonly Value[], call: BuiltinCall): string {
   for (const [index, part] of parts.entries()) {
     if (typeof part === 'string' && part.length > limits.keyBytesMax) call.key(part)
     const problem = keyPartProblem(part)

@@ -1,7 +1,7 @@
-import { shown } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/shown.ts'
 import { opened, type Value } from '../value.ts'
 import { isList } from '../values.ts'
-import { type Call, define } from './call.ts'
+import { type BuiltinCall, define } from './call.ts'
 import { readFloat, readNumber, toInt } from './number-text.ts'
 import { orderOf } from './order.ts'
 import { weights } from './weights.ts'
@@ -69,7 +69,7 @@ export const numbers = [int, float, floor, ceil, round, abs, min, max, sum, avg]
  * Ints are added with arbitrary precision, so only the final total can overflow. Once a float is encountered, the sum
  * becomes a float and is accumulated in list order. Null counts as 0, as with `+`.
  */
-function totalOf(numbers: readonly Value[], call: Call): bigint | number {
+function totalOf(numbers: readonly Value[], call: BuiltinCall): bigint | number {
   call.weigh(numbers.length * weights.visit)
   let total: bigint | number = 0n
   for (const number of numbers) {
@@ -86,22 +86,22 @@ function totalOf(numbers: readonly Value[], call: Call): bigint | number {
 }
 
 /** The number itself, or the number that a string contains. */
-function numberOf(x: Value, call: Call): bigint | number {
+function numberOf(x: Value, call: BuiltinCall): bigint | number {
   if (typeof x === 'bigint' || typeof x === 'number') return x
   if (typeof x !== 'string') throw call.wrongType('x', 'a number or numeric string', x, '0')
   return numberIn(x, readNumber, /[.eE]/.test(x) ? 'float' : 'int, 64 bits', call)
 }
 
 /** Parses a number with `read`. `range` describes the range of its results in the error for an overflow. */
-function numberIn(text: string, read: typeof readNumber, range: string, call: Call): bigint | number {
+function numberIn(text: string, read: typeof readNumber, range: string, call: BuiltinCall): bigint | number {
   call.weigh(text.length * 4)
   const number = read(text)
-  if (number === undefined) throw call.invalid(`${JSON.stringify(shown(text))} is not a number`)
-  if (number === 'overflow') throw call.overflow(`${JSON.stringify(shown(text))} is beyond the range of ${range}`)
+  if (number === undefined) throw call.invalid(`${JSON.stringify(abbreviate(text))} is not a number`)
+  if (number === 'overflow') throw call.overflow(`${JSON.stringify(abbreviate(text))} is beyond the range of ${range}`)
   return number
 }
 
-function rounded(x: Value, toInteger: (float: number) => number, call: Call): bigint {
+function rounded(x: Value, toInteger: (float: number) => number, call: BuiltinCall): bigint {
   const number = call.number(x, 'x')
   return typeof number === 'bigint' ? number : toWhole(toInteger(number), call)
 }
@@ -123,19 +123,19 @@ function roundDecimal(float: number, places: number): number {
   return Math.sign(float) * Number(`${scaled}e-${places}`) + 0
 }
 
-function toWhole(float: number, call: Call): bigint {
+function toWhole(float: number, call: BuiltinCall): bigint {
   return inRange(BigInt(float), call, float)
 }
 
 /** `written` is the number that the error shows. */
-function inRange(integer: bigint, call: Call, written: bigint | number = integer): bigint {
+function inRange(integer: bigint, call: BuiltinCall, written: bigint | number = integer): bigint {
   const int = toInt(integer)
   if (int === 'overflow') throw call.overflow(`${written} is beyond the range of a 64-bit int`)
   return int
 }
 
 /** Returns the maximum if `sign` is 1, or the minimum if it is -1. The first value wins a tie. */
-function extreme(args: readonly Value[], sign: 1 | -1, call: Call): Value {
+function extreme(args: readonly Value[], sign: 1 | -1, call: BuiltinCall): Value {
   const only = opened(args[0] ?? null)
   const isOne = args.length === 1
   if (isOne && !isList(only)) throw call.wrongType('one argument', 'a list', only)

@@ -1,7 +1,7 @@
 import { compareStrings } from '../runtime/compare.ts'
 import type { Value } from '../value.ts'
 import { typeName } from '../values.ts'
-import type { Call } from './call.ts'
+import type { BuiltinCall } from './call.ts'
 import { type Meter, weights } from './weights.ts'
 
 /** Returns a negative number, zero or a positive number if `a` comes before, equals or comes after `b`. */
@@ -11,7 +11,7 @@ export type Order = (a: Value, b: Value) => number
  * Returns a function that orders these values, which must be all numbers, all strings or all bytes. Each comparison
  * reports its cost. Throws a TokenError for other values; `what` describes them.
  */
-export function orderOf(values: readonly Value[], what: string, call: Call): Order {
+export function orderOf(values: readonly Value[], what: string, call: BuiltinCall): Order {
   const [first = 0n] = values
   const type = orderedType(first)
   for (const value of values) {

@@ -1,6 +1,6 @@
 import { opened, type Value } from '../value.ts'
 import { isList, isMap } from '../values.ts'
-import { type Call, define } from './call.ts'
+import { type BuiltinCall, define } from './call.ts'
 import { characterCount, unitFromEnd, unitFromStart } from './characters.ts'
 import { Search } from './search.ts'
 import { weights } from './weights.ts'
@@ -62,7 +62,7 @@ const range = define(
 export const sequences = [len, contains, slice, range]
 
 /** Implements `contains(x, y)` and `y in x`. */
-export function isContained(given: Value, y: Value, call: Call): boolean {
+export function isContained(given: Value, y: Value, call: BuiltinCall): boolean {
   const x = opened(given)
   if (typeof x === 'string') return containsText(x, call.string(y, 'y'), call)
   if (isList(x)) return containsElement(x, y, call)
@@ -70,14 +70,14 @@ export function isContained(given: Value, y: Value, call: Call): boolean {
   throw call.wrongType('x', 'a string, list or map', x, '[]')
 }
 
-function containsText(text: string, pattern: string, call: Call): boolean {
+function containsText(text: string, pattern: string, call: BuiltinCall): boolean {
   if (pattern === '') return true
   if (pattern.length > text.length) return false
   call.weigh((text.length + pattern.length) * weights.searched)
   return Search.of(text, pattern).next(0) !== -1
 }
 
-function containsElement(list: readonly Value[], value: Value, call: Call): boolean {
+function containsElement(list: readonly Value[], value: Value, call: BuiltinCall): boolean {
   const meter = call.meter()
   for (const element of list) {
     meter.add(weights.visit)
@@ -87,7 +87,7 @@ function containsElement(list: readonly Value[], value: Value, call: Call): bool
 }
 
 /** Visits only the characters between each index and the end from which it counts. */
-function sliceString(text: string, from: bigint, to: bigint | undefined, call: Call): string {
+function sliceString(text: string, from: bigint, to: bigint | undefined, call: BuiltinCall): string {
   const start = unitOf(text, from, call)
   const stop = to === undefined ? text.length : unitOf(text, to, call)
   if (stop <= start) return ''
@@ -95,7 +95,7 @@ function sliceString(text: string, from: bigint, to: bigint | undefined, call: C
   return text.slice(start, stop)
 }
 
-function unitOf(text: string, index: bigint, call: Call): number {
+function unitOf(text: string, index: bigint, call: BuiltinCall): number {
   const count = distance(index, text.length)
   // A character has at most two UTF-16 units.
   call.weigh(Math.min(count * 2, text.length))

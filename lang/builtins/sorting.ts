@@ -1,7 +1,7 @@
-import { elements, shown } from '../diagnostics/shown.ts'
+import { abbreviate, elements } from '../diagnostics/shown.ts'
 import { type Opened, opened, type Value } from '../value.ts'
 import { isList, isMap, typeName, valueUnder } from '../values.ts'
-import { type Call, define } from './call.ts'
+import { type BuiltinCall, define } from './call.ts'
 import { orderOf } from './order.ts'
 import { weights } from './weights.ts'
 
@@ -24,7 +24,7 @@ const reverse = define('reverse(list)', 'the list in reverse order', ([list = nu
 
 export const sorting = [sort, reverse]
 
-function sorted(list: readonly Value[], call: Call): readonly Value[] {
+function sorted(list: readonly Value[], call: BuiltinCall): readonly Value[] {
   const order = orderOf(list, 'the elements', call)
   const comparisons = list.length * Math.ceil(Math.log2(list.length + 1))
   // Numbers of one type are sorted natively, which is faster. Stability does not matter: equal ones are identical.
@@ -40,7 +40,7 @@ function sorted(list: readonly Value[], call: Call): readonly Value[] {
 }
 
 /** Elements without a value under `k` come first, in the order of the list. */
-function sortedBy(list: readonly Value[], k: Value, call: Call): readonly Value[] {
+function sortedBy(list: readonly Value[], k: Value, call: BuiltinCall): readonly Value[] {
   if (typeof k !== 'string' && typeof k !== 'bigint') throw call.wrongType('k', 'a string or int', k)
   const without: Value[] = []
   const rows: { readonly element: Value; readonly value: Value }[] = []
@@ -52,19 +52,19 @@ function sortedBy(list: readonly Value[], k: Value, call: Call): readonly Value[
   }
   if (rows.length === 0 && list.length > 0) call.note('no element has the field to sort by, so the order is unchanged')
   const values = rows.map(({ value }) => value)
-  const order = orderOf(values, `the values under ${typeof k === 'string' ? JSON.stringify(shown(k)) : k}`, call)
+  const order = orderOf(values, `the values under ${typeof k === 'string' ? JSON.stringify(abbreviate(k)) : k}`, call)
   rows.sort((a, b) => order(a.value, b.value))
   return without.concat(rows.map(({ element }) => element))
 }
 
-function memberOf(element: Opened, k: string, index: number, call: Call): Value {
+function memberOf(element: Opened, k: string, index: number, call: BuiltinCall): Value {
   // A string cannot index a list, so for a `[key, value]` pair, `k` must refer to a field of the value.
   const map = isList(element) && element.length === 2 ? opened(element[1] ?? null) : element
   if (isMap(map)) return valueUnder(map, k, call.context.spend)
   throw call.typeError(`element ${index} must be a map, or an entry of a scan with a map as its value`)
 }
 
-function itemOf(element: Opened, k: bigint, index: number, call: Call): Value {
+function itemOf(element: Opened, k: bigint, index: number, call: BuiltinCall): Value {
   if (!isList(element))
     throw call.typeError(`element ${index} must be a list, as k is an int, not ${typeName(element)}`)
   const item = k < 0n ? undefined : element[Number(k)]

@@ -1,6 +1,6 @@
 import { limits } from '../limits.ts'
 import type { Value } from '../value.ts'
-import { type Call, define } from './call.ts'
+import { type BuiltinCall, define } from './call.ts'
 import { characterCount } from './characters.ts'
 import { Search } from './search.ts'
 import { weights } from './weights.ts'
@@ -31,15 +31,11 @@ const split = define(
   },
 )
 
-const join = define(
-  'join(list, sep)',
-  'the strings of a list, joined with sep',
-  ([list = null, sep = null], call) => {
-    const strings = call.list(list, 'list')
-    const separator = call.string(sep, 'sep')
-    return strings.length === 0 ? '' : joined(strings, separator, call)
-  },
-)
+const join = define('join(list, sep)', 'the strings of a list, joined with sep', ([list = null, sep = null], call) => {
+  const strings = call.list(list, 'list')
+  const separator = call.string(sep, 'sep')
+  return strings.length === 0 ? '' : joined(strings, separator, call)
+})
 
 const starts = define('starts(s, a)', 'whether s starts with a', ([s = null, a = null], call) => {
   const [text, beginning] = [call.string(s, 's'), call.string(a, 'a')]
@@ -53,25 +49,21 @@ const ends = define('ends(s, a)', 'whether s ends with a', ([s = null, a = null]
   return text.endsWith(end)
 })
 
-const replace = define(
-  'replace(s, a, b)',
-  's with every a replaced by b',
-  ([s = null, a = null, b = null], call) => {
-    const [text, old, replacement] = [call.string(s, 's'), call.string(a, 'a'), call.string(b, 'b')]
-    if (old === '') throw call.invalid('a must not be empty')
-    const parts = cut(text, old, Number.POSITIVE_INFINITY, call)
-    if (parts.length === 1) return text
-    call.weigh(text.length + old.length + replacement.length)
-    const growth = Buffer.byteLength(replacement) - Buffer.byteLength(old)
-    call.build(Buffer.byteLength(text) + (parts.length - 1) * growth)
-    return parts.join(replacement)
-  },
-)
+const replace = define('replace(s, a, b)', 's with every a replaced by b', ([s = null, a = null, b = null], call) => {
+  const [text, old, replacement] = [call.string(s, 's'), call.string(a, 'a'), call.string(b, 'b')]
+  if (old === '') throw call.invalid('a must not be empty')
+  const parts = cut(text, old, Number.POSITIVE_INFINITY, call)
+  if (parts.length === 1) return text
+  call.weigh(text.length + old.length + replacement.length)
+  const growth = Buffer.byteLength(replacement) - Buffer.byteLength(old)
+  call.build(Buffer.byteLength(text) + (parts.length - 1) * growth)
+  return parts.join(replacement)
+})
 
 export const strings = [upper, lower, trim, split, join, starts, ends, replace]
 
 /** One character can become up to three, and characters beyond ASCII take longer. */
-function inCase(text: string, convert: (text: string) => string, call: Call): string {
+function inCase(text: string, convert: (text: string) => string, call: BuiltinCall): string {
   call.weigh(text.length)
   const isAscii = Buffer.byteLength(text) === text.length
   call.weigh(isAscii ? text.length : text.length * 6)
@@ -80,14 +72,14 @@ function inCase(text: string, convert: (text: string) => string, call: Call): st
   return converted
 }
 
-function charactersOf(text: string, call: Call): readonly string[] {
+function charactersOf(text: string, call: BuiltinCall): readonly string[] {
   call.weigh(text.length)
   call.buildElements(characterCount(text), weights.piece)
   return Array.from(text)
 }
 
 /** Splits a text at a separator, which must not be empty. Throws if there are more than `partsMax` parts. */
-function cut(text: string, separator: string, partsMax: number, call: Call): readonly string[] {
+function cut(text: string, separator: string, partsMax: number, call: BuiltinCall): readonly string[] {
   call.weigh((text.length + separator.length) * weights.searched)
   const meter = call.meter()
   const search = Search.of(text, separator)
@@ -106,7 +98,7 @@ function cut(text: string, separator: string, partsMax: number, call: Call): rea
 }
 
 /** Joins at least one string. Checks the size first, and stops measuring once it exceeds the limit. */
-function joined(strings: readonly Value[], separator: string, call: Call): string {
+function joined(strings: readonly Value[], separator: string, call: BuiltinCall): string {
   const meter = call.meter()
   meter.add(separator.length)
   let bytes = Buffer.byteLength(separator) * (strings.length - 1)

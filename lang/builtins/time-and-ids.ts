@@ -1,4 +1,4 @@
-import { shown } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/shown.ts'
 import { define } from './call.ts'
 import { weights } from './weights.ts'
 
@@ -23,7 +23,9 @@ const time = define(
     call.weigh(weights.date)
     const [, day, clock = '00:00:00', fraction = '', sign = '+', hours = '0', minutes = '0'] = TIME.exec(text) ?? []
     if (day === undefined) {
-      throw call.invalid(`${JSON.stringify(shown(text))} is not in a format such as "2026-12-31" or "2026-12-31T23:59:59Z"`)
+      throw call.invalid(
+        `${JSON.stringify(abbreviate(text))} is not in a format such as "2026-12-31" or "2026-12-31T23:59:59Z"`,
+      )
     }
     const exact = `${day}T${clock}.${fraction.slice(0, 3).padEnd(3, '0')}Z`
     const ms = Date.parse(exact)

@@ -1,5 +1,5 @@
 import type { Assignment, Expression } from '../ast.ts'
-import { Call } from '../builtins/call.ts'
+import { BuiltinCall } from '../builtins/call.ts'
 import { withPart } from '../builtins/collections.ts'
 import { TokenError } from '../errors.ts'
 import { joinLists } from '../runtime/arithmetic.ts'
@@ -68,7 +68,7 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
     for (const { key, at } of path.toReversed()) {
       const holder = holders.pop() ?? null
       const mayChange = holders.length === 0 && isOwned(frame, slot)
-      built = withPart(holder, key, built, new Call('this assignment', frame, at), mayChange)
+      built = withPart(holder, key, built, new BuiltinCall('this assignment', frame, at), mayChange)
     }
     own(frame, slot, built)
   }

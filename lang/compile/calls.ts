@@ -1,5 +1,5 @@
-import type { Call, Declaration } from '../ast.ts'
-import { shown } from '../diagnostics/shown.ts'
+import type { CallExpression, Declaration } from '../ast.ts'
+import { abbreviate } from '../diagnostics/shown.ts'
 import { costs } from '../limits.ts'
 import { conform, type Expectation } from '../module/conform.ts'
 import type { Frame } from '../runtime/frame.ts'
@@ -10,13 +10,13 @@ import type { Compile, Evaluate, Routine } from './evaluate.ts'
 export const ABORTED = new Error('the program has aborted')
 
 /** Compiles a call of another program of the module. */
-export function compileRoutineCall({ args, at }: Call, routine: Routine, compile: Compile): Evaluate {
+export function compileRoutineCall({ args, at }: CallExpression, routine: Routine, compile: Compile): Evaluate {
   const { name, parameters } = routine.declaration
   const compiled = args.map(compile)
   const expectations = parameters.slice(0, args.length).map(
     (parameter, index): Expectation => ({
       type: parameter.type,
-      subject: `in the call of ${name}, the argument ${shown(parameter.name)}`,
+      subject: `in the call of ${name}, the argument ${abbreviate(parameter.name)}`,
       at: args[index]?.at ?? at,
       isExact: false,
     }),

@@ -1,6 +1,6 @@
 import type {
   Block,
-  Call,
+  CallExpression,
   Comprehension,
   Declaration,
   Expression,
@@ -14,7 +14,7 @@ import { builtins } from '../builtins/index.ts'
 import { lint } from '../diagnostics/lint/lint.ts'
 import type { Check, ModuleScope } from '../diagnostics/lint/rule.ts'
 import { adviceOnConstant, adviceOnFunction } from '../diagnostics/name-hint.ts'
-import { shown } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/shown.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { statementHint } from '../diagnostics/syntax-hint.ts'
 import { TokenError } from '../errors.ts'
@@ -323,7 +323,7 @@ class Checker {
     if (keys.length > Math.max(words.size, 1)) this.#facts.mapKeys.push(keys)
   }
 
-  #call({ name, args, at }: Call): void {
+  #call({ name, args, at }: CallExpression): void {
     this.#all(args)
     const program = this.#module?.programs.get(name)
     if (program !== undefined) return this.#programCall(program, args.length, at)
@@ -331,7 +331,7 @@ class Checker {
     if (builtin === undefined) {
       throw new TokenError(
         'unknown_name',
-        `there is no function ${shown(name)}${this.#nearProgram(name) || adviceOnFunction(name)}`,
+        `there is no function ${abbreviate(name)}${this.#nearProgram(name) || adviceOnFunction(name)}`,
         at,
       )
     }
@@ -350,13 +350,17 @@ class Checker {
     if (!this.#facts.calls.has(program)) this.#facts.calls.set(program, at)
     const least = parameters.findLastIndex(({ type }) => type.kind !== 'optional') + 1
     if (args >= least && args <= parameters.length) return
-    throw new TokenError('syntax_error', `${shown(name)} takes ${range(least, parameters.length)}, not ${args}`, at)
+    throw new TokenError(
+      'syntax_error',
+      `${abbreviate(name)} takes ${range(least, parameters.length)}, not ${args}`,
+      at,
+    )
   }
 
-  #unusedCall({ name, at }: Call): TokenError {
+  #unusedCall({ name, at }: CallExpression): TokenError {
     const sentence = builtins.has(name)
       ? `the result of ${name} is not used; functions never change their arguments, so assign or return it`
-      : `there is no statement or program named ${shown(name)}${this.#nearProgram(name) || `; ${statementHint(name, this.#facts.isStrict)}`}`
+      : `there is no statement or program named ${abbreviate(name)}${this.#nearProgram(name) || `; ${statementHint(name, this.#facts.isStrict)}`}`
     return new TokenError('syntax_error', sentence, at)
   }
 
@@ -368,17 +372,17 @@ class Checker {
     const advice = this.#adviceOnVariable(name, at)
     return new TokenError(
       'unknown_name',
-      `the variable "${shown(name)}" is never assigned in the program${advice}`,
+      `the variable "${abbreviate(name)}" is never assigned in the program${advice}`,
       at,
     )
   }
 
   #adviceOnVariable(name: string, at: number): string {
     const makesKeys = name === 'key' || this.#module?.programs.has(name)
-    if (makesKeys && this.#keyUses.has(at)) return `; to use a call as this key, write (${shown(name)}(…))`
+    if (makesKeys && this.#keyUses.has(at)) return `; to use a call as this key, write (${abbreviate(name)}(…))`
     const near = suggestion(name, this.#facts.variables.keys())
     if (near !== '') return near
-    if (this.#keyUses.has(at)) return `; a literal key is written in quotes: "${shown(name)}"`
+    if (this.#keyUses.has(at)) return `; a literal key is written in quotes: "${abbreviate(name)}"`
     const builtin = builtins.get(name)
     if (builtin !== undefined) return `; to call the function, write ${builtin.signature}`
     const rule = this.#facts.isStrict ? 'must be declared' : 'begins with $'
@@ -388,7 +392,7 @@ class Checker {
 
 /** The error for a duplicate key in a map literal; `at` is the second occurrence. */
 export function duplicateKey(key: string, at: number): TokenError {
-  return new TokenError('syntax_error', `this map has the key "${shown(key)}" twice`, at)
+  return new TokenError('syntax_error', `this map has the key "${abbreviate(key)}" twice`, at)
 }
 
 /** Describes how many arguments a function takes. */

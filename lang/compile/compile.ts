@@ -1,4 +1,4 @@
-import type { Assignment, Block, End, Expression, For, If, Put, Scan, Statement } from '../ast.ts'
+import type { Assignment, Block, EndStatement, Expression, For, If, Put, Scan, Statement } from '../ast.ts'
 import { TokenError } from '../errors.ts'
 import type { Frame } from '../runtime/frame.ts'
 import { isKeep, type Lifetime, ttlOf } from '../runtime/ttl.ts'
@@ -79,7 +79,7 @@ function compileStatement(statement: Statement, scope: Scope): Perform {
   }
 }
 
-function compileEnd({ type, value, at }: End, scope: Scope): Perform {
+function compileEnd({ type, value, at }: EndStatement, scope: Scope): Perform {
   const evaluate = value === null ? () => null : compileExpression(value, scope)
   if (type === 'return' && scope.declaration !== undefined) {
     const result = compileResult(evaluate, scope.declaration, at)

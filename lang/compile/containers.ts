@@ -1,5 +1,5 @@
 import type { ListNode, MapNode, Path } from '../ast.ts'
-import { elements, shown } from '../diagnostics/shown.ts'
+import { abbreviate, elements } from '../diagnostics/shown.ts'
 import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'
 import { compareStrings } from '../runtime/compare.ts'
@@ -49,7 +49,7 @@ function ordered(entries: Found[], spend: Spend): ReadonlyMap<string, Value> {
   // The sort is stable, so of two equal keys the error names the second one in the text.
   const weigh = (weight: number) => spendBytes(weight, spend)
   for (const { key, value, at } of entries.sort((a, b) => compareStrings(a.key, b.key, weigh))) {
-    if (map.has(key)) throw new TokenError('invalid_argument', `this map has the key "${shown(key)}" twice`, at)
+    if (map.has(key)) throw new TokenError('invalid_argument', `this map has the key "${abbreviate(key)}" twice`, at)
     map.set(key, value)
   }
   return map
@@ -105,7 +105,7 @@ export function memberOf(target: Opened, name: string, at: number, spend: Spend)
   if (isMap(target)) return valueUnder(target, name, spend)
   throw new TokenError(
     'type_error',
-    `${typeName(target)} has no member ${shown(name)}${adviceOnMember(target, name)}`,
+    `${typeName(target)} has no member ${abbreviate(name)}${adviceOnMember(target, name)}`,
     at,
   )
 }

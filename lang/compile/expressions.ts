@@ -1,4 +1,4 @@
-import type { Call, Comparison, Expression, Get, Variable } from '../ast.ts'
+import type { CallExpression, Comparison, Expression, Get, Variable } from '../ast.ts'
 import { builtins } from '../builtins/index.ts'
 import { TokenError } from '../errors.ts'
 import { checkedKey, keyProblem } from '../keys.ts'
@@ -183,10 +183,10 @@ function compileGet({ type, key: expression, at }: Get, scope: Scope): Evaluate 
   }
 }
 
-function compileCall({ name, args, at }: Call, scope: Scope): Evaluate {
+function compileCall({ name, args, at }: CallExpression, scope: Scope): Evaluate {
   const builtin = builtins.get(name)
   if (builtin === undefined) throw new Error(`there is no function ${name}, although the checker has seen it`)
-  const compile = LOOKING.has(name) ? compileLook : compileExpression
+  const compile = INSPECTING_FUNCTIONS.has(name) ? compileLook : compileExpression
   const compiled = args.map((arg) => compile(arg, scope))
   return (frame) => {
     const values = compiled.map((arg) => arg(frame))
@@ -198,4 +198,4 @@ function compileCall({ name, args, at }: Call, scope: Scope): Evaluate {
 /**
  * Functions that loops often call on a list or map that the loop mutates. Their results never reference an argument.
  */
-const LOOKING: ReadonlySet<string> = new Set(['len', 'contains'])
+const INSPECTING_FUNCTIONS: ReadonlySet<string> = new Set(['len', 'contains'])

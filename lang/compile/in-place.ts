@@ -1,4 +1,4 @@
-import type { Assignment, Call } from '../ast.ts'
+import type { Assignment, CallExpression } from '../ast.ts'
 import { builtins } from '../builtins/index.ts'
 
 /**
@@ -12,7 +12,7 @@ export function isChange(statement: Assignment): boolean {
 
 /** `x = f(x, …)`, with a function that can change its first argument. */
 export interface CallOfChange extends Assignment {
-  readonly value: Call
+  readonly value: CallExpression
 }
 
 export function isCallOfChange(statement: Assignment): statement is CallOfChange {

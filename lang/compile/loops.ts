@@ -55,7 +55,11 @@ export function compileLoopNames(
     const item = opened(pair)
     if (!isList(item) || item.length !== 2) {
       const found = `element ${index} is ${isList(item) ? `a list of ${item.length}` : typeName(item)}`
-      throw new TokenError('type_error', `for with two names iterates over a map, or lists of two elements; ${found}`, at)
+      throw new TokenError(
+        'type_error',
+        `for with two names iterates over a map, or lists of two elements; ${found}`,
+        at,
+      )
     }
     frame.variables[first] = item[0] ?? null
     frame.variables[second] = item[1] ?? null

@@ -1,5 +1,5 @@
 import type { Comparison, Expression, Product, Sum } from '../ast.ts'
-import { Call } from '../builtins/call.ts'
+import { BuiltinCall } from '../builtins/call.ts'
 import { isContained } from '../builtins/sequences.ts'
 import { TokenError } from '../errors.ts'
 import { add, divide, multiply, negate, type Operation, remainder, subtract } from '../runtime/arithmetic.ts'
@@ -135,7 +135,7 @@ export function compare(
       const element = left(frame)
       const container = right(frame)
       frame.step(at)
-      return isContained(container, element, new Call('y in x', frame, at))
+      return isContained(container, element, new BuiltinCall('y in x', frame, at))
     }
   }
   if (operator === '==' || operator === '!=') {

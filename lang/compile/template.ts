@@ -1,5 +1,5 @@
 import type { Template } from '../ast.ts'
-import { Call } from '../builtins/call.ts'
+import { BuiltinCall } from '../builtins/call.ts'
 import { toText } from '../builtins/conversions.ts'
 import { costs } from '../limits.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
@@ -9,7 +9,7 @@ export function compileTemplate({ texts, values, at }: Template, compile: Compil
   const slots = texts.map(({ slot }) => slot)
   const placeholders = values.map((value) => ({ evaluate: compile(value), at: value.at }))
   return (frame) => {
-    const call = new Call(SUBJECT, frame, at)
+    const call = new BuiltinCall(SUBJECT, frame, at)
     let text = ''
     let bytes = 0
     const append = (part: string): void => {
@@ -25,7 +25,7 @@ export function compileTemplate({ texts, values, at }: Template, compile: Compil
       if (placeholder === undefined) break
       const value = placeholder.evaluate(frame)
       frame.step(placeholder.at, value instanceof Uint8Array ? costs.call : costs.step)
-      append(toText(value, new Call(SUBJECT, frame, placeholder.at)))
+      append(toText(value, new BuiltinCall(SUBJECT, frame, placeholder.at)))
     }
     return text
   }

@@ -3,7 +3,7 @@ import { scan } from '../parse/scan.ts'
 import { excerptAt, positionAt } from '../source.ts'
 
 /** Runs `act`, and converts any TokenError about the text into a LanguageError. */
-export function blaming<T>(text: string, withExcerpt: boolean, act: () => T): T {
+export function withSourcePositions<T>(text: string, withExcerpt: boolean, act: () => T): T {
   try {
     return act()
   } catch (error) {

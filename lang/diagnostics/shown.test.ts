@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import { elements, shown, shownNames } from './shown.ts'
+import { abbreviate, elements, shownNames } from './shown.ts'
 
 test('of what is long the beginning is shown, in whole characters', () => {
-  expect(shown('x'.repeat(30))).toBe('x'.repeat(30))
-  expect(shown('x'.repeat(31))).toBe(`${'x'.repeat(30)}…`)
-  expect(shown('😀'.repeat(40))).toBe(`${'😀'.repeat(30)}…`)
-  expect(shown('😀'.repeat(20))).toBe('😀'.repeat(20))
+  expect(abbreviate('x'.repeat(30))).toBe('x'.repeat(30))
+  expect(abbreviate('x'.repeat(31))).toBe(`${'x'.repeat(30)}…`)
+  expect(abbreviate('😀'.repeat(40))).toBe(`${'😀'.repeat(30)}…`)
+  expect(abbreviate('😀'.repeat(20))).toBe('😀'.repeat(20))
 })
 
 test('of many names those that fit are shown', () => {

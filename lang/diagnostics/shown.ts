@@ -1,5 +1,5 @@
 /** Shortens a name or text for an error message, to `most` code points. */
-export function shown(text: string, most: number = SHOWN_MAX): string {
+export function abbreviate(text: string, most: number = SHOWN_MAX): string {
   if (text.length <= most) return text
   // A code point takes at most two code units, so this slice covers everything shown, plus enough to detect a longer
   // text.
@@ -15,7 +15,7 @@ export function shownNames(names: readonly string[]): string {
     return index === 0 || units <= SHOWN_MAX
   })
   const left = names.length - fitting.length
-  const parts = [...fitting.map((name) => shown(name)), ...(left > 0 ? [`${left} more`] : [])]
+  const parts = [...fitting.map((name) => abbreviate(name)), ...(left > 0 ? [`${left} more`] : [])]
   return parts.length === 1 ? parts.join('') : `${parts.slice(0, -1).join(', ')} and ${parts[parts.length - 1]}`
 }
 

@@ -1,9 +1,9 @@
-import { shown } from './shown.ts'
+import { abbreviate } from './shown.ts'
 
 /** Suggests a known name in place of an unknown one. Returns the end of a sentence, or an empty string. */
 export function suggestion(name: string, known: Iterable<string>, editsMax = DISTANCE_MAX): string {
   const nearest = nearestName(name, known, editsMax)
-  return nearest === undefined ? '' : `; did you mean ${shown(nearest)}?`
+  return nearest === undefined ? '' : `; did you mean ${abbreviate(nearest)}?`
 }
 
 /** The known name that `name` is most likely a misspelling of, ignoring case; undefined if none is similar enough. */

@@ -4,7 +4,7 @@ import { MARKS } from '../parse/shape-writer.ts'
 import type { Tokens } from '../parse/tokens.ts'
 import { reservedWords } from '../parse/words.ts'
 import { describeExpected, failureOf } from './expected.ts'
-import { shown } from './shown.ts'
+import { abbreviate } from './shown.ts'
 import { statementHint, syntaxHint, TOUR } from './syntax-hint.ts'
 
 /** Describes a syntax error in one sentence. `text` is the text or shape that failed to match. */
@@ -29,7 +29,7 @@ export function syntaxFault(text: string, match: MatchResult, tokens: Tokens): T
   // The parser treats any unknown word as the start of an assignment, but a missing "=" is rarely the real mistake.
   const isAfterFirstWord = expected.has('"("')
   if (isAfterFirstWord && (hint === undefined || /^[\w$"]/.test(found))) {
-    const word = shown(written(at - 1))
+    const word = abbreviate(written(at - 1))
     return new TokenError(
       'syntax_error',
       `"${word}" is not a statement; ${statementHint(word, written(0) === 'module')}`,
@@ -45,7 +45,7 @@ function normalize(token: string): string {
   if (token === MARKS.middle || /^\}.*\{$/s.test(token)) return '}{'
   if (token === MARKS.tail || /^\}./s.test(token)) return '}"'
   if (token === MARKS.string || /^\$?["']/.test(token)) return '""'
-  return NUMBER_MARKS.includes(token) || /^\d/.test(token) ? '0' : shown(token)
+  return NUMBER_MARKS.includes(token) || /^\d/.test(token) ? '0' : abbreviate(token)
 }
 
 function describeToken(token: string, expected: ReadonlySet<string>): string {

@@ -1,7 +1,7 @@
 import { TextFault } from '../errors.ts'
 import { positionAt } from '../source.ts'
 import { isWellFormed } from '../text.ts'
-import { shown } from './shown.ts'
+import { abbreviate } from './shown.ts'
 
 /** The errors in single characters and literals. Offsets are in UTF-16 units. */
 
@@ -57,7 +57,7 @@ export function noNumber(written: string, at: number): TextFault {
     : TIME.test(written)
       ? 'a duration is a whole number with ms, s, m, h or d, such as 90m'
       : 'a number consists of digits, with a decimal point or an exponent for a float'
-  return syntax(`${shown(written)} is not a valid number: ${reason}`, at)
+  return syntax(`${abbreviate(written)} is not a valid number: ${reason}`, at)
 }
 
 export function unclosedComment(at: number): TextFault {

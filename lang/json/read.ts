@@ -1,6 +1,6 @@
-import type { Call } from '../builtins/call.ts'
+import type { BuiltinCall } from '../builtins/call.ts'
 import { type Meter, weights } from '../builtins/weights.ts'
-import { shown } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/shown.ts'
 import { isWellFormed } from '../text.ts'
 import { compareKeys } from '../values.ts'
 import {
@@ -37,7 +37,7 @@ export interface Reading<Made> extends Faults {
   /** Whether strings may contain lone surrogates. */
   readonly allowsHalfPairs: boolean
   /** If set, `call` and `meter` limit the amount of work. */
-  readonly call?: Call
+  readonly call?: BuiltinCall
   readonly meter?: Meter
 }
 
@@ -53,7 +53,7 @@ export function readJson<Made>(text: string, reading: Reading<Made>): Read<Made>
 class JsonReader<Made> {
   readonly #scanner: JsonScanner
   readonly #reading: Reading<Made>
-  readonly #call: Call | undefined
+  readonly #call: BuiltinCall | undefined
   readonly #meter: Meter | undefined
 
   constructor(text: string, reading: Reading<Made>) {
@@ -141,7 +141,8 @@ class JsonReader<Made> {
     this.#meter?.add(weights.jsonKey)
     const start = this.#scanner.at
     const key = this.#string()
-    if (map.has(key)) throw this.#reading.fault(`the key ${JSON.stringify(shown(key))} appears twice in an object`, start)
+    if (map.has(key))
+      throw this.#reading.fault(`the key ${JSON.stringify(abbreviate(key))} appears twice in an object`, start)
     this.#scanner.colon()
     return key
   }

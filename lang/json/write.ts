@@ -1,4 +1,4 @@
-import type { Call } from '../builtins/call.ts'
+import type { BuiltinCall } from '../builtins/call.ts'
 import { formatFloat } from '../builtins/number-text.ts'
 import { type Meter, weights } from '../builtins/weights.ts'
 import { opened, type Value } from '../value.ts'
@@ -9,7 +9,7 @@ import { isList, isMap } from '../values.ts'
  * `{"$bytes":"<base64>"}`, maps in their own order. If a map looks like bytes, the `$` of its key is written as the
  * escape `\u0024`, which other parsers read as the same key. `call` limits the work.
  */
-export function writeJson(value: Value, call?: Call): string {
+export function writeJson(value: Value, call?: BuiltinCall): string {
   const writer = new JsonWriter(call)
   writer.value(value, 0)
   return writer.text()
@@ -20,12 +20,12 @@ export function writeJson(value: Value, call?: Call): string {
  * memory.
  */
 class JsonWriter {
-  readonly #call: Call | undefined
+  readonly #call: BuiltinCall | undefined
   readonly #meter: Meter | undefined
   #text = ''
   #bytes = 0
 
-  constructor(call: Call | undefined) {
+  constructor(call: BuiltinCall | undefined) {
     this.#call = call
     this.#meter = call?.meter()
   }

@@ -1,6 +1,6 @@
 import type { Declaration, Field, ModuleNode, Type } from '../ast.ts'
 import { check, type Facts } from '../compile/check.ts'
-import { shown } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/shown.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 
@@ -116,7 +116,7 @@ function checkType(type: Type): void {
 function checkDistinct(items: readonly Named[], kind: string): void {
   const seen = new Set<string>()
   for (const { name, at } of items) {
-    if (seen.has(name)) throw new TokenError('syntax_error', `the ${kind} ${shown(name)} is declared twice`, at)
+    if (seen.has(name)) throw new TokenError('syntax_error', `the ${kind} ${abbreviate(name)} is declared twice`, at)
     seen.add(name)
   }
 }

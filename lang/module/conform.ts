@@ -1,6 +1,6 @@
 import type { Field, Type } from '../ast.ts'
 import { collisionWeight, entriesWeight, Meter, weights } from '../builtins/weights.ts'
-import { shown } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/shown.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'
@@ -45,7 +45,7 @@ class TypeCheck {
     if (type.kind === 'any' || (value === null && declared.kind === 'optional')) return value
     if (type.kind === 'float' && typeof value === 'bigint') return Number(value)
     if (typeName(value) !== (type.kind === 'record' ? 'map' : type.kind)) {
-      throw this.#error(`must be ${shown(formatType(declared), TYPE_LENGTH_MAX)}, not ${typeName(value)}`)
+      throw this.#error(`must be ${abbreviate(formatType(declared), TYPE_LENGTH_MAX)}, not ${typeName(value)}`)
     }
     if (value instanceof Encoded) this.#meter.add(weights.jsonMap)
     const container = opened(value)
@@ -87,7 +87,7 @@ class TypeCheck {
     const copy = this.#map(map, (key) => {
       const type = types.get(key)
       if (type !== undefined || !this.#expectation.isExact) return type ?? ANY
-      throw this.#error(`has the unknown field ${JSON.stringify(shown(key))}${suggestion(key, types.keys())}`)
+      throw this.#error(`has the unknown field ${JSON.stringify(abbreviate(key))}${suggestion(key, types.keys())}`)
     })
     for (const { name, type } of fields) if (!map.has(name)) this.#part(name, null, type)
     return copy
@@ -109,7 +109,7 @@ class TypeCheck {
 
 function formatStep(step: number | string): string {
   if (typeof step === 'number') return `[${step}]`
-  return /^[A-Za-z_]\w*$/.test(step) ? `.${shown(step)}` : `[${JSON.stringify(shown(step))}]`
+  return /^[A-Za-z_]\w*$/.test(step) ? `.${abbreviate(step)}` : `[${JSON.stringify(abbreviate(step))}]`
 }
 
 /** An index of each record type's fields by name. */

@@ -3,7 +3,7 @@ import { ABORTED, compileResult } from '../compile/calls.ts'
 import type { Facts } from '../compile/check.ts'
 import { compileBlock, END } from '../compile/compile.ts'
 import type { Routine } from '../compile/evaluate.ts'
-import { shown } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/shown.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { TokenError } from '../errors.ts'
 import type { Frame } from '../runtime/frame.ts'
@@ -41,7 +41,7 @@ export class EntryPoint {
     this.#routine = compileRoutine(program, new Map())
     this.#parameters = program.declaration.parameters.map((field) => ({
       ...field,
-      subject: `the argument ${shown(field.name)}`,
+      subject: `the argument ${abbreviate(field.name)}`,
       parameter: field.name,
       isExact: true,
     }))
@@ -51,14 +51,14 @@ export class EntryPoint {
   checkNames(given: Arguments): void {
     for (const { name, type, subject, at } of this.#parameters) {
       if (given.has(name) || type.kind === 'optional') continue
-      throw new TokenError('missing_parameter', `${subject} of type ${shown(formatType(type))} is missing`, at)
+      throw new TokenError('missing_parameter', `${subject} of type ${abbreviate(formatType(type))} is missing`, at)
     }
     const names = this.facts.parameterNames
     for (const name of given.keys()) {
       if (names.has(name)) continue
       throw new TokenError(
         'unknown_parameter',
-        `unexpected argument ${shown(name)}${suggestion(name, names)}`,
+        `unexpected argument ${abbreviate(name)}${suggestion(name, names)}`,
         undefined,
       ).withParameter(name)
     }

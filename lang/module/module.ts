@@ -1,6 +1,6 @@
 import type { Declaration, Type } from '../ast.ts'
 import { bind } from '../compile/bind.ts'
-import { blaming } from '../diagnostics/blame.ts'
+import { withSourcePositions } from '../diagnostics/blame.ts'
 import { type Note, notesOf } from '../diagnostics/notes.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
@@ -33,7 +33,7 @@ export interface ExportedProgram extends Signature {
 
 /** Checks the source of a module, and extracts a text that runs each exported program. Throws a LanguageError. */
 export function compileModule(text: string): Module {
-  return blaming(text, true, () => {
+  return withSourcePositions(text, true, () => {
     const source = new ModuleSource(text)
     const { shape, literals } = scan(text, source)
     const tree = treeOf(parseShape({ type: 'parse', shape }))

@@ -1,4 +1,4 @@
-import type { Call } from '../ast.ts'
+import type { CallExpression } from '../ast.ts'
 import { joinKey, keyPartProblem } from '../key-parts.ts'
 import { keyProblem } from '../keys.ts'
 import { limits } from '../limits.ts'
@@ -22,7 +22,7 @@ export function predictKeys(program: CheckedProgram, args: readonly Known[], lit
     const variables = new Map(values.map((value, index) => [declaration.parameters[index]?.name, value]))
     let result: Known
 
-    function call({ name, args }: Call): Known {
+    function call({ name, args }: CallExpression): Known {
       const parts = args.map(visit)
       const callee = callees.get(name)
       if (callee !== undefined) return run(callee, parts)

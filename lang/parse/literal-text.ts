@@ -17,7 +17,7 @@ export function escapeEnd(text: string, start: number): number {
 }
 
 /** The value of a string literal, given the text between its quotes. */
-export function unescaped(content: string): string {
+export function unescapeString(content: string): string {
   // The escapes are those of JSON, and one for the single quote.
   return content.replace(ESCAPE, (sequence) => (sequence === "\\'" ? "'" : JSON.parse(`"${sequence}"`)))
 }

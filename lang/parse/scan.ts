@@ -1,4 +1,4 @@
-import { shown } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/shown.ts'
 import {
   halfCharacter,
   noEscape,
@@ -12,7 +12,7 @@ import { limits } from '../limits.ts'
 import { hasLineEnd, lineEnd } from '../source.ts'
 import { isWellFormed } from '../text.ts'
 import { isModule } from './header.ts'
-import { digitsEnd, escapeEnd, exponentEnd, isDigit, isWordStart, unescaped, wordEnd } from './literal-text.ts'
+import { digitsEnd, escapeEnd, exponentEnd, isDigit, isWordStart, unescapeString, wordEnd } from './literal-text.ts'
 import { Nesting } from './nesting.ts'
 import { MARKS, ShapeWriter } from './shape-writer.ts'
 
@@ -209,7 +209,7 @@ class Scanner {
   #float(written: string, start: number, end: number): void {
     const value = Number(written)
     if (!Number.isFinite(value)) {
-      throw new TextFault({ code: 'overflow', message: `${shown(written)} is beyond the range of float` }, start)
+      throw new TextFault({ code: 'overflow', message: `${abbreviate(written)} is beyond the range of float` }, start)
     }
     this.#addLiteral(value, MARKS.float, start, end, 'float')
   }
@@ -219,7 +219,7 @@ class Scanner {
     const hasUnit = start + written.length < end
     if (value > LOWEST || (hasUnit && value === LOWEST)) {
       const advice = hasUnit ? ' of milliseconds' : '; add .0 to make it a float'
-      const message = `${shown(this.#text.slice(start, end))} is beyond the range of a 64-bit int${advice}`
+      const message = `${abbreviate(this.#text.slice(start, end))} is beyond the range of a 64-bit int${advice}`
       throw new TextFault({ code: 'overflow', message }, start)
     }
     this.#addLiteral(value, value === LOWEST ? MARKS.lowest : MARKS.int, start, end, 'int')
@@ -241,7 +241,7 @@ class Scanner {
       else throw unclosedString(text, start, firstWithLineBreak(text.slice(0, start)))
     }
     const content = text.slice(start + 1, at)
-    const value = hasEscape ? unescaped(content) : content
+    const value = hasEscape ? unescapeString(content) : content
     if ((hasEscape || !this.#isWellFormed) && !isWellFormed(value)) throw halfCharacter('this string', start)
     this.#addLiteral(value, MARKS.string, start, at + 1, 'string')
     return at + 1
@@ -253,7 +253,7 @@ class Scanner {
     const isFirst = start === template.start
     const contentStart = start + (isFirst ? 2 : 1)
     const end = templateTextEnd(text, contentStart, template)
-    const value = unescaped(text.slice(contentStart, end).replace(/([{}])\1/g, '$1'))
+    const value = unescapeString(text.slice(contentStart, end).replace(/([{}])\1/g, '$1'))
     if (!isWellFormed(value)) throw halfCharacter('this string', start)
     const isLast = text.charCodeAt(end) === template.quote
     const [continuing, closing] = isFirst ? [MARKS.head, MARKS.string] : [MARKS.middle, MARKS.tail]

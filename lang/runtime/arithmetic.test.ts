@@ -126,7 +126,10 @@ describe('subtraction, multiplication, division', () => {
 
   test.each<[() => Value, string]>([
     [() => subtract(null, 1n, 0), 'cannot subtract int from null; write a ?? 0 where a may be absent'],
-    [() => subtract('5', 1n, 0), 'cannot subtract int from string; write int(s) or float(s) to convert a string to a number'],
+    [
+      () => subtract('5', 1n, 0),
+      'cannot subtract int from string; write int(s) or float(s) to convert a string to a number',
+    ],
     [() => multiply([1n], 2n, 0), 'cannot multiply list by int; the operands must be numbers'],
     [() => divide(true, 0n, 0), 'cannot divide bool by int; the operands must be numbers'],
     [() => remainder(1n, null, 0), 'cannot take the remainder of int by null; write a ?? 0 where a may be absent'],

@@ -39,7 +39,8 @@ export function compareStrings(left: string, right: string, weigh: (weight: numb
 function advice(left: Value, right: Value): string {
   if (left === null || right === null) return '; write a ?? 0 where a may be absent'
   const hasString = typeof left === 'string' || typeof right === 'string'
-  if (hasString && (isNumber(left) || isNumber(right))) return '; write int(s) or float(s) to convert a string to a number'
+  if (hasString && (isNumber(left) || isNumber(right)))
+    return '; write int(s) or float(s) to convert a string to a number'
   return '; both operands must be numbers, strings or bytes'
 }
 

@@ -200,7 +200,7 @@ export class Frame implements CallContext {
   /**
    * Adds a key to the read set for a `get` that appears in the text but may not have run. Costs as much as the `get`.
    */
-  promise(key: string): void {
+  addToReadSet(key: string): void {
     if (this.#keys.get(key)?.isRead === true) return
     this.#count(costs.get)
     this.#known(key).isRead = true

@@ -1,5 +1,5 @@
 import type { Facts } from '../compile/check.ts'
-import { shown, shownNames } from '../diagnostics/shown.ts'
+import { abbreviate, shownNames } from '../diagnostics/shown.ts'
 import { nearestName } from '../diagnostics/suggestion.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { keyProblem, prefixProblem } from '../keys.ts'
@@ -25,11 +25,11 @@ export function checkParameters(given: ReadonlyMap<string, Value>, facts: Facts)
   }
   for (const [name, at] of facts.keyParameters) {
     const problem = keyProblem(checked.get(name) ?? null)
-    if (problem !== undefined) throw invalidKey(`${shown(name)} is a key, which ${problem}`, at)
+    if (problem !== undefined) throw invalidKey(`${abbreviate(name)} is a key, which ${problem}`, at)
   }
   for (const [name, at] of facts.prefixParameters) {
     const problem = prefixProblem(checked.get(name) ?? null)
-    if (problem !== undefined) throw invalidKey(`${shown(name)} is the prefix of a scan, which ${problem}`, at)
+    if (problem !== undefined) throw invalidKey(`${abbreviate(name)} is the prefix of a scan, which ${problem}`, at)
   }
   return checked
 }
@@ -52,14 +52,18 @@ function missing(
   const told = near === undefined ? others : [near]
   const verb = told.length === 1 ? 'was' : 'were'
   const advice = told.length === 0 ? '' : `; ${dollars(told)} ${verb} given, which the program does not use`
-  return new TokenError('missing_parameter', `the parameter $${shown(name)} is missing${advice}`, at)
+  return new TokenError('missing_parameter', `the parameter $${abbreviate(name)} is missing${advice}`, at)
 }
 
 function unknown(name: string, parameters: ReadonlyMap<string, number>): TokenError {
   const near = nearestName(name, parameters.keys())
   const known = near === undefined ? [...parameters.keys()] : [near]
   const advice = known.length === 0 ? '; it takes no parameters' : `; it takes ${dollars(known)}`
-  return new TokenError('unknown_parameter', `the program names no parameter $${shown(name)}${advice}`, undefined).withParameter(name)
+  return new TokenError(
+    'unknown_parameter',
+    `the program names no parameter $${abbreviate(name)}${advice}`,
+    undefined,
+  ).withParameter(name)
 }
 
 function dollars(names: readonly string[]): string {
@@ -140,7 +144,7 @@ function tooLarge(bytes: number, name: string): TokenError {
 }
 
 function named(name: string): string {
-  return `the parameter $${shown(name)}`
+  return `the parameter $${abbreviate(name)}`
 }
 
 function invalidKey(sentence: string, at: number): TokenError {

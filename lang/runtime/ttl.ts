@@ -33,7 +33,11 @@ export function ttlOf(value: Value, at: number): Exclude<Lifetime, 'keep'> {
   }
   if (value > TTL_MS_MAX) {
     const advice = '; it counts from now(), and without ttl the key never expires'
-    throw new TokenError('invalid_argument', `a ttl must be at most 10 years, ${TTL_MS_MAX} ms, not ${value}${advice}`, at)
+    throw new TokenError(
+      'invalid_argument',
+      `a ttl must be at most 10 years, ${TTL_MS_MAX} ms, not ${value}${advice}`,
+      at,
+    )
   }
   return Number(value)
 }

@@ -20,7 +20,7 @@ export interface Completion {
 }
 
 /** The context at the end of a possibly incomplete text. */
-interface End {
+interface CursorContext {
   readonly from: number
   /** The tokens before `from`, without comments. */
   readonly spans: readonly Span[]
@@ -58,7 +58,7 @@ export function keysSpelled(text: string): readonly string[] {
   })
 }
 
-function endOf(text: string): End {
+function endOf(text: string): CursorContext {
   const spans = highlight(text)
   const last = spans.at(-1)
   const tokensBefore = (offset: number) => spans.filter(({ start, look }) => start < offset && look !== 'comment')

@@ -1,4 +1,15 @@
-import type { Block, Call, Comprehension, Declaration, Expression, For, Get, Path, Statement, Step } from '../ast.ts'
+import type {
+  Block,
+  CallExpression,
+  Comprehension,
+  Declaration,
+  Expression,
+  For,
+  Get,
+  Path,
+  Statement,
+  Step,
+} from '../ast.ts'
 import { isCallOfChange } from '../compile/in-place.ts'
 import { costs } from '../limits.ts'
 import type { CheckedProgram } from '../module/check.ts'
@@ -256,7 +267,7 @@ class Estimator {
       case 'version':
       case 'revision':
       case 'expires':
-        return this.#look(expression)
+        return this.#metadataRead(expression)
       case 'scan': {
         this.#reasons.add('scan').add('values')
         const { prefix, from, to, after, limit } = expression
@@ -291,7 +302,7 @@ class Estimator {
     return { least, most: Number.POSITIVE_INFINITY }
   }
 
-  #call({ name, args }: Call): Cost {
+  #call({ name, args }: CallExpression): Cost {
     this.#reasons.add('values')
     const cost = added(costs.call, ...this.#all(args))
     const callee = this.#module?.callee(name)
@@ -357,7 +368,7 @@ class Estimator {
   }
 
   /** `exists`, `version`, `revision` and `expires`. */
-  #look({ key }: Get): Cost {
+  #metadataRead({ key }: Get): Cost {
     this.#reasons.add('values')
     const cost = added(costs.get, this.#expression(key))
     this.#touch(this.#nameOf(key))

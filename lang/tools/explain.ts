@@ -1,7 +1,7 @@
 import type { ModuleNode } from '../ast.ts'
 import { bind } from '../compile/bind.ts'
 import { check, type Facts } from '../compile/check.ts'
-import { blaming } from '../diagnostics/blame.ts'
+import { withSourcePositions } from '../diagnostics/blame.ts'
 import { type Note, notesOf } from '../diagnostics/notes.ts'
 import { limits } from '../limits.ts'
 import { checkExports, checkModule, transactionFacts } from '../module/check.ts'
@@ -55,7 +55,7 @@ export interface Explanation extends Behaviour {
 
 /** Explains a program, a module, or a call of a stored program. Throws a LanguageError if the text does not compile. */
 export function explain(text: string): Explanation {
-  return blaming(text, true, () => {
+  return withSourcePositions(text, true, () => {
     const scanned = scan(text)
     const { literals } = scanned
     const call = calledName(text)

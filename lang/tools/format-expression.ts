@@ -1,5 +1,5 @@
 import type {
-  Call,
+  CallExpression,
   Comprehension,
   Conditional,
   Expression,
@@ -14,21 +14,21 @@ import type {
 } from '../ast.ts'
 import { clauseWords } from '../parse/words.ts'
 import { bracketed, closing, flatten, group, indent, type Layout, line, separated, softline } from './layout.ts'
-import type { Pieces, WrittenLiteral } from './pieces.ts'
+import type { Lexemes, WrittenLiteral } from './lexemes.ts'
 
 /**
  * Lays out expressions with only the parentheses that their trees need. Parentheses that create a nested tree are kept,
  * as in `(a + b) + c`, so that the formatted text has the same tree.
  */
 export class ExpressionLayouts {
-  readonly #pieces: Pieces
+  readonly #lexemes: Lexemes
   readonly #literals: readonly WrittenLiteral[]
   /** The highest token number of all nodes laid out so far. */
   last = -1
 
   /** `literals` contains the text to write for each string and number. */
-  constructor(pieces: Pieces, literals: readonly WrittenLiteral[]) {
-    this.#pieces = pieces
+  constructor(pieces: Lexemes, literals: readonly WrittenLiteral[]) {
+    this.#lexemes = pieces
     this.#literals = literals
   }
 
@@ -40,7 +40,7 @@ export class ExpressionLayouts {
 
   key(key: Expression): Layout {
     // Older servers accept a call as a key only in parentheses, so the parentheses stay if the source has them.
-    if (key.type === 'call') return this.#key(key, this.#pieces.written(key.at - 1) !== '(')
+    if (key.type === 'call') return this.#key(key, this.#lexemes.written(key.at - 1) !== '(')
     return this.#key(key, key.type === 'variable' || key.type === 'parameter' || key.type === 'template')
   }
 
@@ -166,7 +166,7 @@ export class ExpressionLayouts {
     return [this.#key(key, isWord), ': ', this.of(value)]
   }
 
-  #call({ name, args }: Call): Layout {
+  #call({ name, args }: CallExpression): Layout {
     return bracketed(`${name}(`, separated(args.map((argument) => this.of(argument))), softline, ')')
   }
 

@@ -1,5 +1,5 @@
 import type { Block, Declaration, For, If, Statement, Tree } from '../ast.ts'
-import { blaming } from '../diagnostics/blame.ts'
+import { withSourcePositions } from '../diagnostics/blame.ts'
 import { exceeded } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { calledName } from '../module/names.ts'
@@ -9,7 +9,7 @@ import { hasLineEnd } from '../source.ts'
 import { ExpressionLayouts } from './format-expression.ts'
 import { signatureLayout } from './format-signature.ts'
 import { group, INDENT, indent, type Layout, set } from './layout.ts'
-import { type Piece, Pieces, type WrittenLiteral } from './pieces.ts'
+import { type Lexeme, Lexemes, type WrittenLiteral } from './lexemes.ts'
 
 /**
  * Formats a program, a module, or a call such as `call bank.transfer`.
@@ -22,8 +22,8 @@ import { type Piece, Pieces, type WrittenLiteral } from './pieces.ts'
  * Throws a LanguageError if the text is not a valid program, or if the formatted text would be too large for one.
  */
 export function format(text: string): string {
-  return blaming(text, true, () => {
-    const pieces = new Pieces(text)
+  return withSourcePositions(text, true, () => {
+    const pieces = new Lexemes(text)
     const called = calledName(text)
     const tree = called === undefined ? treeOf(parseShape({ type: 'parse', shape: scan(text).shape })) : undefined
     const parts = tree === undefined ? [header(`call ${called}`)] : partsOf(tree)
@@ -40,7 +40,7 @@ export function format(text: string): string {
  * of literals. The result is the same for all texts of one shape. `tree` is that of the text. Throws a TokenError.
  */
 export function formatShape(tree: Tree, text: string): string {
-  const pieces = new Pieces(text, 'tokens')
+  const pieces = new Lexemes(text, 'tokens')
   const literals = pieces.literals.map((literal) => ({ ...literal, written: placeholder(literal) }))
   return new Formatter(pieces, literals).format(partsOf(tree))
 }
@@ -82,40 +82,46 @@ interface Item {
 interface SetStatement {
   readonly text: string
   readonly end: number
-  readonly inner: readonly Piece[]
+  readonly inner: readonly Lexeme[]
 }
 
 /** The comments between two tokens. */
 interface Gap {
   /** Comments that stay on the line of the previous token. */
-  readonly trailing: readonly Piece[]
+  readonly trailing: readonly Lexeme[]
   /** Comments on lines of their own. */
-  readonly own: readonly Piece[]
+  readonly own: readonly Lexeme[]
 }
 
 class Formatter {
-  readonly #pieces: Pieces
+  readonly #lexemes: Lexemes
   readonly #brackets: ReadonlyMap<number, number>
   readonly #literals: readonly WrittenLiteral[]
 
   /** `literals` contains the text to write for each literal. */
-  constructor(pieces: Pieces, literals: readonly WrittenLiteral[]) {
-    this.#pieces = pieces
+  constructor(pieces: Lexemes, literals: readonly WrittenLiteral[]) {
+    this.#lexemes = pieces
     this.#brackets = pieces.brackets
     this.#literals = literals
   }
 
   format(parts: readonly Part[]): string {
-    const items = this.#items(parts, -1, this.#pieces.tokens.length, 0, [])
+    const items = this.#items(parts, -1, this.#lexemes.tokens.length, 0, [])
     return items.length === 0 ? '' : `${joined(items)}\n`
   }
 
   /** Formats the statements and comments between the tokens `open` and `close`. `moved` comments come first. */
-  #items(parts: readonly Part[], open: number, close: number, level: number, moved: readonly Piece[]): readonly Item[] {
+  #items(
+    parts: readonly Part[],
+    open: number,
+    close: number,
+    level: number,
+    moved: readonly Lexeme[],
+  ): readonly Item[] {
     const items = moved.map((comment): Item => this.#comment(comment, level, false))
     let previous = open
     for (const part of parts) {
-      const isAfterEmptyLine = this.#isAfterEmptyLine(this.#pieces.tokens[part.at]?.start ?? 0)
+      const isAfterEmptyLine = this.#isAfterEmptyLine(this.#lexemes.tokens[part.at]?.start ?? 0)
       const { end, text, inner } = this.#set(part, level)
       const trailing = this.#gap(end, end + 1).trailing.map((comment) => ` ${this.#written(comment)}`)
       const [first, ...rest] = [
@@ -136,7 +142,7 @@ class Formatter {
     if (part.type === 'for') return this.#for(part, level)
     const end = this.#lastOf(part.at)
     const layout =
-      part.type === 'header' ? part.text : simple(part, new ExpressionLayouts(this.#pieces, this.#literals))
+      part.type === 'header' ? part.text : simple(part, new ExpressionLayouts(this.#lexemes, this.#literals))
     return { end, text: setLine([layout, ';'], level), inner: this.#within(part.at, end) }
   }
 
@@ -152,9 +158,9 @@ class Formatter {
   /** The last token of the statement that begins at `first` and has no block: its semicolon, if it has one. */
   #lastOf(first: number): number {
     let last = first
-    while (this.#pieces.written(last) !== ';') {
+    while (this.#lexemes.written(last) !== ';') {
       const next = (this.#brackets.get(last) ?? last) + 1
-      const isEnd = next === this.#pieces.tokens.length || this.#pieces.written(next) === '}'
+      const isEnd = next === this.#lexemes.tokens.length || this.#lexemes.written(next) === '}'
       if (isEnd) return next - 1
       last = next
     }
@@ -162,7 +168,7 @@ class Formatter {
   }
 
   #for({ at, names, each, body }: For, level: number): SetStatement {
-    const layouts = new ExpressionLayouts(this.#pieces, this.#literals)
+    const layouts = new ExpressionLayouts(this.#lexemes, this.#literals)
     const head = setLine([`for ${names.join(', ')} in `, indent(layouts.of(each)), ' {'], level)
     const open = this.#opening(layouts.last + 1)
     const { end, text } = this.#block(body, open, level, [])
@@ -171,11 +177,11 @@ class Formatter {
 
   #if({ branches, otherwise }: If, level: number): SetStatement {
     let text = ''
-    let inner: readonly Piece[] = []
+    let inner: readonly Lexeme[] = []
     let end = -1
     for (const { at, condition, body } of branches) {
       const isFirst = end === -1
-      const layouts = new ExpressionLayouts(this.#pieces, this.#literals)
+      const layouts = new ExpressionLayouts(this.#lexemes, this.#literals)
       // The layout includes the closing brace before `else`, which takes space on the line. It is cut off afterwards.
       const head = setLine([isFirst ? 'if ' : '} else if ', indent(layouts.of(condition)), ' {'], level)
       text += isFirst ? head : head.trimStart().slice(1)
@@ -186,7 +192,7 @@ class Formatter {
       text += block.text
       end = block.end
     }
-    if (this.#pieces.written(end + 1) !== 'else') return { end, text, inner }
+    if (this.#lexemes.written(end + 1) !== 'else') return { end, text, inner }
     const open = end + 2
     const block = this.#block(otherwise, open, level, this.#within(end, open))
     // An empty `else` is omitted.
@@ -194,7 +200,7 @@ class Formatter {
   }
 
   /** Formats a block from after its opening brace up to its closing brace. */
-  #block(block: Block, open: number, level: number, moved: readonly Piece[]): { end: number; text: string } {
+  #block(block: Block, open: number, level: number, moved: readonly Lexeme[]): { end: number; text: string } {
     const end = this.#brackets.get(open) ?? open
     const { trailing } = this.#gap(open, open + 1)
     const items = this.#items(block, open, end, level + 1, moved)
@@ -207,14 +213,14 @@ class Formatter {
   /** The token that opens the block after a condition. `from` is the first token after the condition's last node. */
   #opening(from: number): number {
     let open = from
-    while (this.#pieces.written(open) !== '{') open += 1
+    while (this.#lexemes.written(open) !== '{') open += 1
     return open
   }
 
   /** The comments between the tokens `first` and `last`. All of them move. */
-  #within(first: number, last: number): readonly Piece[] {
-    const comments: Piece[] = []
-    for (let token = first + 1; token <= last; token += 1) comments.push(...this.#pieces.comments(token))
+  #within(first: number, last: number): readonly Lexeme[] {
+    const comments: Lexeme[] = []
+    for (let token = first + 1; token <= last; token += 1) comments.push(...this.#lexemes.comments(token))
     return comments
   }
 
@@ -223,14 +229,14 @@ class Formatter {
     return own.map((comment) => this.#comment(comment, level, this.#isAfterEmptyLine(comment.start)))
   }
 
-  #comment(comment: Piece, level: number, isAfterEmptyLine: boolean): Item {
+  #comment(comment: Lexeme, level: number, isAfterEmptyLine: boolean): Item {
     return { text: INDENT.repeat(level) + this.#written(comment), isAfterEmptyLine }
   }
 
   /** `previous` is the token before `token`; -1 if there is none. */
   #gap(previous: number, token: number): Gap {
-    const { text, tokens } = this.#pieces
-    const comments = this.#pieces.comments(token)
+    const { text, tokens } = this.#lexemes
+    const comments = this.#lexemes.comments(token)
     let end = tokens[previous]?.end
     let count = 0
     for (const comment of comments) {
@@ -241,17 +247,17 @@ class Formatter {
     const next = tokens[token]
     const isFollowed = next !== undefined && count === comments.length && !hasLineEnd(text.slice(end, next.start))
     // A comment on the same line as the next token belongs to that token, unless the token only closes a block.
-    const isOfNext = isFollowed && (this.#pieces.written(token) !== '}' || this.#pieces.written(previous) === '{')
+    const isOfNext = isFollowed && (this.#lexemes.written(token) !== '}' || this.#lexemes.written(previous) === '{')
     if (isOfNext) return { trailing: [], own: comments }
     return { trailing: comments.slice(0, count), own: comments.slice(count) }
   }
 
-  #written({ start, end }: Piece): string {
-    return this.#pieces.text.slice(start, end).replace(/[ \t\r]+$/, '')
+  #written({ start, end }: Lexeme): string {
+    return this.#lexemes.text.slice(start, end).replace(/[ \t\r]+$/, '')
   }
 
   #isAfterEmptyLine(offset: number): boolean {
-    const { text, has } = this.#pieces
+    const { text, has } = this.#lexemes
     if (has === 'tokens') return false
     let start = offset
     while (start > 0 && WHITE.includes(text.charAt(start - 1))) start -= 1

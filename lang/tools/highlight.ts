@@ -6,7 +6,7 @@ import { clauseWords, constantWords, keyWords, reservedWords, scanWords } from '
 import { Outline, typeWords } from './outline.ts'
 
 /** How a piece of text is displayed. */
-export type Look =
+export type HighlightStyle =
   | 'keyword'
   | 'constant'
   | 'function'
@@ -23,7 +23,7 @@ export type Look =
 export interface Span {
   readonly start: number
   readonly end: number
-  readonly look: Look
+  readonly look: HighlightStyle
   /** Set for a string that lacks its closing quote. */
   readonly isUnclosed?: true
 }
@@ -93,7 +93,7 @@ class Spans implements ScanListener {
   token(start: number, end: number, kind: TokenKind): void {
     const written = this.#text.slice(this.#offset + start, this.#offset + end)
     const isNumber = kind === 'int' || kind === 'float'
-    const look = kind === 'word' ? this.#lookOfWord(written, this.#offset + end) : isNumber ? 'number' : kind
+    const look = kind === 'word' ? this.#styleOfWord(written, this.#offset + end) : isNumber ? 'number' : kind
     this.#add(start, end, look)
     this.#outline?.add(written, this.#offset + start)
     if (kind === 'string' && depthChange(written) > 0) this.#quotes.push(written.charAt(1))
@@ -123,10 +123,10 @@ class Spans implements ScanListener {
     this.#add(start, end, 'comment')
   }
 
-  #lookOfWord(word: string, end: number): Look {
+  #styleOfWord(word: string, end: number): HighlightStyle {
     const next = /^\s*(\w+|.?)/s.exec(this.#text.slice(end, end + AHEAD_UNITS))?.[1] ?? ''
     if (this.#outline !== undefined && this.#outline.place !== 'body')
-      return lookInDeclaration(word, next, this.#outline)
+      return styleInDeclaration(word, next, this.#outline)
     const isLabel = next === ':' && (this.#previous === '{' || this.#previous === ',')
     if (isLabel || this.#previous === '.' || this.#previous === '?.') return 'name'
     if (word === 'call' && this.#previous === '' && /^\w/.test(next)) return 'keyword'
@@ -168,13 +168,13 @@ class Spans implements ScanListener {
     return end
   }
 
-  #add(start: number, end: number, look: Look): void {
+  #add(start: number, end: number, look: HighlightStyle): void {
     this.all.push({ start: this.#offset + start, end: this.#offset + end, look })
   }
 }
 
 /** Classifies a word in a module, outside program bodies. */
-function lookInDeclaration(word: string, next: string, { place, expectsType }: Outline): Look {
+function styleInDeclaration(word: string, next: string, { place, expectsType }: Outline): HighlightStyle {
   if (place === 'name') return 'function'
   if (place === 'header') return word === 'module' && next !== ';' ? 'keyword' : 'name'
   if (place === 'top') return word === 'export' || word === 'program' ? 'keyword' : 'name'

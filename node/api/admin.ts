@@ -107,7 +107,8 @@ function decodeTokenRequest({ token, hash }: AddTokenRequest): TokenRequest {
     throw new Error('The name of a token must consist of 1 to 64 letters, digits and characters of ".@:+-_".')
   }
   for (const prefixes of [read, write]) {
-    if (prefixes.length > PREFIXES_MAX) throw new Error(`A token can have at most ${PREFIXES_MAX} prefixes of each kind.`)
+    if (prefixes.length > PREFIXES_MAX)
+      throw new Error(`A token can have at most ${PREFIXES_MAX} prefixes of each kind.`)
     for (const prefix of prefixes) checkPrefix(prefix)
   }
   if (call.length > GRANTS_MAX) throw new Error(`A token can have at most ${GRANTS_MAX} call grants.`)
@@ -134,7 +135,7 @@ function checkPrefix(prefix: string): void {
   }
 }
 
-/** Converts the response of the executor's `restorePiece`. */
+/** Converts the response of the executor's `restoreChunk`. */
 export function restoreResponse(response: Response): Omit<RestoreResponse, 'leader'> {
   const restored = response.type === 'committed' ? Number(response.value) : 0
   return { ...refusalIn(response), restored }

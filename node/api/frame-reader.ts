@@ -65,9 +65,9 @@ export class FrameReader {
         this.protocolVersion = readSoleField(reader, reader.partEnd(end), ClientHelloTag.protocolVersion, () =>
           reader.uint32(),
         )
-      else reader.pass(tag, end)
+      else reader.skipUnknownField(tag, end)
     }
-    reader.ends(end)
+    reader.expectEnd(end)
   }
 
   /** Encoded size of the next request; null if there are no more. */
@@ -97,9 +97,9 @@ export class FrameReader {
         to = reader.partEnd(end)
         from = reader.pos
         reader.pos = to
-      } else reader.pass(tag, end)
+      } else reader.skipUnknownField(tag, end)
     }
-    reader.ends(end)
+    reader.expectEnd(end)
     return { number, timeoutMs: givenMs, kind, start: from, end: to }
   }
 

@@ -1,5 +1,5 @@
-import { SUBJECT_TRAILER, TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { Metadata, ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js'
+import { SUBJECT_TRAILER, TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { ANONYMOUS, type Caller, callerOf, type Gatekeeper, type Holder } from '../access/index.ts'
 import type { Refusal } from './answer-stream.ts'
 
@@ -21,7 +21,7 @@ const RESTORE = '/decree.v1.Admin/Restore'
 
 /** How long a call waits for its token to reach this node, and the polling interval, in ms. */
 const BEHIND_MS_MAX = 1_000
-const LOOK_MS = 20
+const POLL_MS = 20
 /** How often open calls are checked for tokens that are no longer valid, in ms. */
 const CHECK_MS = 400
 /** A restore is logged at most this often for each token, in ms. */
@@ -123,7 +123,7 @@ export class Gate {
     if (FOR_NODES.has(service)) return null
     const needsAdmin = !FOR_ALL_TOKENS.has(service)
     return (holder) => {
-      if (needsAdmin && holder.isAdmin) this.#tell(path, holder)
+      if (needsAdmin && holder.isAdmin) this.#logAdminCall(path, holder)
       return !needsAdmin || holder.isAdmin
     }
   }
@@ -145,10 +145,10 @@ export class Gate {
     if (holder !== null) return enter(holder)
     if (caller.hash === '') return call.refuse(NO_TOKEN)
     if (performance.now() >= untilMs) return call.refuse(this.#gatekeeper?.leader === null ? CUT_OFF : NOT_VALID)
-    setTimeout(() => this.#admit(call, untilMs, enter), LOOK_MS)
+    setTimeout(() => this.#admit(call, untilMs, enter), POLL_MS)
   }
 
-  #tell(path: string, { name }: Holder): void {
+  #logAdminCall(path: string, { name }: Holder): void {
     if (name === '') return
     if (path === RESTORE) {
       const nowMs = performance.now()

@@ -19,7 +19,7 @@ export interface RequestForwarder {
   /** If true, all requests are forwarded instead of redirected. Otherwise the client must ask for forwarding. */
   readonly passesOn: boolean
   /** Like `ApiHandler.submit`, but never redirects the client to the leader. */
-  passOn(request: Request, respond: Respond): void
+  forward(request: Request, respond: Respond): void
 }
 
 /** What the services need from the node. */
@@ -66,6 +66,6 @@ export function submitTo(handler: ApiHandler, request: Request, respond: Respond
 
 function toLeader(handler: ApiHandler, request: Request, respond: Respond, passOn: boolean): void {
   const { forwarder } = handler
-  if (forwarder !== undefined && (passOn || forwarder.passesOn)) forwarder.passOn(request, respond)
+  if (forwarder !== undefined && (passOn || forwarder.passesOn)) forwarder.forward(request, respond)
   else handler.submit(request, respond)
 }

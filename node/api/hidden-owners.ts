@@ -28,7 +28,7 @@ function hasHiddenOwner(reader: WireReader, end: number, depth: number, guard: P
     const tag = reader.uint32()
     if (depth >= CHANGE_DEPTH && tag === KeyChangeTag.owner) {
       if (!guard.mayRead(reader.string())) return true
-    } else if (tag !== PATH[depth]) reader.pass(tag, end)
+    } else if (tag !== PATH[depth]) reader.skipUnknownField(tag, end)
     else if (hasHiddenOwner(reader, reader.partEnd(end), depth + 1, guard)) return true
   }
   return false

@@ -41,7 +41,7 @@ function readRequest(reader: WireReader, end: number): { id: bigint; timeout: bi
   reader.message(end, (tag) => {
     if (tag === RequestTag.id) id = BigInt(reader.int64())
     else if (tag === RequestTag.timeout) timeout = BigInt(reader.uint64())
-    else if (tag === RequestTag.body) bodyAt = reader.leave(end)
+    else if (tag === RequestTag.body) bodyAt = reader.skipMessage(end)
     else return false
     return true
   })

@@ -67,13 +67,13 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
       readParameter(reader, reader.partEnd(end), values, parameters)
       continue
     }
-    if (tag === ProgramTag.text) textAt = reader.leave(end)
+    if (tag === ProgramTag.text) textAt = reader.skipMessage(end)
     else if (tag === ProgramTag.omitReads) omitsReads = reader.bool()
     else if (tag === ProgramTag.managesLeases) managesLeases = reader.bool()
     else if (tag === ProgramTag.rows) query = reader.bytes()
-    else reader.pass(tag, end)
+    else reader.skipUnknownField(tag, end)
   }
-  reader.ends(end)
+  reader.expectEnd(end)
   const call = programCall(textAt === null ? '' : stringAt(reader, textAt), parameters, omitsReads, managesLeases)
   if (query === null) return call
   if (call.text !== '') throw broken('A program with a query must have an empty text.')
@@ -104,11 +104,11 @@ function readParameter(reader: WireReader, end: number, values: ValueReader, par
   let [nameAt, valueAt]: [number | null, number | null] = [null, null]
   while (reader.pos < end) {
     const tag = reader.uint32()
-    if (tag === ParameterTag.name) nameAt = reader.leave(end)
-    else if (tag === ParameterTag.value) valueAt = reader.leave(end)
-    else reader.pass(tag, end)
+    if (tag === ParameterTag.name) nameAt = reader.skipMessage(end)
+    else if (tag === ParameterTag.value) valueAt = reader.skipMessage(end)
+    else reader.skipUnknownField(tag, end)
   }
-  reader.ends(end)
+  reader.expectEnd(end)
   const name = nameAt === null ? '' : stringAt(reader, nameAt)
   if (parameters.has(name)) throw broken(`The parameter ${quoted(name)} is given twice.`)
   if (valueAt === null) throw broken(`The parameter ${quoted(name)} has no value.`)
@@ -123,7 +123,7 @@ function readParameter(reader: WireReader, end: number, values: ValueReader, par
 }
 
 /**
- * Reads a string whose position was saved with `leave`. Deferring it means that only the last occurrence of a repeated
+ * Reads a string whose position was saved with `skipMessage`. Deferring it means that only the last occurrence of a repeated
  * field is decoded.
  */
 export function stringAt(reader: WireReader, at: number): string {

@@ -1,6 +1,6 @@
 import { ResponseTag, ServerFrameTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
-import { encoded, encodedBriefly, encodedBy } from '../../proto/wire/encode.ts'
+import { encoded, encodedBy, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import { encodeWhole } from '../codec/result.ts'
 import { failed, type Response } from '../exec/requests.ts'
 import { reasonOf } from '../shared/reason.ts'
@@ -28,13 +28,13 @@ export function encodeResponse(response: Response): Uint8Array {
 }
 
 /** The encoded response to request `number`. */
-export function numbered(number: number, response: Uint8Array): Uint8Array {
+export function encodeNumbered(number: number, response: Uint8Array): Uint8Array {
   return encodedBy((writer) => writer.uint32(ResponseTag.number).uint64(number).raw(response))
 }
 
 /** Encodes a frame with the response to request `number`, which is already encoded without a number. */
 export function encodedAnswer(number: number, response: Uint8Array): Uint8Array {
-  return encodedBriefly((writer) =>
+  return encodeToSharedBuffer((writer) =>
     writer.uint32(ServerFrameTag.responses).fork().uint32(ResponseTag.number).uint64(number).raw(response).join(),
   )
 }

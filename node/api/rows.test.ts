@@ -42,19 +42,19 @@ test('a query is rejected if its token is revoked while it waits', async () => {
   serveRows(node.history, { holderOf: () => holder, leader: null }, REQUEST, query, { confirm: vi.fn(), respond })
   holder = null
   node.write({ secret: 'written after the revocation' })
-  node.settle()
+  node.runPendingWork()
   expect(respond.mock.calls).toMatchObject([[{ code: 'not_allowed' }]])
 })
 
 test('the leader checks the token of a query, even if this node has the revision', async () => {
   const node = await TestNode.open()
   node.write({ a: '1' })
-  node.history.settle()
+  node.history.mergePending()
   const gatekeeper = { holderOf: () => ({ ...ANYBODY, name: 'revoked' }), leader: null }
   const query = { ...QUERY, revision: 1, ranges: [] }
   const confirm = (answer: Respond) => answer(failed('not_allowed', 'revoked'))
   const respond = vi.fn()
   serveRows(node.history, gatekeeper, REQUEST, query, { confirm, respond })
-  node.settle()
+  node.runPendingWork()
   expect(respond.mock.calls.map(([response]) => response.code)).toEqual(['not_allowed'])
 })

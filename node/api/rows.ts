@@ -1,10 +1,10 @@
-import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import type { Guard } from '../../lang/index.ts'
 import { HIDDEN_OWNER } from '../../lang/keys.ts'
 import { limits } from '../../lang/limits.ts'
 import { CommittedTag, ResponseTag, RowsTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
+import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { ANYBODY, type Gatekeeper } from '../access/index.ts'
 import { type Failure, failed, type Request, type Respond } from '../exec/requests.ts'
 import { futureRevision, type History, type Page } from '../history/index.ts'
@@ -24,7 +24,8 @@ export function serveRows(
   const holderNow = () => (caller === undefined || gatekeeper === null ? ANYBODY : gatekeeper.holderOf(caller))
   const ifAllowed = (proceed: (guard: Guard | undefined) => void): void => {
     const holder = holderNow()
-    if (holder === null) return respond({ ...failed('not_allowed', 'the access token is not valid'), subject: TOKEN_SUBJECT })
+    if (holder === null)
+      return respond({ ...failed('not_allowed', 'the access token is not valid'), subject: TOKEN_SUBJECT })
     const refusal = refusalOf(query, holder.guard)
     if (refusal === null) proceed(holder.guard)
     else respond(refusal)

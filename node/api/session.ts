@@ -81,7 +81,7 @@ export class SessionStream implements AnswerStreamOwner {
   /**
    * Sends the new membership to the client, so that it can still find the cluster after all nodes it knew have left.
    */
-  tellMembers(): void {
+  sendMembers(): void {
     const { membership = null } = this.#handler
     if (!this.#greeted || this.#answers.isOver || membership === null) return
     const members = { version: membership.version, addresses: [...membership.addresses] }

@@ -15,7 +15,7 @@ import { Intake } from './intake.ts'
 import { serveLattiStore } from './lattistore.ts'
 import { submitOnce } from './once.ts'
 import { BadRequest, broken, readProgram, stringAt } from './requests.ts'
-import { encodeResponse, numbered } from './responses.ts'
+import { encodeNumbered, encodeResponse } from './responses.ts'
 import { encodeStatus, visibleTo } from './status.ts'
 import { type Streams, serveStreams } from './streams.ts'
 import { takeMessage } from './unary.ts'
@@ -32,7 +32,8 @@ export function serveClients(server: Server, handler: ApiHandler): Streams {
   const session: handleBidiStreamingCall<Buffer, Buffer> = (call) => streams.accept('session', call)
   const watch: handleBidiStreamingCall<Buffer, Buffer> = (call) => streams.accept('watch', call)
   const execute: handleUnaryCall<Buffer, Buffer> = (call, send) => {
-    const answer: Respond = (response, encoded = encodeResponse(response)) => send(null, asBuffer(numbered(1, encoded)))
+    const answer: Respond = (response, encoded = encodeResponse(response)) =>
+      send(null, asBuffer(encodeNumbered(1, encoded)))
     takeMessage(call.request, intake, send, readExecute, (read) => {
       if (read instanceof BadRequest) answer(read.failure)
       else submitOnce(call, handler, read, read.timeoutMs, answer)
@@ -77,9 +78,9 @@ function readExecute(reader: WireReader, end: number) {
   let [programAt, idAt]: [number | null, number | null] = [null, null]
   let timeoutMs = 0
   reader.message(end, (tag) => {
-    if (tag === ExecuteRequestTag.program) programAt = reader.leave(end)
+    if (tag === ExecuteRequestTag.program) programAt = reader.skipMessage(end)
     else if (tag === ExecuteRequestTag.timeoutMs) timeoutMs = reader.count()
-    else if (tag === ExecuteRequestTag.requestId) idAt = reader.leave(end)
+    else if (tag === ExecuteRequestTag.requestId) idAt = reader.skipMessage(end)
     else return false
     return true
   })

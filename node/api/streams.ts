@@ -14,7 +14,7 @@ export function serveStreams(handler: ApiHandler, intake = new Intake()) {
   const sessions = new Set<SessionStream>()
   const watches = new WatchCalls(handler.watches ?? null, handler.gatekeeper ?? null)
   handler.onMembership?.(() => {
-    for (const session of sessions) session.tellMembers()
+    for (const session of sessions) session.sendMembers()
   })
   return {
     accept: (method: ThreadCall['method'], call: StreamCall): void => {

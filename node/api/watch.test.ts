@@ -39,7 +39,7 @@ const begin = (id: number, prefix: string, after?: number) => ({ id, prefix, aft
 const until = (condition: () => void) =>
   vi.waitFor(
     () => {
-      node.settle()
+      node.runPendingWork()
       condition()
     },
     { timeout: 50_000, interval: 1 },
@@ -67,7 +67,11 @@ test('a request with many watches is carried out over several turns', async () =
 })
 
 test.each([
-  ['a watch that exists', { begin: [begin(1, 'a'), begin(1, 'b')], end: [] }, 'The call already has a watch 1 already.'],
+  [
+    'a watch that exists',
+    { begin: [begin(1, 'a'), begin(1, 'b')], end: [] },
+    'The call already has a watch 1 already.',
+  ],
   [
     'a prefix that no key can have',
     { begin: [begin(1, 'a\0')], end: [] },

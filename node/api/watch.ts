@@ -147,12 +147,12 @@ function* take(
           ends.push(reader.count())
           yield
         }
-        reader.ends(end)
-      } else reader.pass(tag, message.length)
+        reader.expectEnd(end)
+      } else reader.skipUnknownField(tag, message.length)
       if (begins.length > LIMITS.callWatchesMax) throw new Error(`it starts more than ${LIMITS.callWatchesMax} watches`)
       yield
     }
-    reader.ends(message.length)
+    reader.expectEnd(message.length)
   } catch (error) {
     return `The request cannot be decoded: ${reasonOf(error)}.`
   }

@@ -2,7 +2,7 @@ import { limits } from '../../lang/limits.ts'
 import { type Container, Encoded, opened, type Value } from '../../lang/value.ts'
 import { isEmpty } from '../../lang/values.ts'
 import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
-import { encodedBriefly } from '../../proto/wire/encode.ts'
+import { encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { canonicalSize, isDeeperThan } from './canonical.ts'
 import { LevelReader } from './level.ts'
@@ -167,5 +167,5 @@ export function toEncoded(value: Value): Value {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
   if (value instanceof EncodedValue) return value.detached()
   if (isEmpty(opened(value))) return value
-  return new EncodedValue(asBuffer(encodedBriefly((writer) => writeValue(writer, value))))
+  return new EncodedValue(asBuffer(encodeToSharedBuffer((writer) => writeValue(writer, value))))
 }

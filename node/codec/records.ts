@@ -105,9 +105,7 @@ export function decodeDecree(record: RecordDecree | undefined, what = 'decree'):
   const { header, body } = record
   if (header === undefined) throw new ProtocolError(`The ${what} has no header.`)
   if (header.format !== DECREE_FORMAT && header.format !== CHANGE_FORMAT) {
-    throw new ProtocolError(
-      `The ${what} has format ${header.format}; this node reads formats up to ${CHANGE_FORMAT}.`,
-    )
+    throw new ProtocolError(`The ${what} has format ${header.format}; this node reads formats up to ${CHANGE_FORMAT}.`)
   }
   const config = decodedConfig(header.config, `configuration of the ${what}`)
   const { collectable, count } = header

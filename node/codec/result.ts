@@ -3,7 +3,7 @@ import type { LanguageErrorCode } from '../../lang/errors.ts'
 import type { Note, Value } from '../../lang/index.ts'
 import { AbortedTag, CommittedTag, ResponseTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { Notes, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
-import { encoded, encodedBriefly } from '../../proto/wire/encode.ts'
+import { encoded, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import type { CallErrorCode } from '../../proto/wire/error-codes.ts'
 import { writeEntry, writeValueField } from './value-writer.ts'
 
@@ -54,12 +54,12 @@ export type Result =
   | Failure
 
 /**
- * Encodes a result as a `Response` without a number; see `encodedBriefly`. Throws an Error on a value that cannot be
+ * Encodes a result as a `Response` without a number; see `encodeToSharedBuffer`. Throws an Error on a value that cannot be
  * encoded.
  */
 export function encodeWhole(result: Result): Uint8Array {
-  if (result.type === 'committed') return encodedBriefly((writer) => writeCommitted(writer, result))
-  if (result.type === 'aborted') return encodedBriefly((writer) => writeAborted(writer, result))
+  if (result.type === 'committed') return encodeToSharedBuffer((writer) => writeCommitted(writer, result))
+  if (result.type === 'aborted') return encodeToSharedBuffer((writer) => writeAborted(writer, result))
   const { code, message, outcome, position, retryAfterMs = 0, notes, readable, subject } = result
   const about = { notes: notes && { notes: [...notes] }, readable: readable && { prefixes: [...readable] } }
   const value = { code, message, unknown: outcome === 'unknown', position, retryAfterMs, subject, ...about }

@@ -90,10 +90,10 @@ export class ValueReader {
           value = this.#map(reader.partEnd(end), depth)
           break
         default:
-          reader.pass(tag, end)
+          reader.skipUnknownField(tag, end)
       }
     }
-    reader.ends(end)
+    reader.expectEnd(end)
     if (value === undefined) throw new Error('a value without a kind')
     return value
   }
@@ -110,9 +110,9 @@ export class ValueReader {
         this.spend(FIELD_BYTES)
         checkElements(items.length)
         items.push(this.#value(reader.partEnd(end), depth + 1))
-      } else reader.pass(tag, end)
+      } else reader.skipUnknownField(tag, end)
     }
-    reader.ends(end)
+    reader.expectEnd(end)
     return items
   }
 
@@ -127,7 +127,7 @@ export class ValueReader {
     while (reader.pos < end) {
       const tag = reader.uint32()
       if (tag !== ValueMapTag.pairs) {
-        reader.pass(tag, end)
+        reader.skipUnknownField(tag, end)
         continue
       }
       checkElements(map.size)
@@ -137,7 +137,7 @@ export class ValueReader {
       last = key
       map.set(key, value)
     }
-    reader.ends(end)
+    reader.expectEnd(end)
     return isOrdered ? map : new Map([...map].sort(([a], [b]) => compareKeys(a, b)))
   }
 
@@ -150,9 +150,9 @@ export class ValueReader {
       const tag = reader.uint32()
       if (tag === ValuePairTag.key) key = this.#string(end)
       else if (tag === ValuePairTag.value) value = this.#value(reader.partEnd(end), depth + 1)
-      else reader.pass(tag, end)
+      else reader.skipUnknownField(tag, end)
     }
-    reader.ends(end)
+    reader.expectEnd(end)
     if (value === undefined) throw new Error(`a map without a value for the key ${quoted(key)}`)
     return [key, value]
   }

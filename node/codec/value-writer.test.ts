@@ -7,7 +7,7 @@ import { ServerFrame, Response as WireResponse } from '../../proto/gen/decree/v1
 import { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { rounds } from '../../test/support/rounds.ts'
-import { encodedAnswer, encodeResponse, numbered } from '../api/responses.ts'
+import { encodedAnswer, encodeNumbered, encodeResponse } from '../api/responses.ts'
 import { encodeResult } from '../exec/results.ts'
 import { decodePatch, encodePatch, type Patch, type ReplacedEntry } from '../store/index.ts'
 import { decodeResults, encodeEntry, encodeResults, withTraits } from '../store/rows.ts'
@@ -157,7 +157,7 @@ describe('an answer made of an encoded result', () => {
       fc.property(fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }), result, (number, one) => {
         const { whole } = encodeResult(one, Number.POSITIVE_INFINITY)
         const response = { ...WireResponse.decode(whole), number }
-        expect(WireResponse.decode(numbered(number, whole))).toEqual(response)
+        expect(WireResponse.decode(encodeNumbered(number, whole))).toEqual(response)
         expect(ServerFrame.decode(encodedAnswer(number, whole)).responses).toEqual([response])
       }),
       RUNS,

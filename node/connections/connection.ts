@@ -27,7 +27,7 @@ type ConnectionInfo = ReturnType<ServerInterceptingCall['getConnectionInfo']>
 /** Connection-level signals, independent of any call. */
 export interface Signals {
   /** Increases the flow-control window, which needs no response. */
-  showLife(): void
+  sendKeepalive(): void
   /** Asks the client to use a new connection for further calls. */
   goAway(): void
 }
@@ -37,7 +37,7 @@ export function signalsOf(session: ServerHttp2Session): Signals {
   let windowBytes: number = LIMITS.connectionWindowBytes
   session.setLocalWindowSize(windowBytes)
   return {
-    showLife: () => {
+    sendKeepalive: () => {
       windowBytes += 1
       if (!session.destroyed) session.setLocalWindowSize(windowBytes)
     },
@@ -70,7 +70,7 @@ export class Connection {
    */
   showProgress(): void {
     const { bytesRead, bytesWritten } = this.socket
-    if (bytesRead !== this.#read && bytesWritten === this.#written) this.#signals.showLife()
+    if (bytesRead !== this.#read && bytesWritten === this.#written) this.#signals.sendKeepalive()
     this.#read = bytesRead
     this.#written = bytesWritten
   }

@@ -16,7 +16,7 @@ import { type Protection, SecureListener, type Serve } from './secure-listener.t
 import { TaskQueue } from './task-queue.ts'
 
 /** Interval in ms at which connections are checked for incoming data. */
-const LOOK_MS = 500
+const ACTIVITY_CHECK_MS = 500
 
 /**
  * Calls from other nodes. They are served immediately, and do not count as clients once the caller has proved to be a
@@ -80,7 +80,7 @@ export function takeConnections(
       connection.showProgress()
       if (secured?.isTrusted(connection.socket) === false) connection.dismiss()
     }
-  }, LOOK_MS).unref()
+  }, ACTIVITY_CHECK_MS).unref()
   return () => limits.admission.clients
 }
 

@@ -1,7 +1,7 @@
-import { learnConfig, tellConfig } from './membership.ts'
+import { learnConfig, sendConfig } from './membership.ts'
 import { merge } from './merging.ts'
 import type { Body } from './messages.ts'
-import { becomeFollower, hearLeader } from './roles.ts'
+import { becomeFollower, recordLeaderContact } from './roles.ts'
 import type { Step } from './step.ts'
 import { type Ballot, compareBallots, type NodeId } from './types.ts'
 
@@ -12,7 +12,7 @@ export function onPrepare(step: Step, from: NodeId, { ballot }: Body<'prepare'>)
   if (!isOwner || step.rules.refusesPrepare(state.promised, ballot, isOwner)) return refuse(step, from, ballot)
   // A node that is unaware of its removal must not disrupt the cluster.
   if (from !== state.id && !step.isMember(from) && state.settledVersion >= state.config.version) {
-    return tellConfig(step, from)
+    return sendConfig(step, from)
   }
   if (compareBallots(ballot, state.promised) > 0) {
     state.promised = ballot
@@ -20,7 +20,7 @@ export function onPrepare(step: Step, from: NodeId, { ballot }: Body<'prepare'>)
     step.persist({ type: 'promised', ballot })
     if (from !== state.id) {
       becomeFollower(step, from)
-      hearLeader(step, from)
+      recordLeaderContact(step, from)
     }
   }
   step.sendWhenDurable(from, {
@@ -44,7 +44,7 @@ export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): voi
   if (rules.refusesAccept(state.promised, state.accepted, ballot, slot)) return refuse(step, from, ballot)
   if (from !== state.id) {
     becomeFollower(step, ballot.node)
-    hearLeader(step, ballot.node)
+    recordLeaderContact(step, ballot.node)
   }
   state.counter = Math.max(state.counter, ballot.counter)
   state.knownChosen = Math.max(state.knownChosen, slot - 1)

@@ -12,8 +12,8 @@ import {
 } from './election.ts'
 import { assertStep, progressOf } from './invariants.ts'
 import { canPropose, onMissing, onReconfigure, onRefused, onVoted, propose, tickLeader } from './leader.ts'
-import { onVoteHeard } from './learner.ts'
-import { hasMajority, onConfig, tellConfig, wantsDecree } from './membership.ts'
+import { onVoteObserved } from './learner.ts'
+import { hasMajority, onConfig, sendConfig, wantsDecree } from './membership.ts'
 import type { Message } from './messages.ts'
 import { type CoreOptions, DEFAULT_OPTIONS } from './options.ts'
 import { restTicks } from './rest.ts'
@@ -177,7 +177,7 @@ function receive(step: Step, { cluster, from, to, body }: Message): void {
     // This node reuses the address of an earlier node. If the sender has since been removed, none of the nodes it knows
     // may be left to notify it.
     const asks = body.type === 'preVote' || body.type === 'config'
-    if (asks && !audienceOf(state.config).some(({ id }) => id === from)) tellConfig(step, from)
+    if (asks && !audienceOf(state.config).some(({ id }) => id === from)) sendConfig(step, from)
     return
   }
   if (from === state.id && body.type !== 'promise' && body.type !== 'voted') return
@@ -190,7 +190,7 @@ function receive(step: Step, { cluster, from, to, body }: Message): void {
     case 'accept':
       return body.ballot.node === from ? onAccept(step, from, body) : undefined
     case 'voted':
-      if (state.phase.type !== 'leading') return onVoteHeard(step, from, body)
+      if (state.phase.type !== 'leading') return onVoteObserved(step, from, body)
       onVoted(step, from, body)
       return continueHandoff(step, state.phase)
     case 'missing':

@@ -1,6 +1,6 @@
 import { onPrepare } from './acceptor.ts'
 import { lead } from './leader.ts'
-import { learnConfig, shareConfig, tellConfig } from './membership.ts'
+import { learnConfig, sendConfig, shareConfig } from './membership.ts'
 import type { Body, Credentials } from './messages.ts'
 import { becomeFollower, patience, tryAgain, waitForElection } from './roles.ts'
 import { giveUpHandoff } from './rotation.ts'
@@ -72,7 +72,7 @@ function grantsPreVote(step: Step, from: NodeId, credentials: Credentials): bool
   const { state, options } = step
   if (!step.isMember(from)) {
     // Either the sender has been removed, or this node does not know yet that the sender has joined.
-    tellConfig(step, from)
+    sendConfig(step, from)
     return false
   }
   if (state.phase.type === 'leading') return false
@@ -121,7 +121,7 @@ function prepare(step: Step): void {
   const { state } = step
   const ballot: Ballot = { counter: Math.max(state.counter, state.promised.counter) + 1, node: state.id }
   state.skipPreVote = false
-  state.vainCandidacies += 1
+  state.failedElections += 1
   waitForElection(step)
   state.phase = { type: 'preparing', ballot, since: state.tick, promises: new Map() }
   step.setRole('candidate', null)

@@ -15,18 +15,18 @@ function configOf(step: FormStep): Config {
 describe('formation', () => {
   it('pledges once all identities are known, and forms once all have pledged the same', () => {
     const [a, b, c] = [node('1', 'a:1'), node('2', 'b:1'), node('3', 'c:1')]
-    expect(a.hear(b.news)).toEqual({ type: 'wait' })
-    const pledge = configOf(a.hear(c.news))
+    expect(a.receive(b.announcement)).toEqual({ type: 'wait' })
+    const pledge = configOf(a.receive(c.announcement))
     expect(pledge.members.map(({ address }) => address)).toEqual(ADDRESSES)
     expect(a.pledged(pledge)).toEqual({ type: 'wait' })
-    b.hear(a.news)
-    b.pledged(configOf(b.hear(c.news)))
-    expect(a.hear(b.news)).toEqual({ type: 'wait' })
-    c.hear(a.news)
-    c.pledged(configOf(c.hear(b.news)))
-    expect(a.hear(c.news)).toEqual({ type: 'formed', config: pledge })
+    b.receive(a.announcement)
+    b.pledged(configOf(b.receive(c.announcement)))
+    expect(a.receive(b.announcement)).toEqual({ type: 'wait' })
+    c.receive(a.announcement)
+    c.pledged(configOf(c.receive(b.announcement)))
+    expect(a.receive(c.announcement)).toEqual({ type: 'formed', config: pledge })
     // The others may learn it from the first node that knows.
-    expect(b.hear({ ...a.news, formed: pledge })).toEqual({ type: 'formed', config: pledge })
+    expect(b.receive({ ...a.announcement, formed: pledge })).toEqual({ type: 'formed', config: pledge })
   })
 
   it('forms a cluster of one by itself', () => {
@@ -37,44 +37,44 @@ describe('formation', () => {
 
   it('goes on after a restart with the pledge that it made', () => {
     const [a, b, c] = [node('1', 'a:1'), node('2', 'b:1'), node('3', 'c:1')]
-    a.hear(b.news)
-    const pledge = configOf(a.hear(c.news))
+    a.receive(b.announcement)
+    const pledge = configOf(a.receive(c.announcement))
     const again = node('1', 'a:1', pledge)
     b.pledged(pledge)
     c.pledged(pledge)
-    expect(again.hear(b.news)).toEqual({ type: 'wait' })
-    expect(again.hear(c.news)).toEqual({ type: 'formed', config: pledge })
+    expect(again.receive(b.announcement)).toEqual({ type: 'wait' })
+    expect(again.receive(c.announcement)).toEqual({ type: 'formed', config: pledge })
   })
 
   it('names both lists when they disagree', () => {
-    const step = node('1', 'a:1').hear(node('2', 'b:1', null, ['a:1', 'b:1']).news)
+    const step = node('1', 'a:1').receive(node('2', 'b:1', null, ['a:1', 'b:1']).announcement)
     expect(step).toMatchObject({ type: 'trouble' })
     expect(JSON.stringify(step)).toMatch(/a:1 b:1, but this node with a:1 b:1 c:1/)
   })
 
   it('never pledges twice: a member that lost its data meanwhile stops the formation', () => {
     const [a, b, c] = [node('1', 'a:1'), node('2', 'b:1'), node('3', 'c:1')]
-    a.hear(b.news)
-    a.pledged(configOf(a.hear(c.news)))
-    expect(a.hear(node('9', 'c:1').news)).toMatchObject({ type: 'trouble' })
+    a.receive(b.announcement)
+    a.pledged(configOf(a.receive(c.announcement)))
+    expect(a.receive(node('9', 'c:1').announcement)).toMatchObject({ type: 'trouble' })
   })
 
   it('says so when two nodes have pledged to found different clusters', () => {
     const [a, b] = [node('1', 'a:1'), node('2', 'b:1')]
-    a.hear(b.news)
-    a.pledged(configOf(a.hear(node('3', 'c:1').news)))
+    a.receive(b.announcement)
+    a.pledged(configOf(a.receive(node('3', 'c:1').announcement)))
     const other: Config = { cluster: 'other', version: 1, members: [] }
-    expect(a.hear({ ...b.news, pledge: other })).toMatchObject({ type: 'trouble' })
+    expect(a.receive({ ...b.announcement, pledge: other })).toMatchObject({ type: 'trouble' })
   })
 
   it('keeps a node with an empty directory out of a formed cluster until it is added', () => {
     const formed: Config = { cluster: 'x', version: 1, members: [{ id: '000000000000000a', address: 'a:1' }] }
-    const step = node('1', 'a:1').hear({ ...node('2', 'b:1').news, formed })
+    const step = node('1', 'a:1').receive({ ...node('2', 'b:1').announcement, formed })
     expect(step).toMatchObject({ type: 'outside', config: formed })
     expect(JSON.stringify(step)).toContain('already a member of the cluster, as node 000000000000000a')
     const add = { id: '1'.padStart(16, '0'), address: 'a:1' }
     const adding: Config = { ...formed, version: 2, change: { add, remove: null, timeMs: 0 } }
-    expect(node('1', 'a:1').hear({ ...node('2', 'b:1').news, formed: adding })).toEqual({
+    expect(node('1', 'a:1').receive({ ...node('2', 'b:1').announcement, formed: adding })).toEqual({
       type: 'formed',
       config: adding,
     })

@@ -1,7 +1,7 @@
 import { audienceOf, type Config, type Member, type NodeId } from './types.ts'
 
 /** The message that nodes exchange before a cluster exists. Members of an existing cluster also reply with it. */
-export interface FormNews {
+export interface FormAnnouncement {
   readonly from: NodeId
   /** Address of the sender, `host:port`. */
   readonly address: string
@@ -67,7 +67,7 @@ export class Formation {
   }
 
   /** To be sent to every address repeatedly. */
-  get news(): FormNews {
+  get announcement(): FormAnnouncement {
     return {
       from: this.#id,
       address: this.#address,
@@ -91,23 +91,23 @@ export class Formation {
     return this.#next()
   }
 
-  hear(news: FormNews): FormStep {
+  receive(news: FormAnnouncement): FormStep {
     if (news.formed !== null) return this.#join(news.formed)
     if (news.addresses.join() !== this.#addresses.join()) {
-      return trouble(
+      return warningStep(
         `${news.address} was started with --node-ips ${news.addresses.join(' ')}, but this node with ${this.#addresses.join(' ')}; all nodes of a new cluster need the same list.`,
       )
     }
     if (!this.#addresses.includes(news.address)) return { type: 'wait' }
     const pledged = this.#pledge?.members.find(({ address }) => address === news.address)
     if (pledged !== undefined && pledged.id !== news.from) {
-      return trouble(
+      return warningStep(
         `${news.address} lost its data before the cluster was formed (it was node ${pledged.id}, now it is ${news.from}); nothing is lost: stop all nodes, delete their data directories, and start them again.`,
       )
     }
     this.#known.set(news.address, news.from)
     if (news.pledge !== null && this.#pledge !== null && news.pledge.cluster !== this.#pledge.cluster) {
-      return trouble(
+      return warningStep(
         `${news.address} has pledged to found a different cluster than this node has; nothing is lost: stop all nodes, delete their data directories, and start them again.`,
       )
     }
@@ -150,6 +150,6 @@ export class Formation {
   }
 }
 
-function trouble(why: string): FormStep {
+function warningStep(why: string): FormStep {
   return { type: 'trouble', why }
 }

@@ -1,7 +1,7 @@
 export { assert } from './assert.ts'
 export { Core } from './core.ts'
 export type { Effects, Event, Notice, Role, WholeRange, Write } from './effects.ts'
-export { Formation, type FormNews, type FormStep } from './formation.ts'
+export { type FormAnnouncement, Formation, type FormStep } from './formation.ts'
 export { type Vote, voteOf } from './invariants.ts'
 export { withAddress, withChange } from './membership.ts'
 export type { Credentials, Message, MessageBody } from './messages.ts'

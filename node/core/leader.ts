@@ -44,7 +44,7 @@ export function lead(step: Step, { ballot, promises }: Preparing): void {
   state.sync = null
   step.setRole('candidate', state.id)
   beginRound(step, phase)
-  completeOneself(step, phase)
+  catchUpBeforeLeading(step, phase)
 }
 
 /**
@@ -68,7 +68,7 @@ function newestAccepted(promises: Iterable<{ readonly accepted: Accepted | null 
  * Fetches missing slots, and re-proposes once this node has merged every slot before the re-proposed one. A leader must
  * not execute on an incomplete state.
  */
-function completeOneself(step: Step, phase: Leading): void {
+function catchUpBeforeLeading(step: Step, phase: Leading): void {
   const { state, rules } = step
   const last = (phase.reproposed?.slot ?? 1) - 1
   if (rules.completeThrough(state.marks) < last && phase.reproposed !== null) {
@@ -179,7 +179,7 @@ export function onVoted(step: Step, from: NodeId, { ballot, slot }: Body<'voted'
   if (!step.rules.isQuorum(config, (id) => inFlight.votes.has(id))) return
   phase.chosen = slot
   phase.inFlight = null
-  state.vainCandidacies = 0
+  state.failedElections = 0
   state.knownChosen = Math.max(state.knownChosen, slot)
   learnFrom(step, inFlight.decree)
   if (next !== phase.ruling) {
@@ -236,7 +236,7 @@ export function tickLeader(step: Step, phase: Leading): void {
   const ticksMax = 3 * options.suspectTicksMax * patience(step)
   if (phase.stage === 'completing') {
     if (state.sync === null && state.tick - phase.since > ticksMax) return tryAgain(step, 0)
-    completeOneself(step, phase)
+    catchUpBeforeLeading(step, phase)
   }
   const { inFlight } = phase
   if (inFlight !== null) {

@@ -8,7 +8,7 @@ import type { NodeId } from './types.ts'
  * whichever node counts. Votes usually go to the leader alone, which informs the others. If the members are far apart,
  * the leader has the votes sent to all (`votesToAll`).
  */
-export function onVoteHeard(step: Step, from: NodeId, vote: Body<'voted'>): void {
+export function onVoteObserved(step: Step, from: NodeId, vote: Body<'voted'>): void {
   const { state, rules } = step
   const { accepted, votesHeard } = state
   // Without the accepted decree, this node knows neither the slot's configuration nor anything to merge.

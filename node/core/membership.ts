@@ -171,7 +171,7 @@ function newFollower(tick: number): Follower {
  * Sends the configuration to a node whose copy may be outdated. A removed node is notified only once it is no longer
  * needed.
  */
-export function tellConfig(step: Step, to: NodeId): void {
+export function sendConfig(step: Step, to: NodeId): void {
   const { config, settledVersion } = step.state
   const isIncluded = audienceOf(config).some(({ id }) => id === to)
   if (isIncluded || step.rules.mayDismiss(config, settledVersion)) step.send(to, { type: 'config', config })
@@ -192,6 +192,6 @@ export function onConfig(step: Step, from: NodeId, { config }: Body<'config'>): 
     step.persist({ type: 'formed', config })
   }
   const isOwnLater = config.version < state.config.version
-  if (isOwnLater || !audienceOf(config).some(({ id }) => id === from)) tellConfig(step, from)
+  if (isOwnLater || !audienceOf(config).some(({ id }) => id === from)) sendConfig(step, from)
   if (!isOwnLater && !audienceOf(config).some(({ id }) => id === state.id)) step.notice({ type: 'removed', config })
 }

@@ -3,7 +3,7 @@ import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
 /** Number of failed ballots before time-outs begin to grow. */
-const VAIN_FREE = 3
+const ELECTIONS_BEFORE_BACKOFF = 3
 /** Maximum number of times that they double. */
 const DOUBLINGS_MAX = 4
 
@@ -12,11 +12,11 @@ const DOUBLINGS_MAX = 4
  * candidate interrupts the previous one. Growing time-outs prevent that at any speed.
  */
 export function patience({ state }: Step): number {
-  return 2 ** Math.min(Math.max(0, state.vainCandidacies - VAIN_FREE), DOUBLINGS_MAX)
+  return 2 ** Math.min(Math.max(0, state.failedElections - ELECTIONS_BEFORE_BACKOFF), DOUBLINGS_MAX)
 }
 
 /** Records contact from a leader, or from a candidate that received a promise. No higher ballot is known here. */
-export function hearLeader(step: Step, leader: NodeId): void {
+export function recordLeaderContact(step: Step, leader: NodeId): void {
   const { state } = step
   state.leaderHeardAt = state.tick
   state.deferUntil = 0

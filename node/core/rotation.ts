@@ -91,7 +91,7 @@ function successor(step: Step, phase: Leading, wanted: NodeId | undefined): Node
   for (const id of [...ids.slice(own + 1), ...ids.slice(0, own)]) {
     const follower = phase.followers.get(id)
     if (follower === undefined || (wanted !== undefined && id !== wanted)) continue
-    const isLive = isHeard(step, follower) && follower.round > 0
+    const isLive = isResponsive(step, follower) && follower.round > 0
     // A requested successor is allowed to be slower, because all members may be far from the current leader.
     const ticksMax = wanted === undefined ? options.suspectTicksMin : options.suspectTicksMax
     // Ignore old measurements: without writes, no vote can show that a member has become fast.
@@ -104,13 +104,13 @@ function successor(step: Step, phase: Leading, wanted: NodeId | undefined): Node
 }
 
 /** Whether the member has responded as recently as expected. */
-function isHeard({ state, options }: Step, { heardAt }: Follower): boolean {
+function isResponsive({ state, options }: Step, { heardAt }: Follower): boolean {
   return state.tick - heardAt <= options.heartbeatTicks + LATE_TICKS
 }
 
 /** Whether the member has been continuously up, or continuously down, for a long time. */
 function isSettled(step: Step, follower: Follower): boolean {
-  return (isHeard(step, follower) || isLongAgo(step, follower.heardAt)) && !hasJustReturned(step, follower)
+  return (isResponsive(step, follower) || isLongAgo(step, follower.heardAt)) && !hasJustReturned(step, follower)
 }
 
 function hasJustReturned(step: Step, { returnedAt }: Follower): boolean {

@@ -1,8 +1,8 @@
 import { onChosenNotice, refuse } from './acceptor.ts'
 import { collectableNow } from './collecting.ts'
-import { tellConfig } from './membership.ts'
+import { sendConfig } from './membership.ts'
 import type { Body } from './messages.ts'
-import { becomeFollower, hearLeader, tryAgain } from './roles.ts'
+import { becomeFollower, recordLeaderContact, tryAgain } from './roles.ts'
 import type { Leading } from './state.ts'
 import type { Step } from './step.ts'
 import { requestLatestDecree } from './sync.ts'
@@ -20,7 +20,7 @@ export function beginRound(step: Step, phase: Leading): void {
   step.notice({ type: 'round', round: phase.round })
   const { ballot, chosen, round } = phase
   step.toFollowers(phase, { type: 'heartbeat', ballot, chosen, round, collectable: collectableNow(step, phase) })
-  tellOutdated(step, phase)
+  updateOutdatedMembers(step, phase)
   countRounds(step, phase)
 }
 
@@ -28,11 +28,11 @@ export function beginRound(step: Step, phase: Leading): void {
  * Sends the configuration to followers that may have missed a change. Without it, they would not even know the address
  * of a leader that joined while they were away.
  */
-function tellOutdated(step: Step, phase: Leading): void {
+function updateOutdatedMembers(step: Step, phase: Leading): void {
   const { config } = step.state
   // Older versions support neither this message nor membership changes.
   if (config.version === 1) return
-  for (const [id, { configVersion }] of phase.followers) if (configVersion < config.version) tellConfig(step, id)
+  for (const [id, { configVersion }] of phase.followers) if (configVersion < config.version) sendConfig(step, id)
 }
 
 /**
@@ -56,11 +56,11 @@ export function onHeartbeat(step: Step, from: NodeId, message: Body<'heartbeat'>
   const { state } = step
   if (compareBallots(ballot, state.promised) < 0) return refuse(step, from, ballot)
   becomeFollower(step, from)
-  hearLeader(step, from)
+  recordLeaderContact(step, from)
   state.counter = Math.max(state.counter, ballot.counter)
   state.collectable = Math.max(state.collectable, collectable)
   if (chosen > 0) {
-    state.vainCandidacies = 0
+    state.failedElections = 0
     onChosenNotice(step, ballot, chosen)
     requestLatestDecree(step, from, message)
   }

@@ -55,7 +55,7 @@ export interface State {
    * Number of ballots that this node has opened since it last learned of a ballot in which a slot was chosen. See
    * `patience`.
    */
-  vainCandidacies: number
+  failedElections: number
   /** Until this tick, this node refuses pre-votes to worse candidates; 0 if that is not decided yet. */
   deferUntil: number
 
@@ -235,7 +235,7 @@ export function createState(id: NodeId, restored: DurableState, options: CoreOpt
     settledVersion: Math.max(1, ...restored.recent.map(({ decree }) => decree.header.config.version)),
     electionAt: 0,
     skipPreVote: false,
-    vainCandidacies: 0,
+    failedElections: 0,
     deferUntil: 0,
     collectable: restored.marks.floor,
     collectMax: Number.POSITIVE_INFINITY,

@@ -73,7 +73,7 @@ export class Step {
 
   /** The next message of this node to itself; undefined if there is none. Handling it may produce more. */
   nextToSelf(): Message | undefined {
-    this.#settle()
+    this.#assignWriteToken()
     return this.#toSelf.shift()
   }
 
@@ -88,7 +88,7 @@ export class Step {
   }
 
   /** Assigns a token to this step's writes, and makes the waiting messages depend on it. */
-  #settle(): void {
+  #assignWriteToken(): void {
     const { state } = this
     if (this.#writes.length > 0 && !this.#hasToken) {
       this.#hasToken = true

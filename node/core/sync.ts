@@ -116,13 +116,13 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
   if (sync === null || sync.nonce !== message.nonce || sync.source !== from || sync.after !== message.after) return
   if (state.phase.type === 'leading') state.phase.since = state.tick
   state.floorMet = Math.max(state.floorMet, message.floor)
-  if (!sync.whole && rules.isBelowFloor(sync.after, message.floor)) return beginAnew(step, from)
+  if (!sync.whole && rules.isBelowFloor(sync.after, message.floor)) return restartWithWholeSnapshot(step, from)
   if (sync.everything) onUnionChunk(step, from, message)
   else onSnapshotChunk(step, from, message, sync.whole ? sync.cursor : null)
 }
 
 /** Starts again with a whole snapshot, because the rows received so far may lack tombstones that this node needs. */
-function beginAnew(step: Step, source: NodeId): void {
+function restartWithWholeSnapshot(step: Step, source: NodeId): void {
   const { state } = step
   state.syncMark = null
   // A leader that completes its state then asks the other promisers again.
@@ -160,7 +160,7 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, b
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: state.syncMark, whole })
   if (!isLast) return ask(step, from, cursor, false)
   // Rows from one of the sources may lack tombstones above `upTo`.
-  if (behind !== null && !rules.mayEnd(upTo, floor)) return beginAnew(step, from)
+  if (behind !== null && !rules.mayEnd(upTo, floor)) return restartWithWholeSnapshot(step, from)
   state.sync = null
   const hasHelped = upTo > rules.completeThrough(state.marks)
   completeUpTo(step, upTo, behind === null ? 0 : floor)

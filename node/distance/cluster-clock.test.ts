@@ -16,8 +16,8 @@ function config(...ids: string[]): Config {
  */
 function clockOf(ownMs: number, peers: Readonly<Record<string, number | null>>, members = [A, B, C]): ClusterClock {
   const clock = new ClusterClock(A, () => T + ownMs)
-  for (const [id, ms] of Object.entries(peers)) clock.hear(id, ms === null ? 0 : T + ms, 0, 0)
-  clock.look(config(...members), 0)
+  for (const [id, ms] of Object.entries(peers)) clock.recordSample(id, ms === null ? 0 : T + ms, 0, 0)
+  clock.compareClocks(config(...members), 0)
   return clock
 }
 
@@ -52,22 +52,22 @@ test('a new cluster begins with the clock of its leader, whatever that does next
 test('a clock that jumps is not followed before it was compared with the others', () => {
   let own = T
   const clock = new ClusterClock(A, () => own)
-  for (const id of [B, C]) clock.hear(id, T, 0, 0)
-  clock.look(config(A, B, C), 0)
+  for (const id of [B, C]) clock.recordSample(id, T, 0, 0)
+  clock.compareClocks(config(A, B, C), 0)
   own = T + HOUR
   expect(clock.read(300)).toBe(T + 300)
-  for (const id of [B, C]) clock.hear(id, T + 500, 0, 500)
-  clock.look(config(A, B, C), 500)
+  for (const id of [B, C]) clock.recordSample(id, T + 500, 0, 500)
+  clock.compareClocks(config(A, B, C), 500)
   expect(clock.read(500)).toBe(T + 500)
   expect(clock.aheadMs).toBe(HOUR - 500)
 })
 
 test('what was heard long ago, or took long, does not count', () => {
   const clock = new ClusterClock(A, () => T)
-  for (const id of [B, C]) clock.hear(id, T, 900, 0)
-  clock.look(config(A, B, C), 0)
+  for (const id of [B, C]) clock.recordSample(id, T, 900, 0)
+  clock.compareClocks(config(A, B, C), 0)
   expect(clock.read(0)).toBeNull()
-  for (const id of [B, C]) clock.hear(id, T, 10, 0)
-  clock.look(config(A, B, C), 10_000)
+  for (const id of [B, C]) clock.recordSample(id, T, 10, 0)
+  clock.compareClocks(config(A, B, C), 10_000)
   expect(clock.read(10_000)).toBeNull()
 })

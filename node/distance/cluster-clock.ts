@@ -10,7 +10,7 @@ const FRESH_MS = 5_000
 /** If most members' clocks differ from this node's by more than this, in ms, theirs are used. */
 const CLOCK_OFF_MS_MAX = 1_000
 
-interface Heard {
+interface ClockSample {
   /**
    * The peer's clock minus this node's monotonic time, so that it stays valid if this node's clock jumps; null if the
    * peer's software does not send its clock.
@@ -28,7 +28,7 @@ interface Heard {
 export class ClusterClock {
   readonly #id: NodeId
   readonly #wallClockMs: () => number
-  readonly #heard = new Map<NodeId, Heard>()
+  readonly #samples = new Map<NodeId, ClockSample>()
   /** Cluster time minus monotonic time, as of the last comparison; null if too few members have responded. */
   #baseMs: number | null = null
   #aheadMs = 0
@@ -46,16 +46,16 @@ export class ClusterClock {
    * Records a peer's response. `clockMs` is the peer's clock when it responded, about `roundTripMs` / 2 ago, or 0 if
    * its version does not send it.
    */
-  hear(from: NodeId, clockMs: number, roundTripMs: number, nowMs: number): void {
+  recordSample(from: NodeId, clockMs: number, roundTripMs: number, nowMs: number): void {
     if (roundTripMs > ROUND_TRIP_MS_MAX || nowMs - roundTripMs <= this.#advancedAtMs) return
-    this.#heard.set(from, { baseMs: clockMs === 0 ? null : clockMs + roundTripMs / 2 - nowMs, atMs: nowMs })
+    this.#samples.set(from, { baseMs: clockMs === 0 ? null : clockMs + roundTripMs / 2 - nowMs, atMs: nowMs })
   }
 
   /** Compares the clocks. To be called about every half second, and after each response from a peer. */
-  look(config: Config, nowMs: number): void {
+  compareClocks(config: Config, nowMs: number): void {
     const ownMs = this.#wallClockMs() - nowMs
     const others = config.members.flatMap(({ id }) => {
-      const heard = this.#heard.get(id)
+      const heard = this.#samples.get(id)
       return id === this.#id || heard === undefined || nowMs - heard.atMs > FRESH_MS
         ? []
         : [heard.baseMs === null ? 0 : heard.baseMs - ownMs]
@@ -88,8 +88,8 @@ export class ClusterClock {
   /** Records that all nodes' clocks were deliberately advanced by `ms`. */
   advance(ms: number, nowMs: number): void {
     this.#advancedAtMs = nowMs
-    for (const [id, { baseMs, atMs }] of this.#heard) {
-      this.#heard.set(id, { baseMs: baseMs === null ? null : baseMs + ms, atMs })
+    for (const [id, { baseMs, atMs }] of this.#samples) {
+      this.#samples.set(id, { baseMs: baseMs === null ? null : baseMs + ms, atMs })
     }
     if (this.#baseMs !== null) this.#baseMs += ms
     if (this.#firstMs !== null) this.#firstMs += ms

@@ -8,7 +8,7 @@ import { SlotTiming } from './slot-timing.ts'
 /** Interval between pings to the peers, in ticks: 500 ms. */
 const PING_TICKS = 50
 /** Interval between leader placement decisions, in ticks: 1 s. */
-const LOOK_TICKS = 100
+const PLACEMENT_TICKS = 100
 
 /** What a node knows about round trips and clocks, and the decisions based on it. Times are monotonic, in ms. */
 export class Distances {
@@ -35,20 +35,20 @@ export class Distances {
     // The first ping is sent immediately, because the next leader must know the clocks.
     if (this.#ticks % PING_TICKS === 0) {
       this.#roundTrips.ask(config, nowMs)
-      this.clock.look(config, nowMs)
+      this.clock.compareClocks(config, nowMs)
     }
     this.#ticks += 1
-    if (this.#placement === null || this.#ticks % LOOK_TICKS > 0) return null
-    if (leads) return this.#placement.look(this.#id, config, this.#roundTrips)
+    if (this.#placement === null || this.#ticks % PLACEMENT_TICKS > 0) return null
+    if (leads) return this.#placement.chooseLeader(this.#id, config, this.#roundTrips)
     this.#placement.forget()
     return null
   }
 
-  hear(ping: PingMessage, config: Config, nowMs: number): void {
+  onPing(ping: PingMessage, config: Config, nowMs: number): void {
     const ms = this.#roundTrips.hear(ping, config, nowMs)
     if (ms !== null) {
-      this.clock.hear(ping.from, ping.clockMs, ms, nowMs)
-      this.clock.look(config, nowMs)
+      this.clock.recordSample(ping.from, ping.clockMs, ms, nowMs)
+      this.clock.compareClocks(config, nowMs)
     }
     this.timing.distanceMs = this.#roundTrips.majority(this.#id, config)
   }

@@ -55,7 +55,7 @@ function decide(
       const distances = new Map(known.map((name) => [`${name}:1`, MS[region]?.[name] ?? 0]))
       placement.near({ calls: count, distances }, CONFIG, trips)
     }
-    const to = placement.look(self, CONFIG, trips)
+    const to = placement.chooseLeader(self, CONFIG, trips)
     if (to !== null) return { to: nameOf(to), second }
   }
   return null
@@ -100,12 +100,12 @@ describe('the place of the leader', () => {
         trips,
       )
     near()
-    expect(placement.look(MIDDLE, CONFIG, trips)).toBeNull()
+    expect(placement.chooseLeader(MIDDLE, CONFIG, trips)).toBeNull()
     near()
     placement.forget()
-    expect(placement.look(MIDDLE, CONFIG, trips)).toBeNull()
+    expect(placement.chooseLeader(MIDDLE, CONFIG, trips)).toBeNull()
     near()
-    expect(placement.look(MIDDLE, CONFIG, trips)).toBeNull()
+    expect(placement.chooseLeader(MIDDLE, CONFIG, trips)).toBeNull()
   })
 
   it('ignores what no distance is', () => {
@@ -115,7 +115,7 @@ describe('the place of the leader', () => {
       for (const ms of [Number.NaN, -1, Number.POSITIVE_INFINITY]) {
         placement.near({ calls: 99, distances: new Map([['west:1', ms]]) }, CONFIG, trips)
       }
-      expect(placement.look(MIDDLE, CONFIG, trips)).toBeNull()
+      expect(placement.chooseLeader(MIDDLE, CONFIG, trips)).toBeNull()
     }
   })
 })

@@ -11,7 +11,7 @@ export interface NearReport {
 const GAIN_MS_MIN = 5
 const GAIN_MIN = 0.2
 /** Number of consecutive checks, one per second, in which the same node must be better. */
-const LOOKS_MIN = 3
+const CHECKS_MIN = 3
 /** The weight of earlier calls is multiplied by this at each check, so that about the last ten seconds count. */
 const KEPT = 0.9
 /** With fewer calls than this, there is no decision. */
@@ -26,7 +26,7 @@ export class Placement {
   #sums = new Map<NodeId, number>()
   #calls = 0
   #better: NodeId | null = null
-  #looks = 0
+  #checks = 0
 
   /** Records a caller's report. */
   near({ calls, distances }: NearReport, { members }: Config, roundTrips: RoundTrips): void {
@@ -50,7 +50,7 @@ export class Placement {
    * To be called by the leader, `self`, once a second. Returns the member that should lead instead; null if there is
    * none.
    */
-  look(self: NodeId, config: Config, roundTrips: RoundTrips): NodeId | null {
+  chooseLeader(self: NodeId, config: Config, roundTrips: RoundTrips): NodeId | null {
     const now = this.#cost(self, config, roundTrips)
     let best: { readonly id: NodeId; readonly ms: number } | null = null
     for (const { id } of config.members) {
@@ -59,12 +59,12 @@ export class Placement {
     }
     const isBetter = now !== null && best !== null && now - best.ms >= Math.max(GAIN_MS_MIN, GAIN_MIN * now)
     const better = isBetter ? (best?.id ?? null) : null
-    this.#looks = better !== null && better === this.#better ? this.#looks + 1 : 1
+    this.#checks = better !== null && better === this.#better ? this.#checks + 1 : 1
     this.#better = better
     this.#calls *= KEPT
     for (const [id, sum] of this.#sums) this.#sums.set(id, sum * KEPT)
-    if (better === null || this.#looks < LOOKS_MIN) return null
-    this.#looks = 0
+    if (better === null || this.#checks < CHECKS_MIN) return null
+    this.#checks = 0
     return better
   }
 
@@ -73,7 +73,7 @@ export class Placement {
     this.#sums.clear()
     this.#calls = 0
     this.#better = null
-    this.#looks = 0
+    this.#checks = 0
   }
 
   /** The mean call latency in ms if `node` were the leader; null if there is not enough data. */

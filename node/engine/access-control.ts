@@ -31,7 +31,7 @@ export class AccessControl {
   }
 
   /** Records the hash of another node's secret. An empty hash means that the node has none. */
-  heard(node: NodeId, localAdmin: string): void {
+  recordPeerSecret(node: NodeId, localAdmin: string): void {
     if (localAdmin === '') this.#localAdmins.delete(node)
     else this.#localAdmins.set(node, localAdmin)
   }

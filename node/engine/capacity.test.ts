@@ -73,7 +73,9 @@ describe('the room for data', () => {
 
   it('does not grow by deletes while the log has no room, and then nobody is told to delete', () => {
     const full = { freeBytes: 10 * MiB, reusableBytes: 50 * GiB }
-    expect(look({ ...full, logReserveBytes: 16 * MiB }).ownShortage).toMatch(/ 10 MiB left, [^;]*; free up space there$/)
+    expect(look({ ...full, logReserveBytes: 16 * MiB }).ownShortage).toMatch(
+      / 10 MiB left, [^;]*; free up space there$/,
+    )
     expect(look({ ...full, logReserveBytes: 32 * MiB }).warning).toBeNull()
   })
 
@@ -182,21 +184,24 @@ describe('a node', () => {
     expect(node.warning).toBeNull()
     settled = { usedBytes: MiB }
     pass(node, 10 * SECOND)
-    expect(said).toEqual(['error: storage is full: writes that add data are rejected', 'info: storage is no longer full'])
+    expect(said).toEqual([
+      'error: storage is full: writes that add data are rejected',
+      'info: storage is no longer full',
+    ])
   })
 
   it('minds every member that is there, and forgets one that is gone', () => {
     const node = pass(capacity(), SECOND)
-    node.heard('b', 'b:1 is full')
-    node.heard('c', null)
+    node.recordPeerShortage('b', 'b:1 is full')
+    node.recordPeerShortage('c', null)
     expect(node.shortage).toBe('b:1 is full')
     expect(node.ownShortage).toBeNull()
     pass(node, 2 * SECOND)
     expect(node.shortage).toBe('b:1 is full')
     pass(node, 1)
     expect(node.shortage).toBeNull()
-    node.heard('b', 'b:1 is full')
-    node.heard('b', null)
+    node.recordPeerShortage('b', 'b:1 is full')
+    node.recordPeerShortage('b', null)
     expect(node.shortage).toBeNull()
   })
 })

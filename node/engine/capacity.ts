@@ -41,7 +41,7 @@ const SETTLED_TICKS: Readonly<Record<Fill, number>> = {
   full: 100,
 }
 /** Ticks until a member's report that it is full expires. Members report every 0.5 s unless they are absent. */
-const TOLD_TICKS = 200
+const REPORT_TICKS = 200
 
 const NOTHING: Usage = { ...UNMEASURED, usedBytes: 0, reusableBytes: 0 }
 
@@ -60,7 +60,7 @@ export class Capacity {
   #fill: Fill = 'ample'
   #warning: string | null = null
   /** The most severe state logged since there was ample space. */
-  #told: Fill = 'ample'
+  #loggedFill: Fill = 'ample'
   /** The latest report of each full member. */
   readonly #others = new Map<NodeId, { readonly why: string; readonly tick: number }>()
 
@@ -87,12 +87,12 @@ export class Capacity {
   /** Like `ownShortage`, for the whole cluster. One full member is enough, because each member stores everything. */
   get shortage(): string | null {
     if (this.ownShortage !== null) return this.ownShortage
-    for (const { why, tick } of this.#others.values()) if (this.#ticks - tick <= TOLD_TICKS) return why
+    for (const { why, tick } of this.#others.values()) if (this.#ticks - tick <= REPORT_TICKS) return why
     return null
   }
 
   /** Records a member's reason for rejecting writes that need more space; null if it has space. */
-  heard(member: NodeId, why: string | null): void {
+  recordPeerShortage(member: NodeId, why: string | null): void {
     if (why === null) this.#others.delete(member)
     else this.#others.set(member, { why, tick: this.#ticks })
   }
@@ -100,13 +100,13 @@ export class Capacity {
   tick(): void {
     if (this.#ticks % this.#measureTicks === 0 && !this.#isMeasuring) {
       // Keep measuring with checkpoints until the recovery has been logged, since a checkpoint may reveal free space.
-      const fill = this.#fill === 'ample' && this.#told !== 'ample' ? 'nearly full' : this.#fill
-      this.#look(this.#ticks - this.#settledAt >= SETTLED_TICKS[fill])
+      const fill = this.#fill === 'ample' && this.#loggedFill !== 'ample' ? 'nearly full' : this.#fill
+      this.#checkUsage(this.#ticks - this.#settledAt >= SETTLED_TICKS[fill])
     }
     this.#ticks += 1
   }
 
-  #look(isSettled: boolean): void {
+  #checkUsage(isSettled: boolean): void {
     this.#isMeasuring = true
     if (isSettled) this.#settledAt = this.#ticks
     this.#measure(isSettled, (usage) => {
@@ -118,24 +118,24 @@ export class Capacity {
       // Recently replaced or deleted rows may still be counted, so measure again after a checkpoint before reporting a
       // worse state. This applies only to the `maxBytes` limit; a full disk is reported immediately.
       if (!isSettled && room.leftBytes === null && SEVERITY[fill] > SEVERITY[this.#fill]) {
-        if (this.#ticks - this.#settledAt >= MEASURE_TICKS) this.#look(true)
+        if (this.#ticks - this.#settledAt >= MEASURE_TICKS) this.#checkUsage(true)
         return
       }
       this.#fill = fill
       this.#warning = fill === 'ample' ? null : `${this.#options.address} is ${describe(fill, usage, room)}`
-      this.#tell(fill, usage, room)
+      this.#logFill(fill, usage, room)
     })
   }
 
-  #tell(fill: Fill, { usedBytes }: Usage, { bytes }: Room): void {
+  #logFill(fill: Fill, { usedBytes }: Usage, { bytes }: SpaceLimit): void {
     const { log } = this.#options
     const fields = { used: sizeText(usedBytes), room: sizeText(Math.max(0, bytes)) }
-    if (SEVERITY[fill] > SEVERITY[this.#told]) {
-      this.#told = fill
+    if (SEVERITY[fill] > SEVERITY[this.#loggedFill]) {
+      this.#loggedFill = fill
       if (fill === 'full') log.error(fields, 'storage is full: writes that add data are rejected')
       else log.warn(fields, 'nearly full')
-    } else if (this.#told !== 'ample' && usedBytes < CAPACITY.reliefShare * bytes) {
-      this.#told = 'ample'
+    } else if (this.#loggedFill !== 'ample' && usedBytes < CAPACITY.reliefShare * bytes) {
+      this.#loggedFill = 'ample'
       log.info(fields, 'storage is no longer full')
     }
   }
@@ -146,7 +146,7 @@ type Fill = 'ample' | 'nearly full' | 'full'
 const SEVERITY: Readonly<Record<Fill, number>> = { ample: 0, 'nearly full': 1, full: 2 }
 
 /** The total space for the data, and what limits it. */
-interface Room {
+interface SpaceLimit {
   readonly bytes: number
   /** Space left on the file system, if that is the limit; null if `maxBytes` is. */
   readonly leftBytes: number | null
@@ -156,7 +156,7 @@ interface Room {
   readonly growsByDeletes: boolean
 }
 
-function roomOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): Room {
+function roomOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): SpaceLimit {
   const { usedBytes, reusableBytes, freeBytes, diskBytes, logReserveBytes = 0 } = usage
   const keptBytes = Math.min(CAPACITY.freeBytesMin, diskBytes / 4)
   const growsByDeletes = freeBytes + logReserveBytes >= Math.min(CAPACITY.logBytesMin, keptBytes / 4)
@@ -170,7 +170,7 @@ function roomOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): Room {
   return { bytes, leftBytes, keptBytes, growsByDeletes }
 }
 
-function fillOf({ usedBytes }: Usage, { bytes }: Room): Fill {
+function fillOf({ usedBytes }: Usage, { bytes }: SpaceLimit): Fill {
   if (usedBytes >= bytes) return 'full'
   return usedBytes >= CAPACITY.warningShare * bytes ? 'nearly full' : 'ample'
 }
@@ -179,7 +179,7 @@ function fillOf({ usedBytes }: Usage, { bytes }: Room): Fill {
 function describe(
   fill: Fill,
   { usedBytes, limitedBy = 'its disk' }: Usage,
-  { bytes, leftBytes, keptBytes, growsByDeletes }: Room,
+  { bytes, leftBytes, keptBytes, growsByDeletes }: SpaceLimit,
 ): string {
   const used = sizeText(usedBytes)
   if (leftBytes === null) {

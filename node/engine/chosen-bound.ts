@@ -25,7 +25,7 @@ export class ChosenBound {
   }
 
   /** A member has answered a ping. */
-  heard({ from, sentAtUs, acceptedSlot: slot = 0, configVersion: version = 0 }: PingMessage): void {
+  onPong({ from, sentAtUs, acceptedSlot: slot = 0, configVersion: version = 0 }: PingMessage): void {
     // Older versions send neither field.
     if (sentAtUs > this.#sinceUs && version > 0) this.#reports.set(from, { slot, version })
   }

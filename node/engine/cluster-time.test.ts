@@ -25,7 +25,7 @@ function servedAt(ms: number): number {
 
 function heardAt(ms: number, servedMs: number, askedAtMs: number): void {
   nowMs = ms
-  time.heard(servedMs, askedAtMs)
+  time.onPong(servedMs, askedAtMs)
 }
 
 test("a cluster without a decree begins with this node's time", () => {

@@ -66,7 +66,7 @@ export class ClusterTime {
   }
 
   /** Records the `servedMs` that another node reported in response to a ping sent at `askedAtMs`. */
-  heard(servedMs: number, askedAtMs: number): void {
+  onPong(servedMs: number, askedAtMs: number): void {
     const nowMs = this.#nowMs()
     // A delayed response may predate an outage.
     const isLate = nowMs - askedAtMs > PAUSE_MS_MAX
@@ -78,12 +78,12 @@ export class ClusterTime {
   /** For how long clients have been able to write; 0 during an outage. */
   get servedMs(): number {
     const nowMs = this.#nowMs()
-    this.#lookAtClock(nowMs)
+    this.#detectClockJump(nowMs)
     return nowMs - this.#ledAtMs > PAUSE_MS_MAX ? 0 : nowMs - this.#sinceMs
   }
 
   /** A jump in the members' clocks means that the machines were suspended, which stops monotonic time. */
-  #lookAtClock(nowMs: number): void {
+  #detectClockJump(nowMs: number): void {
     const clockMs = this.#clock.read(nowMs)
     if (clockMs === null) return
     const baseMs = clockMs - nowMs

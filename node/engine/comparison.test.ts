@@ -186,7 +186,9 @@ it('replaces a damaged entry durably by that of another node', async () => {
   const three = cluster([await memoryStore(), damaged, await memoryStore()])
   expect(() => damaged.view.get('k7')).toThrow('The record of the entry of "k7"')
   await three.until(() => three.said.length > 0)
-  expect(three.said).toEqual(['2 warn: a damaged record was replaced with a copy from a peer {"key":"k7","peer":"node3:1"}'])
+  expect(three.said).toEqual([
+    '2 warn: a damaged record was replaced with a copy from a peer {"key":"k7","peer":"node3:1"}',
+  ])
   expect(damaged.view.get('k7')).toEqual({ slot: 1, revision: 1, version: 0, value: 'value 7' })
   // Read from the disk alone.
   expect((await (await damaged.snapshot(0)).chunk('ek6', 30)).cursor).toBe('ek7')
@@ -199,7 +201,9 @@ it('asks another member if the next one is away', async () => {
   const three = cluster([await memoryStore(), damaged, await memoryStore()])
   three.away.add(IDS[2] ?? '')
   await three.until(() => three.said.length > 0)
-  expect(three.said).toEqual(['2 warn: a damaged record was replaced with a copy from a peer {"key":"k7","peer":"node1:1"}'])
+  expect(three.said).toEqual([
+    '2 warn: a damaged record was replaced with a copy from a peer {"key":"k7","peer":"node1:1"}',
+  ])
 })
 
 it('replaces nothing while no majority tells what it has accepted', async () => {

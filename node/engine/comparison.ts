@@ -24,7 +24,7 @@ const SECOND_TICKS_MAX = 1_000
 /** The node pauses longer after a chunk with more rows than this, because small rows cost the most time per byte. */
 const ROWS_PER_REST = 1_000
 /** Bytes read per chunk in a single-node cluster. */
-const PIECE_BYTES = 64 * 1024
+const CHUNK_BYTES = 64 * 1024
 /** The core's requests use nonces below this value. */
 const NONCE_MIN = 2 ** 52
 
@@ -109,7 +109,7 @@ export class Comparison {
   tick(state: State): void {
     this.#ticks += 1
     if (this.#host.isMerging?.() === true) return
-    if (this.#postponed !== null) this.#hear(this.#postponed.from, this.#postponed.chunk, state)
+    if (this.#postponed !== null) this.#onChunk(this.#postponed.from, this.#postponed.chunk, state)
     if (this.#ticks < this.#dueAt) return
     const { members } = state.config
     const others = members.filter(({ id }) => id !== this.#options.id)
@@ -118,15 +118,15 @@ export class Comparison {
     if (others.length === 0) return this.#readAlone()
     if (this.#asked !== null) this.#passOver()
     const second = this.#second
-    if (second !== null) return this.#lookAgain(second, state)
+    if (second !== null) return this.#scheduleRecheck(second, state)
     const next = others.findIndex(({ id }) => id > this.#options.id)
     const member = others[(Math.max(0, next) + this.#passedOver) % others.length]
-    if (member !== undefined) this.#ask(member, this.#beginPiece(), 0)
+    if (member !== undefined) this.#ask(member, this.#beginChunk(), 0)
   }
 
   /** A member has answered a ping. */
   ponged(ping: PingMessage): void {
-    if (this.#second !== null) this.#bound.heard(ping)
+    if (this.#second !== null) this.#bound.onPong(ping)
   }
 
   /** Schedules a check of the chunk starting at `cursor`, in which this node found a damaged record. */
@@ -137,7 +137,7 @@ export class Comparison {
   /** Handles the messages of comparisons. Returns false for all others. */
   receive({ from, to, body }: Message, state: State): boolean {
     if (to !== this.#options.id) return false
-    if (body.type === 'syncChunk') return this.#hear(from, body, state)
+    if (body.type === 'syncChunk') return this.#onChunk(from, body, state)
     if (body.type !== 'syncRequest' || body.compares === undefined) return false
     this.#serve(from, body, body.compares, state)
     return true
@@ -151,7 +151,7 @@ export class Comparison {
     })
   }
 
-  #hear(from: NodeId, chunk: Chunk, state: State): boolean {
+  #onChunk(from: NodeId, chunk: Chunk, state: State): boolean {
     const asked = this.#asked
     if (asked === null || chunk.nonce !== asked.nonce || from !== asked.member.id) return false
     this.#postponed = this.#host.isMerging?.() === true ? { from, chunk } : null
@@ -170,7 +170,7 @@ export class Comparison {
     this.#faults.compared({ behind, through }, member.id, new Set(unequal.map(({ at }) => at)))
     if (second !== null) {
       this.#decide(second, unequal, merged)
-      return this.#endPiece(second.through)
+      return this.#endChunk(second.through)
     }
     const judged = unequal.map((row) => ({ row, verdict: judge(row, merged) }))
     const differing = judged.filter(({ verdict }) => verdict === 'difference')
@@ -179,7 +179,7 @@ export class Comparison {
     const unclear = judged.flatMap(({ row, verdict }) => {
       return verdict === 'unclear' && mayLookAgain(row) ? [[row.at, row] as const] : []
     })
-    if (unclear.length === 0) return this.#endPiece(through)
+    if (unclear.length === 0) return this.#endChunk(through)
     this.#secondDueAt = this.#ticks + SECOND_FACTOR * this.#restTicks
     this.#bound.begin(config, this.#host.nowMs())
     const untilTick = this.#ticks + SECOND_TICKS_MAX
@@ -187,7 +187,7 @@ export class Comparison {
   }
 
   /** Requests the chunk again once both nodes could have merged everything chosen before the first check. */
-  #lookAgain(second: SecondLook, { config, accepted, marks }: State): void {
+  #scheduleRecheck(second: SecondLook, { config, accepted, marks }: State): void {
     second.bound ??= this.#bound.read(config, this.#options.id, accepted?.slot ?? 0, this.#host.nowMs())
     if (second.bound !== null && second.bound <= marks.complete) {
       return this.#ask(second.member, second.behind, second.bound)
@@ -217,12 +217,12 @@ export class Comparison {
 
   /** A sole member has no peer to compare with, but can still detect unreadable records. */
   #readAlone(): void {
-    const behind = this.#beginPiece()
-    const { at: damaged, cursor } = this.#options.merged.damaged(behind, PIECE_BYTES)
+    const behind = this.#beginChunk()
+    const { at: damaged, cursor } = this.#options.merged.damaged(behind, CHUNK_BYTES)
     this.#dueAt = this.#ticks + this.#restTicks
     this.#faults.compared({ behind, through: cursor }, null, new Set(damaged))
     this.#faults.found(damaged.map((at) => ({ at, other: null, cursor: behind })))
-    this.#endPiece(cursor)
+    this.#endChunk(cursor)
   }
 
   #ask(member: Member, behind: string, slotMin: number): void {
@@ -234,13 +234,13 @@ export class Comparison {
   }
 
   /** Interleaves chunks that have known faults or damage with those of the regular scan. */
-  #beginPiece(): string {
+  #beginChunk(): string {
     const detour = this.#isOnDetour ? undefined : (this.#detours.shift() ?? this.#faults.next()?.cursor)
     this.#isOnDetour = detour !== undefined
     return detour ?? this.#cursor
   }
 
-  #endPiece(cursor: string): void {
+  #endChunk(cursor: string): void {
     if (this.#isOnDetour) return
     this.#cursor = cursor
     if (cursor !== '') return
@@ -250,7 +250,7 @@ export class Comparison {
 
   /** Moves to the next member after getting no usable response. Unclear rows are left for the next pass. */
   #passOver(): void {
-    if (this.#second !== null) this.#endPiece(this.#second.through)
+    if (this.#second !== null) this.#endChunk(this.#second.through)
     this.#asked = null
     this.#second = null
     this.#passedOver += 1

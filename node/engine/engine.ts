@@ -15,11 +15,11 @@ import {
 import { Distances, type NearReport } from '../distance/index.ts'
 import {
   Executor,
+  ForwardedRequests,
   type Leader,
-  PassedOn,
   type Request,
   type Respond,
-  type RestorePiece,
+  type RestoreChunk,
   type TokenRequest,
 } from '../exec/index.ts'
 import type { FormMessage, PeerMessage, PingMessage } from '../peer/index.ts'
@@ -34,9 +34,9 @@ import { EventLog } from './event-log.ts'
 import { Founding } from './founding.ts'
 import type { EngineHost, EngineOptions, Serve } from './host.ts'
 import { KeepAlive } from './keep-alive.ts'
-import { MemberNews } from './member-news.ts'
 import { changeText, decide, type MemberAnswer, type MemberRequest, removalText } from './members.ts'
 import { Newcomers } from './newcomers.ts'
+import { PeerStatusExchange } from './peer-status.ts'
 import { Proposing } from './proposing.ts'
 import { Watching } from './watching.ts'
 
@@ -58,7 +58,7 @@ const REST_TICKS_MAX = 10
  */
 export class Engine {
   /** The requests that this node has forwarded to the leader. */
-  readonly passedOn: PassedOn
+  readonly forwarded: ForwardedRequests
   /** The space that the data takes, and any warning about it. */
   readonly capacity: Capacity
   /** Compares the data with that of other members. */
@@ -74,7 +74,7 @@ export class Engine {
   readonly #addresses: Addresses
   readonly #newcomers: Newcomers
   readonly #access: AccessControl
-  readonly #news: MemberNews
+  readonly #peerStatus: PeerStatusExchange
   readonly #keepAlive: KeepAlive
   readonly #durable: DurableWrites
   readonly #events: Event[] = []
@@ -104,7 +104,7 @@ export class Engine {
     const ping = (message: PingMessage): void => {
       // Another process that has the data may have accepted more.
       const state = host.holdsStorage() ? (this.#core?.state ?? null) : null
-      const ping = message.answer === null ? message : Object.assign(this.#news.own(state), message)
+      const ping = message.answer === null ? message : Object.assign(this.#peerStatus.own(state), message)
       this.#post(message.to, { type: 'ping', ping })
     }
     const wallClockMs = (): number => host.wallClockMs()
@@ -128,7 +128,7 @@ export class Engine {
       nowMs: this.#nowMs,
       workClock: host.workClock,
     })
-    this.#news = new MemberNews(options.id, options.localAdmin, host.nowMs(), {
+    this.#peerStatus = new PeerStatusExchange(options.id, options.localAdmin, host.nowMs(), {
       access: this.#access,
       capacity: this.capacity,
       comparison: this.comparison,
@@ -139,13 +139,14 @@ export class Engine {
       this.#post(message.to, { type: 'core', message }),
     )
     const onRespondError = (error: unknown): void => options.log.error({ err: error }, 'answering a request failed')
-    this.passedOn = new PassedOn(options.view, onRespondError)
+    this.forwarded = new ForwardedRequests(options.view, onRespondError)
     this.#executor = new Executor(
       options.view,
       {
         // A leader that proposes its first decree again uses that decree's time.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
-        memberBelow: (level) => (this.#config === null ? null : this.#news.below(level, this.#config, host.nowMs())),
+        memberBelow: (level) =>
+          this.#config === null ? null : this.#peerStatus.below(level, this.#config, host.nowMs()),
         isLocalAdmin: (caller) => this.#access.localAdmin(caller.hash, this.#config) !== null,
         isBackedBy: (backing) => host.holdsStorage() && this.#core?.isBackedBy(backing) === true,
         isStorageSlow: () => host.isStorageSlow(),
@@ -248,7 +249,7 @@ export class Engine {
     this.#ticks += 1
     this.capacity.tick()
     this.#executor.shortage = this.capacity.shortage
-    if (this.#founding !== null && this.#ticks % FOUNDING_TICKS === 0) this.#founding.tell()
+    if (this.#founding !== null && this.#ticks % FOUNDING_TICKS === 0) this.#founding.announce()
     if (this.#core === null) return
     if (this.#ticks % FOUNDING_TICKS === 0) this.#newcomers.announceMove()
     if (this.#core.role === 'leader') this.time.led()
@@ -291,7 +292,7 @@ export class Engine {
   }
 
   /** See `Executor.restore`. `respond` is called once, possibly before this call returns. */
-  restore(piece: RestorePiece | null, respond: Respond): void {
+  restore(piece: RestoreChunk | null, respond: Respond): void {
     this.#wake()
     this.#guarded(() => this.#executor.restore(piece, respond, this.#host.nowMs()))
     this.#proposing.proposeSoon()
@@ -333,7 +334,7 @@ export class Engine {
   #receive(message: Message): void {
     const { cluster, from, body } = message
     if (this.#config !== null && cluster !== this.#config.cluster) return this.#log.stranger(from, cluster)
-    this.#log.heard(this.#addresses.of(from))
+    this.#log.recordContact(this.#addresses.of(from))
     this.#log.passed(message)
     // A leader without a slot chosen in its ballot does not serve clients yet.
     if (body.type === 'heartbeat' && body.chosen > 0) this.time.led()
@@ -344,8 +345,8 @@ export class Engine {
   #receivePing(ping: PingMessage): void {
     const { from, cluster, answer } = ping
     if (this.#config === null || cluster !== this.#config.cluster || this.#addresses.of(from) === undefined) return
-    if (answer !== null) this.#news.heard(ping)
-    this.#distances.hear(ping, this.#config, this.#host.nowMs())
+    if (answer !== null) this.#peerStatus.onPong(ping)
+    this.#distances.onPing(ping, this.#config, this.#host.nowMs())
   }
 
   #receiveForm(form: FormMessage): void {
@@ -353,14 +354,15 @@ export class Engine {
       this.#log.stranger(form.address, form.formed.cluster)
     }
     if (form.to !== null && form.to !== this.#options.id) return
-    if (this.#founding !== null) return this.#founding.hear(form)
-    if (this.#config !== null) this.#newcomers.hear(form)
+    if (this.#founding !== null) return this.#founding.receive(form)
+    if (this.#config !== null) this.#newcomers.receive(form)
   }
 
   /** Validates a membership change and starts it. */
   changeMembers(request: MemberRequest): MemberAnswer {
     this.#wake()
-    if (this.#core === null) return { type: 'refused', why: 'This node does not belong to a cluster yet.', isTemporary: true }
+    if (this.#core === null)
+      return { type: 'refused', why: 'This node does not belong to a cluster yet.', isTemporary: true }
     const answer = decide(this.#core, request, this.#host.wallClockMs())
     if (answer.type !== 'accepted' || answer.config === null) return answer
     this.#options.log.info({ version: answer.config.version }, `changing the members: ${changeText(answer.config)}`)
@@ -500,7 +502,7 @@ export class Engine {
       this.#keepAlive.sent(message)
       this.#post(message.to, { type: 'core', message })
     }
-    for (const notice of notices) this.#hear(notice)
+    for (const notice of notices) this.#onNotice(notice)
     this.#keepAlive.check()
   }
 
@@ -526,7 +528,7 @@ export class Engine {
     }
   }
 
-  #hear(notice: Notice): void {
+  #onNotice(notice: Notice): void {
     const executor = this.#executor
     switch (notice.type) {
       case 'role':
@@ -545,7 +547,7 @@ export class Engine {
         if (!this.#distances.timing.isOn) return executor.chosen(notice.slot)
         return this.#distances.timing.ended(this.#host.nowMs(), () => executor.chosen(notice.slot))
       case 'learned':
-        return this.passedOn.learned()
+        return this.forwarded.learned()
       case 'round':
         return executor.roundStarted(notice.round)
       case 'confirmed':

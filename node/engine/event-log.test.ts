@@ -41,8 +41,8 @@ it('tells of a peer that is lost, and back, once each', () => {
   const events = new EventLog(log)
   events.lost('2:1')
   events.lost('2:1')
-  events.heard('2:1')
-  events.heard('2:1')
+  events.recordContact('2:1')
+  events.recordContact('2:1')
   expect(said).toEqual(['warn: lost a peer', 'info: a lost peer is back'])
 })
 

@@ -105,7 +105,7 @@ export class EventLog {
   }
 
   /** A message has arrived from this address. */
-  heard(address: string | undefined): void {
+  recordContact(address: string | undefined): void {
     if (address !== undefined && this.#lost.delete(address)) this.#log.info({ peer: address }, 'a lost peer is back')
   }
 

@@ -16,7 +16,7 @@ export interface RecordFault {
 }
 
 /** The rows after the cursor `behind`, up to and including `through`. */
-export interface Piece {
+export interface RowRange {
   readonly behind: string
   /** Empty if the range extends to the last row. */
   readonly through: string
@@ -26,7 +26,7 @@ export interface Piece {
 export class Faults {
   readonly #log: Log
   readonly #faults = new Map<string, RecordFault>()
-  #looks = 0
+  #checks = 0
 
   constructor(log: Log) {
     this.#log = log
@@ -51,7 +51,7 @@ export class Faults {
   }
 
   /** Records that a chunk was compared with `other` and that only the rows in `unequal` differ. */
-  compared({ behind, through }: Piece, other: NodeId | null, unequal: ReadonlySet<string>): void {
+  compared({ behind, through }: RowRange, other: NodeId | null, unequal: ReadonlySet<string>): void {
     for (const [name, fault] of this.#faults) {
       if (fault.other !== null && fault.other.id !== other) continue
       const isCovered = compareKeys(fault.at, behind) > 0 && (through === '' || compareKeys(fault.at, through) <= 0)
@@ -70,8 +70,8 @@ export class Faults {
 
   /** Returns the next fault to recheck, round-robin; null if there is none. */
   next(): RecordFault | null {
-    this.#looks += 1
-    return this.all[this.#looks % Math.max(1, this.#faults.size)] ?? null
+    this.#checks += 1
+    return this.all[this.#checks % Math.max(1, this.#faults.size)] ?? null
   }
 }
 

@@ -32,9 +32,9 @@ function newcomer(joins: boolean) {
   )
   founding.begin()
   const hear = (formed: Config | null) =>
-    founding.hear({ to: 'new', from: 'b', address: 'b:1', addresses, pledge: null, formed, joins: false })
+    founding.receive({ to: 'new', from: 'b', address: 'b:1', addresses, pledge: null, formed, joins: false })
   const wait = (asks: number) => {
-    for (let ask = 0; ask < asks; ask += 1) founding.tell()
+    for (let ask = 0; ask < asks; ask += 1) founding.announce()
   }
   return { said, met, hear, wait }
 }

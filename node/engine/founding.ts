@@ -20,7 +20,7 @@ const LOST_BY_ALL =
   'The data of this node was damaged, and no other node has any. Restore a backup into a new cluster, with empty data directories.'
 
 /** Number of announcements (10 s) before a node logs what it is waiting for. */
-const TELLS_QUIET = 100
+const QUIET_ANNOUNCEMENTS = 100
 
 /** Runs `Formation` for a node: announces its state to all addresses and makes its decisions durable. */
 export class Founding {
@@ -28,12 +28,12 @@ export class Founding {
   readonly #founder: Founder
   readonly #host: FoundingHost
   readonly #others: Set<string>
-  readonly #troubles = new Set<string>()
+  readonly #warnings = new Set<string>()
   #isWriting = false
   /** The cluster that this node has discovered but is not a member of. */
   #outside: Config | null = null
   /** Announcements sent since discovering `#outside`, or since startup. */
-  #tells = 0
+  #announcements = 0
 
   constructor(founder: Founder, host: FoundingHost) {
     const { id, address, addresses, restored, hash, joins = false } = founder
@@ -54,20 +54,20 @@ export class Founding {
     this.#take(this.#formation.begin())
   }
 
-  tell(): void {
-    const form: FormMessage = { to: null, ...this.#formation.news }
+  announce(): void {
+    const form: FormMessage = { to: null, ...this.#formation.announcement }
     for (const address of this.#others) this.#host.send(address, { type: 'form', form })
-    this.#tells += 1
-    if (this.#tells % TELLS_QUIET !== 0) return
-    if (this.#outside === null && this.awaited.length > 0) this.#trouble(notFormed(this.awaited))
-    if (this.#outside !== null && this.#founder.joins === true) this.#trouble(notAdmitted(this.#outside))
+    this.#announcements += 1
+    if (this.#announcements % QUIET_ANNOUNCEMENTS !== 0) return
+    if (this.#outside === null && this.awaited.length > 0) this.#warnOnce(notFormed(this.awaited))
+    if (this.#outside !== null && this.#founder.joins === true) this.#warnOnce(notAdmitted(this.#outside))
   }
 
-  hear(news: FormMessage): void {
-    if (news.refusal !== undefined) this.#trouble(news.refusal)
+  receive(news: FormMessage): void {
+    if (news.refusal !== undefined) this.#warnOnce(news.refusal)
     // An announcement that arrives during a write can be ignored, because the sender repeats it.
     if (this.#isWriting) return
-    const step = this.#formation.hear(news)
+    const step = this.#formation.receive(news)
     if (step.type === 'outside') this.#host.outside(step.config, { id: news.from, address: news.address })
     this.#take(step)
   }
@@ -77,26 +77,26 @@ export class Founding {
       case 'wait':
         return
       case 'pledge':
-        if (this.#founder.mayFound === false) return this.#trouble(LOST_BY_ALL)
+        if (this.#founder.mayFound === false) return this.#warnOnce(LOST_BY_ALL)
         return this.#write({ type: 'pledge', config: step.config }, () => {
           const next = this.#formation.pledged(step.config)
-          this.tell()
+          this.announce()
           this.#take(next)
         })
       case 'formed':
         return this.#write({ type: 'formed', config: step.config }, () => {
-          this.tell()
+          this.announce()
           this.#formed(step.config)
         })
       case 'outside':
         // Only the leader can add a member, and the leader may not be in the address list.
         for (const { address } of step.config.members) this.#others.add(address)
-        if (this.#outside === null) this.#tells = 0
+        if (this.#outside === null) this.#announcements = 0
         this.#outside = step.config
-        if (this.#founder.joins !== true) this.#trouble(step.why)
+        if (this.#founder.joins !== true) this.#warnOnce(step.why)
         return
       case 'trouble':
-        return this.#trouble(step.why)
+        return this.#warnOnce(step.why)
       default:
         return step satisfies never
     }
@@ -111,9 +111,9 @@ export class Founding {
   }
 
   /** Logs a warning, once per reason. */
-  #trouble(why: string): void {
-    if (!this.#troubles.has(why)) this.#founder.log.warn({}, why)
-    this.#troubles.add(why)
+  #warnOnce(why: string): void {
+    if (!this.#warnings.has(why)) this.#founder.log.warn({}, why)
+    this.#warnings.add(why)
   }
 
   #write(write: IdentityWrite | Extract<Write, { type: 'formed' }>, then: () => void): void {

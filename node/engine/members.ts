@@ -19,7 +19,7 @@ export type MemberAnswer =
 export function decide(core: Core, request: MemberRequest, nowMs: number): MemberAnswer {
   const { phase } = core.state
   if (phase.type !== 'leading' || phase.stage !== 'established') return refuse('This node is not the leader yet.', true)
-  const config = withoutVain(core, phase.ruling)
+  const config = withoutUnsafeRemoval(core, phase.ruling)
   const outdated = config.members.filter(({ id }) => phase.followers.get(id)?.configVersion === 0)
   const old = outdated.filter(({ id }) => (phase.followers.get(id)?.round ?? 0) > 0)
   if (old.length > 0) {
@@ -31,7 +31,7 @@ export function decide(core: Core, request: MemberRequest, nowMs: number): Membe
 }
 
 /** Drops a pending removal that would leave no reachable majority, and might therefore wait forever. */
-function withoutVain(core: Core, config: Config): Config {
+function withoutUnsafeRemoval(core: Core, config: Config): Config {
   const { change, members } = config
   if (change === undefined || change.add !== null) return config
   const rest = { ...config, members: members.filter(({ id }) => id !== change.remove) }

@@ -40,11 +40,11 @@ export class Newcomers {
   }
 
   /** A node has introduced itself. */
-  hear(form: FormMessage): void {
+  receive(form: FormMessage): void {
     const refusal = form.joins ? this.#admit(form) : null
     if (form.formed !== null || !this.#mayAnswer(form.address)) return
     // A formed node replies to nodes that do not know of the cluster yet.
-    this.#tell(form.address, form.from, { joins: false, ...(refusal === null ? {} : { refusal }) })
+    this.#announceTo(form.address, form.from, { joins: false, ...(refusal === null ? {} : { refusal }) })
   }
 
   /** If this node's address has changed since its last run, announces it until the cluster has recorded it. */
@@ -56,16 +56,16 @@ export class Newcomers {
     if (core?.role === 'leader') this.#cluster.changeMembers({ type: 'add', member: { id, address }, replaces: null })
     const known = config.members.flatMap((member) => this.#addresses.of(member.id) ?? [])
     for (const to of new Set([...addresses, ...known])) {
-      if (to !== address && to !== recorded) this.#tell(to, null, { joins: true })
+      if (to !== address && to !== recorded) this.#announceTo(to, null, { joins: true })
     }
   }
 
   /** Asks the members to add this node again after its join was cancelled. */
   askAgain({ members }: Config): void {
-    for (const { address } of members) this.#tell(address, null, { joins: true })
+    for (const { address } of members) this.#announceTo(address, null, { joins: true })
   }
 
-  #tell(to: string, id: NodeId | null, more: Pick<FormMessage, 'joins' | 'refusal'>): void {
+  #announceTo(to: string, id: NodeId | null, more: Pick<FormMessage, 'joins' | 'refusal'>): void {
     const { id: from, address, addresses } = this.#options
     this.#send(to, { to: id, from, address, addresses, pledge: null, formed: this.#cluster.config, ...more })
   }

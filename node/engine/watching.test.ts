@@ -23,7 +23,7 @@ async function collectedAfter(ticks: number, isWatched: (tick: number) => boolea
     collectMax = watching.collectMax(core.state)
     core.step({ type: 'tick', collectMax })
     watching.tick(core)
-    if (tick % PONG_TICKS === 0) watching.heard('b', isWatched(tick))
+    if (tick % PONG_TICKS === 0) watching.onPong('b', isWatched(tick))
   }
   return collectMax
 }

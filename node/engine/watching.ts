@@ -49,8 +49,8 @@ export class Watching {
   }
 
   /** A member has answered a ping. */
-  heard(member: NodeId, isWatched: boolean): void {
-    this.#audience.heard(member, isWatched, this.#state()?.tick ?? 0)
+  onPong(member: NodeId, isWatched: boolean): void {
+    this.#audience.onPong(member, isWatched, this.#state()?.tick ?? 0)
   }
 
   /** The slot up to which watchers no longer need tombstones. Call on every tick. */
@@ -116,7 +116,7 @@ class Audience {
   readonly #watchedAt = new Map<NodeId, number>()
 
   /** A member has answered a ping. */
-  heard(node: NodeId, isWatched: boolean, tick: number): void {
+  onPong(node: NodeId, isWatched: boolean, tick: number): void {
     if (isWatched) this.#watchedAt.set(node, tick)
     else this.#watchedAt.delete(node)
   }

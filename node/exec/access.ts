@@ -44,6 +44,12 @@ export function refusalOfAdministration(
   return 'code' in admitted ? admitted : NO_ADMIN
 }
 
-const NO_TOKEN: Failure = { ...failed('not_allowed', 'this cluster can only be used with an access token'), subject: TOKEN_SUBJECT }
-const NOT_VALID: Failure = { ...failed('not_allowed', 'the access token is not valid: it was revoked, has expired, or never existed'), subject: TOKEN_SUBJECT }
+const NO_TOKEN: Failure = {
+  ...failed('not_allowed', 'this cluster can only be used with an access token'),
+  subject: TOKEN_SUBJECT,
+}
+const NOT_VALID: Failure = {
+  ...failed('not_allowed', 'the access token is not valid: it was revoked, has expired, or never existed'),
+  subject: TOKEN_SUBJECT,
+}
 const NO_ADMIN = failed('not_allowed', 'the access token may not administer the cluster')

@@ -3,7 +3,7 @@ import { GRANTS_KEY } from '../codec/modules.ts'
 import { refusalOfAdministration } from './access.ts'
 import { FEATURES, refusalOfFeature } from './features.ts'
 import type { ChangeContext } from './host.ts'
-import { overloaded } from './refusals.ts'
+import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed, type Respond, type Response, type TokenRequest } from './requests.ts'
 import { refusalByRestore } from './restore.ts'
 import { entryBytes } from './size.ts'
@@ -49,7 +49,7 @@ export function changeTokens(
   if (bytes > TOKENS_BYTES_MAX) return answer(failed('limit_exceeded', 'There are too many tokens; revoke some first.'))
   const { building } = layers
   if (building.bytes + bytes > context.batchBytesMax) {
-    return answer(overloaded('The tokens do not fit into the next decree', NEXT_BATCH_MS))
+    return answer(overloadedFailure('The tokens do not fit into the next decree', NEXT_BATCH_MS))
   }
   const version = tokens === null ? 0 : (layers.get(ACCESS_KEY)?.version ?? 0) + 1
   building.revision += 1

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest'
 import { ForwardFrame } from '../../proto/gen/decree/v1/peer.ts'
 import { type Caller, callerOf, callerWith } from '../access/index.ts'
-import { decodePassed, encodePassed } from '../forward/codec.ts'
+import { decodeForwarded, encodeForwarded } from '../forward/codec.ts'
 import type { ExecutorOptions } from './options.ts'
 import type { Response } from './requests.ts'
 import { type Lead, lead } from './testing/lead.ts'
@@ -21,8 +21,8 @@ async function run(caller: Caller, text: string, managesLeases = false): Promise
   const responses: Response[] = []
   const kind = { type: 'program', text, parameters: new Map(), managesLeases } as const
   const request = { session: `x${++requests}`, number: 1, acked: 0, deadlineMs: 1_000, caller, kind }
-  for (const forwarded of ForwardFrame.decode(encodePassed(1, request, 0, null)).requests) {
-    leader.executor.submit(decodePassed(forwarded, 0), (response) => responses.push(response), 0)
+  for (const forwarded of ForwardFrame.decode(encodeForwarded(1, request, 0, null)).requests) {
+    leader.executor.submit(decodeForwarded(forwarded, 0), (response) => responses.push(response), 0)
   }
   await leader.decree()
   return responses[0]

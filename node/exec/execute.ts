@@ -12,7 +12,7 @@ import { ownSession } from './own-session.ts'
 import { marked, stoppingAt } from './owner-deletion.ts'
 import { isRead, type Work } from './queue.ts'
 import { isAnsweredByRecord } from './recorded.ts'
-import { overloaded } from './refusals.ts'
+import { overloadedFailure } from './refusals.ts'
 import {
   type Failure,
   failed,
@@ -24,7 +24,7 @@ import {
 } from './requests.ts'
 import { refusalByRestore } from './restore.ts'
 import { type EncodedResult, encodeResult } from './results.ts'
-import { argumentFailure, ended, failureOf, type Ran, responseBytes, run } from './run.ts'
+import { argumentFailure, failureOf, type Ran, responseBytes, run, runWithoutWrites } from './run.ts'
 import { heldBy, lookUp, recordResult } from './sessions.ts'
 import { ENTRY_FIELDS_BYTES, entryBytes } from './size.ts'
 import type { Term } from './term.ts'
@@ -106,7 +106,7 @@ function open(term: Term, { caller }: Request, respond: Respond, { options }: Ex
  */
 function outcome(term: Term, request: Request, number: number, respond: Respond, context: ExecutionContext): boolean {
   if (isAnsweredByRecord(term, request.session, number, respond, context)) return true
-  return record(term, request, number, ended(NEVER_EXECUTED), respond, context)
+  return record(term, request, number, runWithoutWrites(NEVER_EXECUTED), respond, context)
 }
 
 function write(
@@ -190,9 +190,9 @@ function isRefused(refusal: Failure | null, term: Term, respond: Respond): boole
  */
 function refuse(term: Term, request: Request, why: string, respond: Respond, context: ExecutionContext): boolean {
   if (isOfKind('client', request.session)) {
-    return record(term, request, request.number, ended(failed('limit_exceeded', why)), respond, context)
+    return record(term, request, request.number, runWithoutWrites(failed('limit_exceeded', why)), respond, context)
   }
-  term.reads.add(respond, overloaded(why, ROOM_MS), term.layers.unsettled)
+  term.reads.add(respond, overloadedFailure(why, ROOM_MS), term.layers.unsettled)
   return true
 }
 
@@ -225,12 +225,13 @@ function runStored(
   const { name } = named
   const redact = (result: Result) =>
     context.stored.redactor.redact(result, name, context.timeMs(term.layers.building.timeMs), context)
-  if (guard?.mayCall(name) === false) return ended(failed('not_allowed', `the access token may not call ${name}`))
+  if (guard?.mayCall(name) === false)
+    return runWithoutWrites(failed('not_allowed', `the access token may not call ${name}`))
   const program = context.stored.current(term, named, work.program)
-  if (program === null) return ended(failed('unknown_program', `the program ${name} is not deployed`))
-  if ('code' in program) return ended(guard === undefined ? program : redact(program))
+  if (program === null) return runWithoutWrites(failed('unknown_program', `the program ${name} is not deployed`))
+  if ('code' in program) return runWithoutWrites(guard === undefined ? program : redact(program))
   if (named.isReadOnly && program.canWrite) {
-    return ended(failed('protocol_error', `${name} can write, so it cannot be called as read-only`))
+    return runWithoutWrites(failed('protocol_error', `${name} can write, so it cannot be called as read-only`))
   }
   const ran = runCall(
     term,
@@ -242,7 +243,8 @@ function runStored(
   )
   if (guard === undefined) return ran
   const invalid = ran.result.type === 'failed' ? argumentFailure(program, call.parameters) : null
-  const result = invalid === null ? redact(ran.result) : { ...failed(invalid.code, invalid.message), subject: invalid.subject }
+  const result =
+    invalid === null ? redact(ran.result) : { ...failed(invalid.code, invalid.message), subject: invalid.subject }
   return result === ran.result ? ran : { ...ran, result }
 }
 
@@ -311,7 +313,7 @@ function record(
   if (building.bytes + bytes > options.batchBytesMax) {
     if (building.count > 0) return false
     // The transaction is too large even for an empty batch, so it can never be proposed.
-    ending = encodeOrFail(ended(tooLarge(options.batchBytesMax)), bytesMax)
+    ending = encodeOrFail(runWithoutWrites(tooLarge(options.batchBytesMax)), bytesMax)
     bytes = around + resultBytes(ending.kept)
   }
   const { result, writes, whole, kept } = ending
@@ -350,7 +352,7 @@ function encodeOrFail(ran: Ran, bytesMax: number): Ran & EncodedResult {
     const { whole, kept } = encodeResult(result, bytesMax)
     return { result, writes, bytes, whole, kept }
   } catch (error) {
-    const failure = ended(failureOf(error))
+    const failure = runWithoutWrites(failureOf(error))
     const { whole, kept } = encodeResult(failure.result, bytesMax)
     return { result: failure.result, writes: failure.writes, bytes: 0, whole, kept }
   }

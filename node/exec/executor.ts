@@ -19,10 +19,10 @@ import { OwnerBeingDeleted } from './owner-deletion.ts'
 import { Preparation } from './preparation.ts'
 import { type ProgramLoad, ProgramLoads } from './program-loads.ts'
 import { type WaitingWork, type Work, WorkQueue } from './queue.ts'
-import { type Leader, overloaded, refusalByPace } from './refusals.ts'
+import { type Leader, overloadedFailure, refusalByPace } from './refusals.ts'
 import { withOpenEnds } from './released-etcd.ts'
 import { failed, type Request, type Respond, type TokenRequest } from './requests.ts'
-import { type RestorePiece, restorePiece, undoRestore } from './restore.ts'
+import { type RestoreChunk, restoreChunk, undoRestore } from './restore.ts'
 import { isUnderWay } from './restore-record.ts'
 import { WaitingRoom } from './room.ts'
 import { requestBytes } from './run.ts'
@@ -175,11 +175,11 @@ export class Executor {
    * Restores a chunk of a backup (see `restoreChunk`), or undoes an unfinished restore if the chunk is null. Followers
    * redirect the request.
    */
-  restore(piece: RestorePiece | null, respond: Respond, nowMs: number): void {
+  restore(piece: RestoreChunk | null, respond: Respond, nowMs: number): void {
     const term = this.#termOrRedirect(respond, nowMs)
     if (term === null) return
     if (piece === null) undoRestore(term, respond, this.#changeContext(term))
-    else restorePiece(term, piece, respond, this.#changeContext(term))
+    else restoreChunk(term, piece, respond, this.#changeContext(term))
   }
 
   /** Lists or changes the access tokens (see `changeTokens`). Followers redirect the request. */
@@ -364,12 +364,12 @@ export class Executor {
     this.#budget.resume()
     if (!term.established || !this.#isMerged()) return
     const timeMs = this.#timeMs(term.layers.building.timeMs)
-    this.#expiry.look(this.#view, timeMs, this.#options)
+    this.#expiry.findIdle(this.#view, timeMs, this.#options)
     const isRestoring = term.restore !== null && isUnderWay(term.restore)
     // After an outage, clients get time to renew their keys. A marked owner cannot be renewed, so it does not wait.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
     const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? MARKED_MS : null) : timeMs
-    term.keyExpiry.look(this.#view, isRestoring ? null : dueMs)
+    term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs)
   }
 
   /** Whether nothing is waiting on `expire`, so that its next calls may be up to 100 ms late. */
@@ -414,7 +414,7 @@ export class Executor {
   /** Rejects a request because too many are waiting. */
   #refuse(respond: Respond): void {
     const waitMs = this.#term?.pace.expectedMs(this.#queue.length) ?? 0
-    this.#answer({ respond, response: overloaded('too many requests are waiting on this node', waitMs) })
+    this.#answer({ respond, response: overloadedFailure('too many requests are waiting on this node', waitMs) })
   }
 
   #canExecute(term: Term): boolean {

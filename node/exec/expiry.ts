@@ -5,15 +5,15 @@ import type { ExecutorOptions } from './options.ts'
 import { isUnderWay, type Restore } from './restore-record.ts'
 
 /** Minimum and maximum number of sessions examined in one call if few are opened. The maximum takes about 0.3 ms. */
-const LOOKED_AT_MIN = 10
-const LOOKED_AT_MAX = 500
+const EXAMINED_MIN = 10
+const EXAMINED_MAX = 500
 /**
  * Extra sessions examined per session opened. A value above one guarantees that every round finishes, however fast
  * sessions are opened, which keeps the session count proportional to that rate.
  */
-const LOOKED_AT_PER_OPENED = 2
+const EXAMINED_PER_OPENED = 2
 /** Maximum extra sessions examined per call (about 3 ms). The remainder carries over to later calls. */
-const LOOKED_AT_FOR_OPENED_MAX = 5_000
+const EXAMINED_FOR_OPENED_MAX = 5_000
 /** Number of calls in which all sessions are examined, unless there are very many. */
 const CALLS_FOR_ALL = 500
 /** Number of calls between two rounds. */
@@ -34,11 +34,11 @@ export class Expiry {
   /** The number of extra sessions to examine, to keep up with newly opened sessions. */
   #owed = 0
 
-  /** Whether a decree should drop sessions even if there are no requests. True at most once after each `look`. */
+  /** Whether a decree should drop sessions even if there are no requests. True at most once after each `findIdle`. */
   isDue = false
 
   /** Examines more sessions. The leader calls it about every 10 ms. `timeMs`: the time of decrees. */
-  look(view: ReadView, timeMs: number, options: ExecutorOptions): void {
+  findIdle(view: ReadView, timeMs: number, options: ExecutorOptions): void {
     this.#find(view, timeMs, options)
     this.isDue = this.#found.length > 0
   }
@@ -47,10 +47,10 @@ export class Expiry {
     const isWaiting = this.#callsToWait > 0
     if (isWaiting) this.#callsToWait -= 1
     if (this.#found.length >= FOUND_MAX) return
-    const owed = Math.min(this.#owed, LOOKED_AT_FOR_OPENED_MAX)
+    const owed = Math.min(this.#owed, EXAMINED_FOR_OPENED_MAX)
     this.#owed -= owed
-    const share = isWaiting ? 0 : Math.max(LOOKED_AT_MIN, Math.ceil(view.held.sessions / CALLS_FOR_ALL))
-    let left = owed + Math.min(LOOKED_AT_MAX, share)
+    const share = isWaiting ? 0 : Math.max(EXAMINED_MIN, Math.ceil(view.held.sessions / CALLS_FOR_ALL))
+    let left = owed + Math.min(EXAMINED_MAX, share)
     if (left === 0) return
     for (const [id, changedMs] of view.sessionTimes(this.#last)) {
       if (changedMs !== undefined && timeMs - changedMs > idleMs(id, options)) this.#found.push(id)
@@ -70,7 +70,7 @@ export class Expiry {
   drop(layers: Layers, options: ExecutorOptions, restore: Restore | null): void {
     this.isDue = false
     const { building, view } = layers
-    this.#owed += LOOKED_AT_PER_OPENED * building.opened
+    this.#owed += EXAMINED_PER_OPENED * building.opened
     // Drop more sessions than the batch can have opened, so that idle sessions cannot accumulate.
     let left = Math.max(options.dropsMax, 2 * building.count)
     for (let id = this.#found.at(-1); id !== undefined && left > 0; id = this.#found.at(-1)) {

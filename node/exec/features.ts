@@ -1,6 +1,6 @@
 import type { ReadView } from '../store/index.ts'
 import type { MemberBelow } from './host.ts'
-import { overloaded } from './refusals.ts'
+import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed } from './requests.ts'
 
 /**
@@ -39,7 +39,7 @@ export function refusalOfFeature(feature: Feature, view: ReadView, memberBelow: 
   if (isAway) return null
   return isOutdated
     ? failed('version_mismatch', `${address} runs a version without ${feature.name}; upgrade all nodes first`)
-    : overloaded(`${address} has not yet reported whether it supports ${feature.name}`, HEARD_MS)
+    : overloadedFailure(`${address} has not yet reported whether it supports ${feature.name}`, HEARD_MS)
 }
 
 /** Returns a failure if the cluster cannot store these entries yet, otherwise null. */

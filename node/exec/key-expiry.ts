@@ -6,7 +6,7 @@ import type { ExecutorOptions } from './options.ts'
 import { marked } from './owner-deletion.ts'
 import { entryBytes } from './size.ts'
 
-/** Longer than the interval between calls to `look` on an idle leader, ms. */
+/** Longer than the interval between calls to `findExpired` on an idle leader, ms. */
 const SOON_MS = 200
 
 /**
@@ -28,7 +28,7 @@ export class KeyExpiry {
    * Checks for expired keys. The leader calls this about every 10 ms. `timeMs` is the time of decrees, or null while
    * expiry is suspended.
    */
-  look(view: ReadView, timeMs: number | null): void {
+  findExpired(view: ReadView, timeMs: number | null): void {
     this.#dueMs = null
     this.#quietRevision = null
     if (timeMs === null || !view.expires) return
@@ -36,14 +36,14 @@ export class KeyExpiry {
     else if (hasExpiring(view, timeMs)) this.#dueMs = timeMs
   }
 
-  /** Whether no key expires soon after the latest `look`. */
+  /** Whether no key expires soon after the latest `findExpired`. */
   isQuiet(view: ReadView): boolean {
     return !view.expires || view.revision === this.#quietRevision
   }
 
   /**
    * Deletes expired keys, and those that they own, in the layer being built, as one transaction after all others. Stops when
-   * `budget` is spent. The next `look` finds the remaining keys. Returns whether it has deleted a marked owner.
+   * `budget` is spent. The next `findExpired` finds the remaining keys. Returns whether it has deleted a marked owner.
    */
   delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): boolean {
     const dueMs = this.#dueMs

@@ -2,7 +2,7 @@ import { compareKeys, type Guard, type ProgramView, type ScanRange } from '../..
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { Gaps, scanLiving } from '../shared/gaps.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
-import { FIRST_NAMED, isOwnRecord, SortedKeys } from '../shared/sorted-keys.ts'
+import { FIRST_USER_KEY, isInternalKey, SortedKeys } from '../shared/sorted-keys.ts'
 import {
   decodePatch,
   encodePatch,
@@ -93,7 +93,7 @@ export class Layer implements Patch {
     else if (this.isWatched) this.replaced.push([key, replaced])
     else this.isWhole = false
     this.#entries.set(key, entry)
-    if (isOwnRecord(key)) this.changesRules = true
+    if (isInternalKey(key)) this.changesRules = true
     if (entry.owner === undefined) return
     const owned = this.#owned.get(entry.owner)
     if (owned === undefined) this.#owned.set(entry.owner, new Set([key]))
@@ -327,7 +327,7 @@ export class Layers implements ProgramView {
    */
   scan(...[prefix, from, end = '', isReverse = false]: ScanRange): Iterable<Keyed<PatchEntry>> {
     this.#hasSeen = true
-    const first = prefix === '' && from === '' ? FIRST_NAMED : from
+    const first = prefix === '' && from === '' ? FIRST_USER_KEY : from
     return scanLiving(this.#gaps, [prefix, first, end, isReverse], (range) => this.#scan(range))
   }
 

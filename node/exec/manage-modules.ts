@@ -8,7 +8,7 @@ import { refusalOfAdministration } from './access.ts'
 import { FEATURES, refusalOfFeature } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import type { Layers } from './layers.ts'
-import { overloaded } from './refusals.ts'
+import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed, type Respond, type Result } from './requests.ts'
 import { refusalByRestore } from './restore.ts'
 import { entryBytes } from './size.ts'
@@ -86,7 +86,7 @@ function deploy(
     checkLimit('The size of the compiled module in bytes', whole.byteLength, MODULE_LIMITS.storedBytesMax) ??
     checkLimit('The number of modules', count, MODULE_LIMITS.modulesMax) ??
     refusalOfFeature(FEATURES.modules, layers.view, context.memberBelow) ??
-    (context.shortage === null ? null : overloaded(context.shortage, SHORTAGE_RETRY_MS))
+    (context.shortage === null ? null : overloadedFailure(context.shortage, SHORTAGE_RETRY_MS))
   return refusal ?? { type: 'change', name, summary: encodeModule(summaryOf(stored)), whole }
 }
 
@@ -137,7 +137,7 @@ function checkHash(name: string, current: StoredModule | null, expected: string 
 /** The available storage is measured once a second. */
 const SHORTAGE_RETRY_MS = 1_000
 
-const BATCH_FULL = overloaded('The module does not fit into the next decree', 0)
+const BATCH_FULL = overloadedFailure('The module does not fit into the next decree', 0)
 
 const INVALID_NAME = failed(
   'invalid_argument',

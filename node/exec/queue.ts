@@ -48,7 +48,7 @@ export class WorkQueue {
   #hadItsTurn = false
   #length = 0
   /** The next time at which deadlines are checked. */
-  #lookAtMs = Number.POSITIVE_INFINITY
+  #nextDeadlineCheckMs = Number.POSITIVE_INFINITY
 
   /** Queued requests count towards the limits of `room`. */
   constructor(room: WaitingRoom) {
@@ -82,11 +82,11 @@ export class WorkQueue {
     }
     lane.push(item)
     this.#length += 1
-    this.#lookAtMs = Math.min(this.#lookAtMs, deadlineMs)
+    this.#nextDeadlineCheckMs = Math.min(this.#nextDeadlineCheckMs, deadlineMs)
   }
 
   removeFirst(): WaitingWork | undefined {
-    this.#passOn()
+    this.#rotate()
     const session = this.#ring.first
     const item = session === undefined ? undefined : this.#lanes.get(session)?.removeFirst()
     if (item === undefined) return undefined
@@ -110,7 +110,7 @@ export class WorkQueue {
     this.#hadItsTurn = false
     this.#length += 1
     this.#room.enterAgain(session, item.bytes)
-    this.#lookAtMs = Math.min(this.#lookAtMs, deadlineMs)
+    this.#nextDeadlineCheckMs = Math.min(this.#nextDeadlineCheckMs, deadlineMs)
   }
 
   /**
@@ -118,8 +118,8 @@ export class WorkQueue {
    * checks grows with the length of the queue.
    */
   takeExpired(nowMs: number): readonly WaitingWork[] {
-    if (nowMs <= this.#lookAtMs) return []
-    const againMs = nowMs + this.#length / LOOKS_PER_MS
+    if (nowMs <= this.#nextDeadlineCheckMs) return []
+    const againMs = nowMs + this.#length / EXAMINED_PER_MS
     const expired: WaitingWork[] = []
     for (const item of this.takeAll()) {
       if (item.request.deadlineMs < nowMs) {
@@ -129,13 +129,13 @@ export class WorkQueue {
       this.#room.enterAgain(item.request.session, item.bytes)
       this.push(item)
     }
-    this.#lookAtMs = Math.max(this.#lookAtMs, againMs)
+    this.#nextDeadlineCheckMs = Math.max(this.#nextDeadlineCheckMs, againMs)
     return expired
   }
 
   /** Removes all requests, by session, in the order of their turns. */
   takeAll(): readonly WaitingWork[] {
-    this.#passOn()
+    this.#rotate()
     const all = this.#ring.takeAll().flatMap((session) => this.#lanes.get(session)?.takeAll() ?? [])
     for (const { request, bytes } of all) this.#room.leave(request.session, bytes)
     this.#length = 0
@@ -144,7 +144,7 @@ export class WorkQueue {
   }
 
   /** Moves the session that just had its turn to the back, or removes it if it has no more requests. */
-  #passOn(): void {
+  #rotate(): void {
     if (!this.#hadItsTurn) return
     this.#hadItsTurn = false
     const session = this.#ring.removeFirst()
@@ -157,9 +157,9 @@ export class WorkQueue {
     this.#ring.takeAll()
     this.#lanes.clear()
     this.#hadItsTurn = false
-    this.#lookAtMs = Number.POSITIVE_INFINITY
+    this.#nextDeadlineCheckMs = Number.POSITIVE_INFINITY
   }
 }
 
 /** Requests examined per ms between two checks of deadlines. This limits the checks to a few percent of the time. */
-const LOOKS_PER_MS = 500
+const EXAMINED_PER_MS = 500

@@ -69,8 +69,4 @@ const SETTLED = failed(
   'unknown',
 )
 
-const EXPIRED = failed(
-  'session_expired',
-  'the session does not exist, or has expired through inactivity',
-  'unknown',
-)
+const EXPIRED = failed('session_expired', 'the session does not exist, or has expired through inactivity', 'unknown')

@@ -25,7 +25,7 @@ export function refusalOf(work: Work): Failure | null {
 }
 
 /** `waitMs`: the expected time until a retry can succeed; 0 if unknown. */
-export function overloaded(why: string, waitMs: number): Failure {
+export function overloadedFailure(why: string, waitMs: number): Failure {
   const retryAfterMs = Math.ceil(Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, waitMs)))
   return { ...failed('overloaded', `${why}; try again in ${retryAfterMs} ms`), retryAfterMs }
 }
@@ -69,5 +69,5 @@ export function refusalByPace(
   const waitMs = term.pace.expectedMs(waiting)
   const answerMs = term.pace.expectedMs(executed + waiting)
   if (waitMs <= waitMsMax && answerMs <= Math.max(0, deadlineMs - nowMs) * SHARE_OF_TIME) return null
-  return overloaded(`the queued requests will take about ${Math.ceil(answerMs)} ms`, answerMs)
+  return overloadedFailure(`the queued requests will take about ${Math.ceil(answerMs)} ms`, answerMs)
 }

@@ -3,7 +3,7 @@ import type { Value } from '../../lang/index.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { encodePatch } from '../store/index.ts'
 import type { Response } from './requests.ts'
-import type { RestorePiece } from './restore.ts'
+import type { RestoreChunk } from './restore.ts'
 import { LoneCluster } from './testing/lone-cluster.ts'
 
 const KEYS = ['a', 'b', 'c', 'd']
@@ -16,8 +16,8 @@ const FIRST_REVISION = REVISION + LIMITS.restoreRevisions + 1
 function piece(
   from: number,
   to: number,
-  more: Partial<RestorePiece> & { values?: readonly Value[] } = {},
-): RestorePiece {
+  more: Partial<RestoreChunk> & { values?: readonly Value[] } = {},
+): RestoreChunk {
   const { values, ...rest } = more
   const entries = new Map(
     KEYS.slice(from, to).map((key, index) => {
@@ -28,14 +28,14 @@ function piece(
   return { backup: 'one', entries: KEYS.length, from, patch, ...rest }
 }
 
-function restore(cluster: LoneCluster, given: RestorePiece | null): readonly Response[] {
+function restore(cluster: LoneCluster, given: RestoreChunk | null): readonly Response[] {
   const responses: Response[] = []
   cluster.executor.restore(given, (response) => responses.push(response), cluster.nowMs)
   return responses
 }
 
 /** The number of restored entries, or why the chunk is refused. */
-function ending(cluster: LoneCluster, given: RestorePiece | null): number | string {
+function ending(cluster: LoneCluster, given: RestoreChunk | null): number | string {
   const responses = restore(cluster, given)
   if (cluster.executor.hasBatch) cluster.decree()
   else if (responses.length === 0) cluster.confirm()

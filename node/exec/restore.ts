@@ -9,7 +9,7 @@ import { decodePatch, type Patch } from '../store/index.ts'
 import { FEATURES, mayTrack, refusalOfEntries, refusalOfFeature } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import type { Layers } from './layers.ts'
-import { overloaded } from './refusals.ts'
+import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed, type Respond, type Response } from './requests.ts'
 import { isUnderWay, type Restore, recordRestore } from './restore-record.ts'
 import { entryBytes } from './size.ts'
@@ -17,7 +17,7 @@ import type { Term } from './term.ts'
 import { FIRST_UNRECORDED } from './unrecorded.ts'
 
 /** A run of consecutive backup entries, in key order. */
-export interface RestorePiece {
+export interface RestoreChunk {
   /** Identifies the backup by the checksum of its content. */
   readonly backup: string
   /** Number of entries in the whole backup. */
@@ -31,7 +31,7 @@ export interface RestorePiece {
 type Limits = Omit<ChangeContext, 'isLocalAdmin'>
 
 /** Entries that one step of `undoRestore` deletes: a few milliseconds of work. */
-const UNDONE_AT_ONCE = 1_000
+const UNDONE_PER_STEP = 1_000
 /** Upper bound for the record of the progress in a patch. */
 const RECORD_BYTES = 256
 /** More revisions than any cluster can assign in a millisecond. */
@@ -55,7 +55,7 @@ const RESTORED_MS = 1_000
  *
  * The first chunk is accepted only if there are no entries and no modules.
  */
-export function restorePiece(term: Term, piece: RestorePiece, respond: Respond, limits: Limits): void {
+export function restoreChunk(term: Term, piece: RestoreChunk, respond: Respond, limits: Limits): void {
   const { layers, restore: latest } = term
   const answer = (response: Response): void => term.reads.add(respond, response, layers.unsettled)
   const { backup, entries, from } = piece
@@ -74,7 +74,7 @@ export function restorePiece(term: Term, piece: RestorePiece, respond: Respond, 
     if (hasEntries(layers, SUMMARY_PREFIX)) return answer(HAS_MODULES)
     if (from > 0) return answer(isDone ? restoredTo(entries, layers.revision) : UNDONE)
   }
-  if (limits.shortage !== null) return answer(overloaded(limits.shortage, RESTORED_MS))
+  if (limits.shortage !== null) return answer(overloadedFailure(limits.shortage, RESTORED_MS))
   const written = [...patch.entries.keys()].find(
     (key) => !isAboutTokens(key) && (layers.get(key)?.value ?? null) !== null,
   )
@@ -115,7 +115,7 @@ export function restorePiece(term: Term, piece: RestorePiece, respond: Respond, 
 }
 
 /**
- * Deletes some of the entries written by an unfinished restore. Responds like `restorePiece`. Once no entries are left,
+ * Deletes some of the entries written by an unfinished restore. Responds like `restoreChunk`. Once no entries are left,
  * programs can run again.
  */
 export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Limits): void {
@@ -129,7 +129,7 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
   let bytes = RECORD_BYTES
   for (const key of restoredKeys(layers)) {
     bytes += entryBytes(key, null)
-    if (keys.push(key) >= UNDONE_AT_ONCE) break
+    if (keys.push(key) >= UNDONE_PER_STEP) break
   }
   const { building } = layers
   if (building.bytes + bytes > batchBytesMax) return answer(NO_ROOM)
@@ -139,7 +139,7 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
   building.isWhole = false
   if (layers.get(RESTORED_ACCESS_KEY)?.value) keys.push(RESTORED_ACCESS_KEY)
   for (const key of keys) layers.put(key, { revision: building.revision, version: 0, value: null })
-  const restored = keys.length < UNDONE_AT_ONCE ? 0 : Math.max(0, latest.restored - keys.length)
+  const restored = keys.length < UNDONE_PER_STEP ? 0 : Math.max(0, latest.restored - keys.length)
   term.restore = recordRestore(building, latest, { ...latest, restored, undoing: true })
   building.answers.push({ respond, response: restoredTo(restored, building.revision) })
 }
@@ -157,7 +157,7 @@ export function refusalByRestore({ restore }: Pick<Term, 'restore'>): Failure | 
   const state = undoing
     ? `undone, ${restored} entries are left`
     : `completed, ${restored} of ${entries} entries are restored`
-  return overloaded(`no program can run until the restore of a backup is ${state}`, RESTORED_MS)
+  return overloadedFailure(`no program can run until the restore of a backup is ${state}`, RESTORED_MS)
 }
 
 function occupied({ restored, entries, undoing }: Restore): Failure {
@@ -181,7 +181,7 @@ const RESTORED = failed(
 )
 const UNDONE = failed('invalid_argument', 'The restore was undone by another command.')
 const NOTHING_TO_UNDO = failed('invalid_argument', 'No restore is in progress, so there is nothing to undo.')
-const NO_ROOM = overloaded('This chunk does not fit into the next decree', NEXT_BATCH_MS)
+const NO_ROOM = overloadedFailure('This chunk does not fit into the next decree', NEXT_BATCH_MS)
 
 function restoredTo(restored: number, revision: number): Response {
   return { type: 'committed', revision, reads: new Map(), value: BigInt(restored), complete: true }
@@ -212,7 +212,7 @@ function revisionLost({ revision, timeMs }: Patch, nowMs: number): number {
 }
 
 /** The patch of the chunk, or why it cannot be restored. */
-function decoded({ entries, from, patch: bytes }: RestorePiece): Patch | Failure {
+function decoded({ entries, from, patch: bytes }: RestoreChunk): Patch | Failure {
   let patch: Patch
   try {
     patch = decodePatch(bytes, readUntrusted)

@@ -62,7 +62,10 @@ export function decodeResultKind(kind: WireResponse['kind']): Result {
       return { type: 'aborted', value: decodePresent(kind.value.value), reads: decodeReads(kind.value.reads) }
     case 'failed': {
       const { code, message, unknown, position, subject } = kind.value
-      const failure = { ...failed(isErrorCode(code) ? code : 'internal', message, unknown ? 'unknown' : 'none'), subject }
+      const failure = {
+        ...failed(isErrorCode(code) ? code : 'internal', message, unknown ? 'unknown' : 'none'),
+        subject,
+      }
       return position === undefined
         ? failure
         : { ...failure, position: { line: position.line, column: position.column } }

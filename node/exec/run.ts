@@ -27,7 +27,7 @@ export interface Ran {
 }
 
 /** An execution without writes. */
-export function ended(result: Result): Ran {
+export function runWithoutWrites(result: Result): Ran {
   return { result, writes: NO_WRITES, bytes: 0 }
 }
 
@@ -44,10 +44,10 @@ export function run(
 ): Ran {
   try {
     const ran = program.run(view, parameters, options)
-    if (valueBytes(ran.value) === Number.POSITIVE_INFINITY) return ended(tooDeep('the returned value'))
+    if (valueBytes(ran.value) === Number.POSITIVE_INFINITY) return runWithoutWrites(tooDeep('the returned value'))
     const value = toEncoded(ran.value)
     const reads = mapValues(ran.reads, toEncoded)
-    if (ran.status === 'aborted') return ended(noted({ type: 'aborted', value, reads }, ran))
+    if (ran.status === 'aborted') return runWithoutWrites(noted({ type: 'aborted', value, reads }, ran))
     const writes = mapValues(ran.writes, encodeWritten)
     let bytes = 0
     for (const [key, written] of writes) bytes += entryBytes(key, written.value, written.owner)
@@ -57,7 +57,7 @@ export function run(
   } catch (error) {
     // A store failure is not a program result: a node that cannot read its data must exit.
     if (error instanceof StoreError || error instanceof Interrupted) throw error
-    return ended(failureOf(error))
+    return runWithoutWrites(failureOf(error))
   }
 }
 

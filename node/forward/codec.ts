@@ -13,7 +13,7 @@ import {
   Request as WireRequest,
   Response as WireResponse,
 } from '../../proto/gen/decree/v1/store.ts'
-import { encodedBriefly, encodedBy } from '../../proto/wire/encode.ts'
+import { encodedBy, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { callerWith } from '../access/index.ts'
 import { timeoutMs } from '../api/requests.ts'
@@ -34,7 +34,7 @@ export const FORWARD_PROTOCOL_VERSION = 1
  * Encodes a `ForwardFrame` with one request. The deadline is sent as the time remaining after `nowMs`, which must come
  * from the same clock. `backing` is this node's backing.
  */
-export function encodePassed(id: number, request: Request, nowMs: number, backing: Backing | null): Uint8Array {
+export function encodeForwarded(id: number, request: Request, nowMs: number, backing: Backing | null): Uint8Array {
   const { acked, number, deadlineMs, kind } = request
   // Sessionless requests carry an empty session, because older leaders would mistake the lane for one.
   const isLane = isOfKind('reads', request.session)
@@ -54,7 +54,7 @@ export function encodePassed(id: number, request: Request, nowMs: number, backin
 }
 
 /** Throws a ProtocolError with one sentence if the request violates the protocol. */
-export function decodePassed(
+export function decodeForwarded(
   { session, lane, acked, request, token, node, promised, fromEtcd }: ForwardedRequest,
   nowMs: number,
 ): Request {
@@ -72,7 +72,7 @@ export function decodePassed(
 
 /** Encodes `ForwardAnswers` with one response. `result`: the encoded response, if it already exists. */
 export function encodeAnswer(id: number, response: Response, result = encodeResponse(response)): Uint8Array {
-  return encodedBriefly((writer) =>
+  return encodeToSharedBuffer((writer) =>
     writer
       .uint32(ForwardAnswersTag.responses)
       .fork()
@@ -98,7 +98,7 @@ export function* decodeAnswers(frame: Uint8Array): Generator<ForwardedAnswer> {
   while (reader.pos < frame.length) {
     const tag = reader.uint32()
     if (tag === ForwardAnswersTag.responses) yield decodeAnswer(reader, reader.partEnd(frame.length))
-    else reader.pass(tag, frame.length)
+    else reader.skipUnknownField(tag, frame.length)
   }
 }
 

@@ -8,7 +8,7 @@ import type { Backing } from '../core/index.ts'
 import type { Request, Respond, Response } from '../exec/requests.ts'
 import { encodeResult } from '../exec/results.ts'
 import { LIMITS, SERVER_OPTIONS } from '../shared/limits.ts'
-import { encodePassed } from './codec.ts'
+import { encodeForwarded } from './codec.ts'
 import { Forwarder, type ForwardingNode } from './forwarder.ts'
 import { serveForwarded } from './incoming.ts'
 
@@ -49,7 +49,7 @@ class FakeNode implements ForwardingNode {
     if (response !== null) respond(response)
   }
 
-  passedOn(request: Request, respond: Respond): () => void {
+  watchForwarded(request: Request, respond: Respond): () => void {
     this.passed.set(request, respond)
     return () => this.passed.delete(request)
   }
@@ -92,7 +92,7 @@ const TIMEOUT_MS = 50_000
 
 const ask = (by: Forwarder, request: Partial<Request> = {}): Promise<Response> =>
   new Promise((resolve) => {
-    by.passOn({ ...REQUEST, deadlineMs: performance.now() + TIMEOUT_MS, ...request }, resolve)
+    by.forward({ ...REQUEST, deadlineMs: performance.now() + TIMEOUT_MS, ...request }, resolve)
   })
 
 const untilAsked = async (node: FakeNode, times: number) => {
@@ -154,7 +154,7 @@ describe('a node that passes requests on', () => {
   })
 
   it('names no session where there is none: an older leader would take the lane for one, and record what is written', () => {
-    const { requests } = ForwardFrame.decode(encodePassed(1, { ...REQUEST, session: 'r5' }, 0, null))
+    const { requests } = ForwardFrame.decode(encodeForwarded(1, { ...REQUEST, session: 'r5' }, 0, null))
     expect(requests).toMatchObject([{ id: 1, session: '', lane: 5, request: { number: 12 } }])
   })
 
@@ -164,7 +164,7 @@ describe('a node that passes requests on', () => {
     const { address } = await serve(leader)
     const by = forwarder(new FakeNode(() => redirect(address)))
     const answer = new Promise((resolve) => {
-      by.passOn({ ...REQUEST, deadlineMs: performance.now() + TIMEOUT_MS }, (...given) => resolve(given))
+      by.forward({ ...REQUEST, deadlineMs: performance.now() + TIMEOUT_MS }, (...given) => resolve(given))
     })
     await untilAsked(leader, 1)
     leader.asked[0]?.respond(DONE, whole)
@@ -249,7 +249,7 @@ describe('a node that passes requests on', () => {
     const follower = new FakeNode(() => redirect(address))
     const answers: Response[] = []
     const request = { ...REQUEST, deadlineMs: performance.now() + TIMEOUT_MS }
-    forwarder(follower).passOn(request, (response) => answers.push(response))
+    forwarder(follower).forward(request, (response) => answers.push(response))
     await untilAsked(leader, 1)
     follower.passed.get(request)?.(DONE)
     expect(answers).toEqual([DONE])

@@ -7,7 +7,7 @@ import type { Backing } from '../core/index.ts'
 import { failed, type Request, type Respond, type Response } from '../exec/requests.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
-import { LeaderStream, type Passed, type UnderWay } from './outgoing.ts'
+import { LeaderStream, type RequestToForward, type UnderWay } from './outgoing.ts'
 
 /** Maximum number of nodes that a request is forwarded to, following redirects, before the client must repeat it. */
 const HOPS_MAX = 3
@@ -27,7 +27,7 @@ export interface ForwardingNode extends Pick<ApiHandler, 'submit' | 'nowMs'> {
    * Watches for the outcome of a forwarded request. If this node learns it before the leader's response arrives, it
    * calls `respond`, at most once. The caller must call the returned function when it needs no outcome any more.
    */
-  passedOn(request: Request, respond: Respond): () => void
+  watchForwarded(request: Request, respond: Respond): () => void
 }
 
 /**
@@ -62,7 +62,7 @@ export class Forwarder implements RequestForwarder {
     this.#credentials = credentials
   }
 
-  passOn(request: Request, respond: Respond): void {
+  forward(request: Request, respond: Respond): void {
     this.#submit({ request, respond, hops: 0 })
   }
 
@@ -80,12 +80,12 @@ export class Forwarder implements RequestForwarder {
     for (const connection of this.#connections.values()) connection.close()
   }
 
-  #submit(passed: Passed): void {
+  #submit(passed: RequestToForward): void {
     this.#node.submit(passed.request, (response, encoded) => this.#follow(passed, response, null, encoded))
   }
 
   /** Handles a response from the node at `from`, or from this node if `from` is null. */
-  #follow(passed: Passed, response: Response, from: string | null, encoded?: Uint8Array): void {
+  #follow(passed: RequestToForward, response: Response, from: string | null, encoded?: Uint8Array): void {
     if (response.type !== 'redirect') return passed.respond(response, encoded)
     const { leader, proposed } = response
     const isVain = leader === null || leader.address === from || passed.hops >= HOPS_MAX || this.#isClosed
@@ -93,7 +93,7 @@ export class Forwarder implements RequestForwarder {
     this.#pass({ request: passed.request, respond: passed.respond, hops: passed.hops + 1 }, leader.address)
   }
 
-  #pass(passed: Passed, address: string): void {
+  #pass(passed: RequestToForward, address: string): void {
     if (this.#count >= LIMITS.forwardedRequestsMax || this.#bytes >= LIMITS.forwardedBytesMax) {
       return passed.respond(failed('overloaded', 'too many requests are waiting for the leader; try again'))
     }
@@ -110,7 +110,7 @@ export class Forwarder implements RequestForwarder {
     this.#count += 1
     this.#bytes += underWay.bytes
     this.#timer ??= setInterval(() => this.#watch(), WATCH_MS)
-    underWay.release = this.#node.passedOn(underWay.request, (response, encoded) => {
+    underWay.release = this.#node.watchForwarded(underWay.request, (response, encoded) => {
       if (underWay.isAnswered) return
       underWay.isAnswered = true
       underWay.respond(response, encoded)

@@ -7,9 +7,9 @@ import { RAW_REQUESTS, RAW_RESPONSES } from '../shared/frames.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { provesHost } from '../tls/peer-name.ts'
-import { decodePassed, encodeAnswer, FORWARD_PROTOCOL_VERSION } from './codec.ts'
+import { decodeForwarded, encodeAnswer, FORWARD_PROTOCOL_VERSION } from './codec.ts'
 
-type Call = ServerDuplexStream<Buffer, Buffer>
+type ForwardCall = ServerDuplexStream<Buffer, Buffer>
 
 /** Rejects a request without executing it. The sender then looks for the current leader. */
 const ELSEWHERE: Response = { type: 'redirect', leader: null, proposed: false }
@@ -34,7 +34,7 @@ export function serveForwarded(
       call.emit('error', { code: status.UNAVAILABLE, details: 'This node is stopping.' })
       return
     }
-    const stream: AnswerStream = servePassed(call, handler, memberAt, () => streams.delete(stream))
+    const stream: AnswerStream = serveForwardStream(call, handler, memberAt, () => streams.delete(stream))
     streams.add(stream)
   }
   // Frames are encoded and decoded by this module, so that their sizes are known.
@@ -48,8 +48,8 @@ export function serveForwarded(
 }
 
 /** Serves the requests that one node forwards. */
-function servePassed(
-  call: Call,
+function serveForwardStream(
+  call: ForwardCall,
   handler: ApiHandler,
   memberAt: ((id: string) => string | undefined) | null,
   ended: () => void,
@@ -80,7 +80,7 @@ function servePassed(
     }
     let request: Request
     try {
-      request = decodePassed(wire, handler.nowMs())
+      request = decodeForwarded(wire, handler.nowMs())
     } catch (error) {
       return answers.send(id, failed('protocol_error', reasonOf(error)))
     }

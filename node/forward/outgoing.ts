@@ -5,10 +5,10 @@ import type { Backing } from '../core/index.ts'
 import type { Request, Respond, Response } from '../exec/requests.ts'
 import { FrameQueue } from '../shared/frames.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { decodeAnswers, encodePassed, FORWARD_PROTOCOL_VERSION } from './codec.ts'
+import { decodeAnswers, encodeForwarded, FORWARD_PROTOCOL_VERSION } from './codec.ts'
 
 /** A request to be forwarded. */
-export interface Passed {
+export interface RequestToForward {
   readonly request: Request
   readonly respond: Respond
   /** Number of nodes that it has been sent to. */
@@ -16,7 +16,7 @@ export interface Passed {
 }
 
 /** A request that was added to a stream. */
-export interface UnderWay extends Passed {
+export interface UnderWay extends RequestToForward {
   /** Encoded size. */
   readonly bytes: number
   /** Whether the client has already been answered, so that the leader's response is dropped. */
@@ -37,7 +37,7 @@ export interface StreamEvents {
 
 /** The leader must accept a stream within this number of checks, made at this interval in ms. */
 const OPEN_LOOKS_MAX = 20
-const LOOK_MS = 100
+const POLL_MS = 100
 
 /** A stream to a leader. It is not reopened when it ends; the forwarder creates another one. */
 export class LeaderStream {
@@ -75,7 +75,7 @@ export class LeaderStream {
       // read.
       looks += 1
       if (looks >= OPEN_LOOKS_MAX) this.end()
-    }, LOOK_MS)
+    }, POLL_MS)
   }
 
   /** Whether the leader has accepted the stream. */
@@ -89,9 +89,9 @@ export class LeaderStream {
   }
 
   /** Sends a request. Throws an Error if it cannot be encoded. `backing`: see `Engine.backing`. */
-  send(passed: Passed, backing: Backing | null): UnderWay {
+  send(passed: RequestToForward, backing: Backing | null): UnderWay {
     this.#lastId += 1
-    const part = encodePassed(this.#lastId, passed.request, this.#nowMs(), backing)
+    const part = encodeForwarded(this.#lastId, passed.request, this.#nowMs(), backing)
     const { request, respond, hops } = passed
     const underWay: UnderWay = { request, respond, hops, bytes: part.length, isAnswered: false, release: () => {} }
     this.#underWay.set(this.#lastId, underWay)

@@ -28,7 +28,7 @@ function begin(node: TestNode, { prefix = '', revisionMin = 0, ...query }: Query
 
 function read(node: TestNode, query: Query = {}): string | undefined {
   const begun = begin(node, query)
-  node.settle()
+  node.runPendingWork()
   return begun.result
 }
 
@@ -67,7 +67,7 @@ describe('a read', () => {
   test('counts one state in many turns, while other transactions change it', async () => {
     const node = await TestNode.open({ rowsAtOnce: 5 })
     node.write(numbered(100, 'old'))
-    while (!node.history.settle());
+    while (!node.history.mergePending());
     const counting = begin(node, { limit: 1, count: true })
     let turns = 0
     for (; counting.result === undefined; turns += 1) {
@@ -88,7 +88,7 @@ describe('a read', () => {
       for (; reading.result === undefined; turns += 1) node.turn()
       return turns
     }
-    while (!node.history.settle());
+    while (!node.history.mergePending());
     expect(turnsOf('k')).toBeGreaterThan(turnsOf('z') + 3)
   })
 
@@ -103,7 +103,7 @@ describe('a read', () => {
     const node = await TestNode.open()
     const [served, late] = [begin(node, { revisionMin: 1 }), begin(node, { revisionMin: 2 })]
     node.write({ a: '1' })
-    node.settle()
+    node.runPendingWork()
     expect([served.result, late.result]).toEqual(['1: a=1', undefined])
     node.nowMs += 1_001
     node.history.wake()
@@ -131,7 +131,7 @@ describe('the window', () => {
     const [missing, early] = [node.decree([{ a: '2', b: '2' }]), node.decree([{ a: '3' }])]
     node.merge([early], { complete: 1 })
     const waiting = begin(node, { revision: 1 })
-    node.settle()
+    node.runPendingWork()
     node.merge([missing])
     expect([read(node, { revision: 2 }), waiting.result]).toEqual(['2: a=2 b=2', '1: a=1'])
   })
@@ -140,7 +140,7 @@ describe('the window', () => {
     const node = await TestNode.open({}, { ticksMax: 2 })
     for (const value of ['1', '2', '3', '4']) {
       node.write({ a: value })
-      node.history.settle()
+      node.history.mergePending()
       node.history.window.tick()
     }
     expect([1, 2].map((revision) => read(node, { revision }))).toEqual(['compacted', '2: a=2'])
@@ -150,7 +150,7 @@ describe('the window', () => {
     const node = await TestNode.open({}, { bytesMax: 50_000 })
     for (const value of ['1', '2', '3', '4', '5']) {
       node.write({ a: value.repeat(10_000) })
-      node.history.settle()
+      node.history.mergePending()
     }
     expect([2, 3].map((revision) => read(node, { revision }))).toEqual(['compacted', '3: a=33333333'])
   })
@@ -159,10 +159,10 @@ describe('the window', () => {
     const node = await TestNode.open({}, { bytesMax: 50_000 })
     for (const key of Object.keys(numbered(10, null))) {
       node.write({ [key]: 'x'.repeat(10_000) })
-      node.history.settle()
+      node.history.mergePending()
     }
     node.write(numbered(10, null))
-    node.history.settle()
+    node.history.mergePending()
     expect(node.history.window.isOpen).toBe(false)
   })
 
@@ -179,7 +179,7 @@ test('the values of a change do not keep their decrees in memory', async () => {
   const node = await TestNode.open()
   for (const n of [1n, 2n]) {
     node.write({ list: { value: [n] }, other: 'x'.repeat(50_000) })
-    while (!node.history.settle());
+    while (!node.history.mergePending());
   }
   const [change] = node.history.window.changesAfter(1)
   for (const entry of [change!.before!, change!.after]) {

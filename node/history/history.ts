@@ -29,7 +29,7 @@ export interface RowsRead {
 }
 
 /** The rows of one step: about a millisecond of work. */
-const ROWS_AT_ONCE = 1_000
+const ROWS_PER_STEP = 1_000
 /** Undoing a change that is outside the prefix takes much less time than reading a row. */
 const CHANGES_PER_ROW = 4
 /** What a full step and a finished read cost in `SlicedWork`, which also measures their time. */
@@ -47,7 +47,7 @@ export class History {
   readonly window: HistoryWindow
   readonly #view: ReadView
   readonly #host: HistoryHost
-  readonly #rowsAtOnce: number
+  readonly #rowsPerStep: number
   readonly #work: SlicedWork
   /** Reads that wait for a decree, or for their turn. */
   readonly #waiting = new Set<RowsRead>()
@@ -55,17 +55,17 @@ export class History {
   #queriesBytes = 0
   #hasEnded = false
 
-  constructor(window: HistoryWindow, view: ReadView, host: HistoryHost, rowsAtOnce = ROWS_AT_ONCE) {
+  constructor(window: HistoryWindow, view: ReadView, host: HistoryHost, rowsAtOnce = ROWS_PER_STEP) {
     this.window = window
     this.#view = view
     this.#host = host
-    this.#rowsAtOnce = rowsAtOnce
+    this.#rowsPerStep = rowsAtOnce
     this.#work = new SlicedWork(undefined, undefined, (run) => host.soon(run), host.workClock)
   }
 
   /** Opens the window as soon as the store has merged everything. See `HistoryWindow.open`. */
   open(slot: number, revision: number): void {
-    if (this.settle()) this.window.open(slot, revision)
+    if (this.mergePending()) this.window.open(slot, revision)
   }
 
   read(given: RowsRead): void {
@@ -89,12 +89,12 @@ export class History {
   }
 
   /** Merges a slice of the decrees that the store has not merged yet. Returns whether the window contains all of them. */
-  settle(): boolean {
+  mergePending(): boolean {
     let rows = 0
     const budget = {
       isSpent: false,
       charge: (): boolean => {
-        budget.isSpent = ++rows >= this.#rowsAtOnce
+        budget.isSpent = ++rows >= this.#rowsPerStep
         return budget.isSpent
       },
     }
@@ -137,7 +137,7 @@ export class History {
 
   /** After `waiting`, the read starts from the beginning. */
   #step(query: RowsQuery, progress: Progress): Page | Failure | 'later' | 'waiting' {
-    if (!this.settle()) return 'later'
+    if (!this.mergePending()) return 'later'
     const { window } = this
     if (!window.isCurrent) return 'waiting'
     const isLatest = query.revision === 0
@@ -150,8 +150,8 @@ export class History {
     )
     const { reader } = progress
     if (reader.state.isLost) return isLatest ? 'waiting' : compacted(query.revision, window.start)
-    if (!reader.state.catchUp(this.#rowsAtOnce * CHANGES_PER_ROW)) return 'later'
-    const outcome = reader.read(this.#rowsAtOnce)
+    if (!reader.state.catchUp(this.#rowsPerStep * CHANGES_PER_ROW)) return 'later'
+    const outcome = reader.read(this.#rowsPerStep)
     if (outcome === 'half deleted') return isLatest ? 'waiting' : halfDeleted(query.revision)
     return outcome === 'done' ? reader : 'later'
   }

@@ -3,7 +3,7 @@ import { later } from '../../lang/keys.ts'
 import { valueBytes } from '../../lang/size.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import type { Keyed } from '../shared/merge-scans.ts'
-import { behind, FIRST_NAMED } from '../shared/sorted-keys.ts'
+import { behind, FIRST_USER_KEY } from '../shared/sorted-keys.ts'
 import type { PatchEntry } from '../store/index.ts'
 import type { PastState } from './past-state.ts'
 
@@ -38,7 +38,7 @@ export class PageReader implements Page {
     this.state = state
     this.#query = query
     const { ranges, reverse } = query
-    this.#ranges = ranges.map(({ prefix, from, to }) => [prefix, later(from, FIRST_NAMED), to, reverse])
+    this.#ranges = ranges.map(({ prefix, from, to }) => [prefix, later(from, FIRST_USER_KEY), to, reverse])
     if (!reverse) this.#ranges.reverse()
   }
 

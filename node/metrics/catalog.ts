@@ -77,10 +77,10 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
   keys: gauge('Keys that have a value.', ({ status }) => status.held.entries),
   tombstones: gauge('Records of deleted keys.', ({ status }) => status.held.tombstones),
   sessions: gauge("Records of clients' sessions.", ({ status }) => status.held.sessions),
-  streams: gauge("Open client session streams.", ({ streams }) => streams),
+  streams: gauge('Open client session streams.', ({ streams }) => streams),
   watches: gauge('Open watches of clients.', ({ status }) => status.held.watches),
   connections: gauge("Clients' connections.", ({ status }) => status.process?.clients ?? null),
-  connections_max: gauge("Maximum number of client connections under the limit on open files.", ({ status }) =>
+  connections_max: gauge('Maximum number of client connections under the limit on open files.', ({ status }) =>
     finite(status.process?.clientsMax),
   ),
   certificate_expiry_timestamp_seconds: gauge("When the node's TLS certificate expires.", ({ status }) => {
@@ -93,7 +93,10 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
     'Whether the node is full, so that the cluster rejects writes that add data: 1 or 0.',
     ({ status }) => flag(status.held.isFull),
   ),
-  data_files_bytes: gauge('Size of all data files, including the write-ahead log.', ({ status }) => status.held.fileBytes),
+  data_files_bytes: gauge(
+    'Size of all data files, including the write-ahead log.',
+    ({ status }) => status.held.fileBytes,
+  ),
   journal_bytes: gauge('Size of the write-ahead log with its spare files.', ({ disk }) => disk?.journalBytes ?? null),
   disk_free_bytes: gauge('Free space on the file system of the data.', ({ disk }) => disk?.freeBytes ?? null),
   disk_size_bytes: gauge('Size of the file system of the data.', ({ disk }) => disk?.sizeBytes ?? null),

@@ -50,14 +50,14 @@ describe('the observer of a node', () => {
   })
 
   it('measures slots from the proposal until they are chosen, also if the next one follows at once', () => {
-    observer.look(leading(1, 0, null))
-    observer.look(leading(1, 0, 5))
+    observer.observe(leading(1, 0, null))
+    observer.observe(leading(1, 0, 5))
     nowMs += 3
-    observer.look(leading(1, 0, 5))
+    observer.observe(leading(1, 0, 5))
     nowMs += 1
-    observer.look(leading(1, 5, 6))
+    observer.observe(leading(1, 5, 6))
     nowMs += 2
-    observer.look(leading(1, 6, null))
+    observer.observe(leading(1, 6, null))
     expect(measured.slice(1)).toEqual([
       ['slot', 4],
       ['slot', 2],
@@ -65,9 +65,9 @@ describe('the observer of a node', () => {
   })
 
   it('forgets a slot whose leader was deposed', () => {
-    observer.look(leading(1, 0, 5))
-    observer.look(following(B))
-    observer.look(leading(3, 5, null))
+    observer.observe(leading(1, 0, 5))
+    observer.observe(following(B))
+    observer.observe(leading(3, 5, null))
     expect(measured.map(([what]) => what)).toEqual(['leading', 'leading'])
   })
 
@@ -77,17 +77,17 @@ describe('the observer of a node', () => {
       message: { cluster: 'c', from: B, to: A, body: { type: 'handoff', ballot: { counter: 1, node: B } } },
     } as const
     observer.received(handoff, CONFIG)
-    observer.look(following(B))
-    observer.look(leading(2, 0, null, 'completing'))
+    observer.observe(following(B))
+    observer.observe(leading(2, 0, null, 'completing'))
     expect(measured).toEqual([])
-    observer.look(leading(2, 0, null))
-    observer.look(following(B))
-    observer.look(leading(4, 0, null))
+    observer.observe(leading(2, 0, null))
+    observer.observe(following(B))
+    observer.observe(leading(4, 0, null))
     observer.received(handoff, CONFIG)
     // Another node took over instead, and failed.
-    observer.look(following(C))
-    observer.look(following(null))
-    observer.look(leading(6, 0, null))
+    observer.observe(following(C))
+    observer.observe(following(null))
+    observer.observe(leading(6, 0, null))
     expect(measured).toEqual([
       ['leading', true],
       ['leading', false],

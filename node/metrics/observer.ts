@@ -39,7 +39,7 @@ export class Observer {
   }
 
   /** Must be called after each event that may have changed the core's state. */
-  look(core: Core | null): void {
+  observe(core: Core | null): void {
     const { phase, leader = null } = core?.state ?? {}
     if (phase?.type !== 'leading') {
       this.#proposed = null

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { hostOf, portOf } from '../../proto/transport/address.ts'
-import { whyDeaf } from '../../proto/util/deaf.ts'
+import { describeListenError } from '../../proto/util/listen-error.ts'
 
 /** Each connection takes one of the file descriptors that are reserved for the node itself. */
 const CONNECTIONS_MAX = 8
@@ -45,7 +45,7 @@ export async function servePages(address: string, pages: Pages, onError: (error:
   try {
     await once(server, 'listening')
   } catch (error) {
-    throw new Error(whyDeaf(address, error))
+    throw new Error(describeListenError(address, error))
   }
   // Without a listener, the error would crash the process.
   server.on('error', onError)

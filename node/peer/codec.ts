@@ -14,7 +14,7 @@ import {
 } from '../codec/records.ts'
 import type { Accepted, Ballot, Credentials, MessageBody, NodeId } from '../core/index.ts'
 import { LIMITS } from '../shared/limits.ts'
-import type { FormMessage, PeerMessage, PeerNews, PingMessage } from './transport.ts'
+import type { FormMessage, PeerMessage, PeerReport, PingMessage } from './transport.ts'
 
 type WireBody = NonNullable<WireMessage['body']>
 type WireForm = Extract<WireBody, { $case: 'form' }>['value']
@@ -79,7 +79,7 @@ function encodePing(ping: PingMessage): WireBody {
   return { $case: 'pong', value }
 }
 
-function decodePong(cluster: string, from: NodeId, to: NodeId, pong: WirePong): PingMessage & PeerNews {
+function decodePong(cluster: string, from: NodeId, to: NodeId, pong: WirePong): PingMessage & PeerReport {
   return {
     cluster,
     from,

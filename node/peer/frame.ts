@@ -1,5 +1,5 @@
 import { PeerFrame, type PeerHello } from '../../proto/gen/decree/v1/peer.ts'
-import { encodedBriefly, encodedBy } from '../../proto/wire/encode.ts'
+import { encodedBy, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
 import { ProtocolError } from '../codec/protocol-error.ts'
 import type { MessageBody } from '../core/index.ts'
 import { LIMITS } from '../shared/limits.ts'
@@ -17,7 +17,7 @@ export function helloOf(address: string, isLiveness: boolean): PeerHello {
 }
 
 /** Returns a sentence explaining why the peer's protocol version is incompatible, or null if it is compatible. */
-export function versionTrouble({ protocolVersion }: PeerHello): string | null {
+export function describeVersionMismatch({ protocolVersion }: PeerHello): string | null {
   if (protocolVersion === PEER_PROTOCOL_VERSION) return null
   return `It speaks version ${protocolVersion} of the peer protocol; this node speaks ${PEER_PROTOCOL_VERSION}.`
 }
@@ -64,7 +64,7 @@ export function trafficOf(message: PeerMessage): Traffic {
 export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array {
   const messages = [encodePeerMessage(message)]
   // A frame with a hello may go to an application's custom network, which may do anything with the buffer.
-  const encode = hello === undefined ? encodedBriefly : encodedBy
+  const encode = hello === undefined ? encodeToSharedBuffer : encodedBy
   const frame = encode((writer) => PeerFrame.encode({ hello, messages }, writer))
   if (frame.length > LIMITS.peerMessageBytesMax) {
     const kind = kindOf(message)

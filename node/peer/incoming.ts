@@ -4,11 +4,11 @@ import { isAddress } from '../../proto/transport/address.ts'
 import { ProtocolError } from '../codec/protocol-error.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { provesHost } from '../tls/peer-name.ts'
-import { decodeFrame, versionTrouble } from './frame.ts'
+import { decodeFrame, describeVersionMismatch } from './frame.ts'
 import { onceEach } from './once-reports.ts'
 import type { PeerEvents } from './transport.ts'
 
-type Call = ServerDuplexStream<Buffer, PeerAck>
+type PeerCall = ServerDuplexStream<Buffer, PeerAck>
 
 /**
  * Serves the streams that peers open to this node. `provesPeers`: whether a peer must have a certificate for its address.
@@ -18,7 +18,7 @@ export function incomingStreams(
   events: Pick<PeerEvents, 'received' | 'misbehaved'>,
   provesPeers: boolean,
   greeted: (address: string) => void,
-): { accept(call: Call): void; close(): void } {
+): { accept(call: PeerCall): void; close(): void } {
   const streams = new Set<IncomingStream>()
   const misbehaved = onceEach((address, why) => events.misbehaved(address, why))
   return {
@@ -50,7 +50,7 @@ interface IncomingEvents extends Pick<PeerEvents, 'received' | 'misbehaved'> {
 type IncomingStream = ReturnType<typeof readStream>
 
 /** Reads the messages of one peer's stream. */
-function readStream(call: Call, provesPeers: boolean, events: IncomingEvents) {
+function readStream(call: PeerCall, provesPeers: boolean, events: IncomingEvents) {
   let peer: PeerHello | null = null
   let hasEnded = false
 
@@ -68,7 +68,7 @@ function readStream(call: Call, provesPeers: boolean, events: IncomingEvents) {
     if (hello === undefined) return refuse(status.INVALID_ARGUMENT, 'The first frame has no hello.')
     // The sender is not authenticated yet, so the address is untrusted.
     const address = isAddress(hello.address) ? hello.address : ''
-    const trouble = versionTrouble(hello)
+    const trouble = describeVersionMismatch(hello)
     if (trouble !== null) return refuse(status.FAILED_PRECONDITION, trouble, address)
     if (address === '') return refuse(status.INVALID_ARGUMENT, 'The hello has no address.')
     if (provesPeers && !provesHost(call, address)) {

@@ -7,7 +7,7 @@ export type {
   FormMessage,
   PeerEvents,
   PeerMessage,
-  PeerNews,
+  PeerReport,
   PeerTransport,
   PeerTransportFactory,
   PingMessage,

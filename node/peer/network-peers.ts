@@ -1,5 +1,5 @@
 import { ProtocolError } from '../codec/protocol-error.ts'
-import { decodeFrame, encodeFrame, helloOf, trafficOf, versionTrouble } from './frame.ts'
+import { decodeFrame, describeVersionMismatch, encodeFrame, helloOf, trafficOf } from './frame.ts'
 import type { Network, NetworkEvents } from './network.ts'
 import { onceEach } from './once-reports.ts'
 import type { PeerEvents, PeerMessage, PeerTransportFactory } from './transport.ts'
@@ -44,7 +44,7 @@ function read(bytes: Uint8Array, misbehaved: PeerEvents['misbehaved']): readonly
     const { hello, messages } = decodeFrame(bytes)
     if (hello === undefined) throw new ProtocolError('A message does not name its sender.')
     sender = hello.address
-    const trouble = versionTrouble(hello)
+    const trouble = describeVersionMismatch(hello)
     if (trouble === null) return messages
     misbehaved(sender, trouble)
   } catch (error) {

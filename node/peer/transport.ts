@@ -1,8 +1,8 @@
 import type { Pong } from '../../proto/gen/decree/v1/peer.ts'
-import type { FormNews, Message, NodeId } from '../core/index.ts'
+import type { FormAnnouncement, Message, NodeId } from '../core/index.ts'
 
 /** A message with which nodes form a cluster. Nodes that already belong to one respond with it, too. */
-export interface FormMessage extends FormNews {
+export interface FormMessage extends FormAnnouncement {
   /** Null while the receiver's id is unknown. */
   readonly to: NodeId | null
   /** In a response to a join request, the reason why the node cannot join yet, if any. */
@@ -10,10 +10,10 @@ export interface FormMessage extends FormNews {
 }
 
 /** The status that a node reports in ping responses; see `Pong`. Absent fields have the wire default. */
-export type PeerNews = Readonly<Partial<Omit<Pong, 'sentAtUs' | 'roundTrips' | 'clockMs' | 'expires' | 'tokens'>>>
+export type PeerReport = Readonly<Partial<Omit<Pong, 'sentAtUs' | 'roundTrips' | 'clockMs' | 'expires' | 'tokens'>>>
 
 /** Measures the round trip to a peer. The same type serves for the request and the response. */
-export interface PingMessage extends PeerNews {
+export interface PingMessage extends PeerReport {
   readonly cluster: string
   readonly from: NodeId
   readonly to: NodeId

@@ -7,8 +7,8 @@ import {
   manageModules,
   RESTORED_ACCESS_KEY,
   type Respond,
-  type RestorePiece,
-  restorePiece,
+  type RestoreChunk,
+  restoreChunk,
   type Term,
   type TokenRequest,
   undoRestore,
@@ -50,15 +50,15 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
   }
 }
 
-/** Restores some entries of a backup, as `restorePiece` of the executor does; null undoes an unfinished restore. */
-export function restoreTask(piece: RestorePiece | null, respond: Respond): Task {
+/** Restores some entries of a backup, as `restoreChunk` of the executor does; null undoes an unfinished restore. */
+export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task {
   return {
     // Prefetch `RESTORED_ACCESS_KEY`, because it is read after the first changes have been made.
     keys: [...(piece === null ? [] : keysIn(piece)), RESTORED_ACCESS_KEY],
     restores: true,
     change: (term) => {
       if (piece === null) undoRestore(term, respond, contextOf(term))
-      else restorePiece(term, piece, respond, contextOf(term))
+      else restoreChunk(term, piece, respond, contextOf(term))
     },
     deadlineMs: performance.now() + CHANGE_MS,
     failed: (why) => respond(failed('overloaded', `The database: ${why}.`, 'unknown')),
@@ -71,11 +71,11 @@ function contextOf({ layers }: Term) {
   return { batchBytesMax, shortage: null, memberBelow, timeMs, isLocalAdmin: () => false }
 }
 
-function keysIn({ patch }: RestorePiece): readonly string[] {
+function keysIn({ patch }: RestoreChunk): readonly string[] {
   try {
     return [...decodePatch(patch).entries.keys()]
   } catch {
-    // `restorePiece` reports the error.
+    // `restoreChunk` reports the error.
     return []
   }
 }

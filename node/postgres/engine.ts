@@ -25,7 +25,7 @@ import {
   type HeldResponse,
   inOwnSession,
   isRead,
-  overloaded,
+  overloadedFailure,
   Preparation,
   type RedactedFailure,
   type Request,
@@ -99,13 +99,13 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   private constructor(options: EngineOptions, connector: Connector, connection: Connection, tokens: Tokens | null) {
-    const troubled = (error: unknown) => options.troubled?.(error)
+    const onError = (error: unknown) => options.troubled?.(error)
     this.#options = options
     this.#connector = connector
     this.#tokens = tokens
     const { queueMax, queueBytesMax, programCacheBytes } = DEFAULT_EXECUTOR_OPTIONS
     this.#room = new WaitingRoom(queueMax, queueBytesMax)
-    this.#parser = new Parser(troubled)
+    this.#parser = new Parser(onError)
     const compiler = new Compiler(new ProgramCache(programCacheBytes))
     this.#preparation = new Preparation(compiler, this.#room, {
       answer: (respond, response) => this.#answer({ respond, response }),
@@ -119,13 +119,13 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
       room: this.#room,
       answer: (answer) => this.#answer(answer),
       committed: (done) => this.#committed(done),
-      passOn: (works) => {
+      onNeedsWrite: (works) => {
         for (const work of works) {
           this.#room.enterAgain(work.request.session, requestBytes(work.request))
           this.#writes.push(work)
         }
       },
-      troubled,
+      onError,
     }
     this.#writes = openLane(host, true, connection, options.batchMax)
     this.#reads = openLane(host, false, null, options.batchMax)
@@ -315,7 +315,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   #refuse(respond: Respond): void {
-    this.#answer({ respond, response: overloaded('too many requests are waiting', 0) })
+    this.#answer({ respond, response: overloadedFailure('too many requests are waiting', 0) })
   }
 
   #answer({ respond, response, encoded }: HeldResponse): void {

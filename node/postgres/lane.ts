@@ -24,9 +24,9 @@ export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted'> {
   answer(answer: HeldResponse): void
   committed(done: BatchResult): void
   /** Receives read-only requests that turned out to need a write. */
-  passOn(works: readonly Work[]): void
+  onNeedsWrite(works: readonly Work[]): void
   /** Reports an internal error or a non-retryable database error. */
-  troubled(error: unknown): void
+  onError(error: unknown): void
 }
 
 interface Attempt {
@@ -120,7 +120,7 @@ export function openLane(
         const failure = failureKindOf(error)
         if (failure === 'lost' || connection === null) lazy.drop()
         else await succeeds(connection.run('ROLLBACK'))
-        if (error instanceof MustWrite) return host.passOn(works)
+        if (error instanceof MustWrite) return host.onNeedsWrite(works)
         trouble = reasonOfFailure(error)
         if (error instanceof RevisionsBehind && connection !== null) {
           if (await succeeds(host.connector.raise(connection, error.revision))) continue
@@ -143,7 +143,7 @@ export function openLane(
       for (const task of tasks) await settle({ works: [], tasks: [task], mayBeCommitted })
       return
     }
-    host.troubled(error)
+    host.onError(error)
     const failure = failed('internal', `the database reported an error: ${trouble}`)
     const response: Response = mayBeCommitted ? { ...failure, outcome: 'unknown' } : failure
     for (const { respond } of works) host.answer({ respond, response })

@@ -71,7 +71,7 @@ export type Statements = ReturnType<typeof statementsFor>
  * `revisions`: instead of `REVISIONS`, for tests. All users of a store must have the same.
  */
 export function statementsFor(engine: Engine, schema: string, revisions: number) {
-  const name = (table: string): string => `${quoted(schema)}.${table}`
+  const name = (table: string): string => `${quoteIdentifier(schema)}.${table}`
   const [meta, entries, sessions] = [name('meta'), name('entries'), name('sessions')]
   const isPostgres = engine === 'postgres'
   const isYugabyte = engine === 'yugabyte'
@@ -94,7 +94,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ...(isYugabyte
         ? [`SELECT set_config('${HASHING}', 'off', false) WHERE current_setting('${HASHING}', true) IS NOT NULL`]
         : []),
-      `CREATE SCHEMA IF NOT EXISTS ${quoted(schema)}`,
+      `CREATE SCHEMA IF NOT EXISTS ${quoteIdentifier(schema)}`,
       `CREATE TABLE IF NOT EXISTS ${meta} (
         id int PRIMARY KEY, format int NOT NULL, store text NOT NULL, base int8 NOT NULL, restoring text)`,
       `CREATE TABLE IF NOT EXISTS ${name('collected')} (id int PRIMARY KEY, revision int8 NOT NULL)`,
@@ -320,6 +320,6 @@ function literal(text: string): string {
 }
 
 /** Quotes an SQL identifier. */
-export function quoted(identifier: string): string {
+export function quoteIdentifier(identifier: string): string {
   return `"${identifier.replaceAll('"', '""')}"`
 }

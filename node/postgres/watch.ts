@@ -1,7 +1,7 @@
 import { later } from '../../lang/keys.ts'
 import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
-import { behind, behindAll, FIRST_NAMED } from '../shared/sorted-keys.ts'
+import { behind, behindAll, FIRST_USER_KEY } from '../shared/sorted-keys.ts'
 import { type Batch, EncodedBatches, type Progress, type StreamedWatch } from '../watch/index.ts'
 import type { ChangeReader } from './change-reader.ts'
 import type { Row } from './connection.ts'
@@ -36,7 +36,7 @@ export function postgresWatch(
 
   /** `last` is the change to resume after. */
   const changesIn = (ranges: readonly Range[], last?: Row) => {
-    const from = toBytes(later(prefix, FIRST_NAMED))
+    const from = toBytes(later(prefix, FIRST_USER_KEY))
     const behind = [Number(last?.revision ?? 0), last?.key ?? Buffer.alloc(0)]
     return reader.read('changes', [...columnsOf(ranges), ...behind, from, behindAll(toBytes(prefix)), ROWS_MAX])
   }
@@ -65,7 +65,7 @@ export function postgresWatch(
 
   /** All entries, as one batch. Returns null if it must be read again. */
   async function* entries(): AsyncGenerator<Batch, Known | null> {
-    let from: Buffer | null = toBytes(later(prefix, FIRST_NAMED))
+    let from: Buffer | null = toBytes(later(prefix, FIRST_USER_KEY))
     let since: Horizon | null = null
     let again = true
     while (from !== null && !isClosed) {

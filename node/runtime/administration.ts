@@ -16,7 +16,8 @@ export function administer(engine: Engine, store: Store, log: Log): AdminHandler
   return {
     transfer: (to) => transfer(engine, to, log),
     changeMembers: (request) => {
-      if (engine.core?.role !== 'leader') return { leader: leader(), why: 'This node is not the leader.', temporary: true }
+      if (engine.core?.role !== 'leader')
+        return { leader: leader(), why: 'This node is not the leader.', temporary: true }
       const answer = engine.changeMembers(request)
       if (answer.type !== 'refused') return { leader: leader(), why: '', temporary: false }
       return { leader: leader(), why: answer.why, temporary: answer.isTemporary }

@@ -198,9 +198,9 @@ export class Node implements ApiHandler {
     return { events: this.#recent.events }
   }
 
-  /** See `PassedOn.expect`. */
-  passedOn(request: Request, respond: Respond): () => void {
-    return this.engine.passedOn.expect(request, respond)
+  /** See `ForwardedRequests.expect`. */
+  watchForwarded(request: Request, respond: Respond): () => void {
+    return this.engine.forwarded.expect(request, respond)
   }
 
   /** See `Engine.awaited`. */
@@ -254,7 +254,7 @@ export class Node implements ApiHandler {
     if (observer === undefined) return act
     return (...args) => {
       act(...args)
-      observer.look(this.engine.core)
+      observer.observe(this.engine.core)
     }
   }
 

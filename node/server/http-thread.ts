@@ -2,9 +2,9 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { Worker } from 'node:worker_threads'
 import { status } from '@grpc/grpc-js'
-import type { ServingNews, ServingOptions } from '../../client/frontends/shared/options.ts'
+import type { FrontendMessage, ServingOptions } from '../../client/frontends/shared/options.ts'
 import { hostOf, portOf } from '../../proto/transport/address.ts'
-import { whyDeaf } from '../../proto/util/deaf.ts'
+import { describeListenError } from '../../proto/util/listen-error.ts'
 import type { ThreadCall } from '../../proto/wire/thread-call.ts'
 import { ServedThreadCall } from '../api/index.ts'
 import { postgresOf, type Settings, type UsageError, usage } from '../settings/index.ts'
@@ -23,12 +23,12 @@ const CLOSE_MS_MAX = 3_000
 const HEAP_MIB_MAX = 512
 
 /** The frontends that a thread can run, keyed by setting, each with its log name and script. */
-export const FACES = {
+export const FRONTENDS = {
   http: { name: 'HTTP', script: new URL('../../client/frontends/http/thread.js', import.meta.url) },
   etcd: { name: "etcd's clients", script: new URL('../../client/frontends/etcd/thread.js', import.meta.url) },
 }
 
-type Face = (typeof FACES)['http']
+type Frontend = (typeof FRONTENDS)['http']
 
 /** Maximum number of connections to each thread. Browsers open six each. */
 const CONNECTIONS_MAX = 1_000
@@ -46,15 +46,15 @@ const NOT_YET = { code: status.UNAVAILABLE, details: 'This node is starting.' } 
 export class HttpThread {
   readonly #options: ServingOptions
   readonly #log: Pick<ServerLog, 'info' | 'warn' | 'error'>
-  readonly #face: Face
+  readonly #frontend: Frontend
   /** Serves the thread's calls to the node. Calls are rejected until this is set. */
   serve: (call: ThreadCall) => void = (call) => new ServedThreadCall(call).refuse(NOT_YET)
   #worker: Worker | null = null
   #restarting: NodeJS.Timeout | undefined
   #isClosing = false
 
-  constructor(face: Face, options: ServingOptions, log: Pick<ServerLog, 'info' | 'warn' | 'error'>) {
-    this.#face = face
+  constructor(face: Frontend, options: ServingOptions, log: Pick<ServerLog, 'info' | 'warn' | 'error'>) {
+    this.#frontend = face
     this.#options = options
     this.#log = log
   }
@@ -69,11 +69,11 @@ export class HttpThread {
       const resourceLimits = { maxOldGenerationSizeMb: HEAP_MIB_MAX }
       // Otherwise Node makes standard output non-blocking, which also affects other processes that write to it.
       const output = { stdout: true, stderr: true }
-      const worker = new Worker(this.#face.script, { workerData: this.#options, resourceLimits, ...output })
+      const worker = new Worker(this.#frontend.script, { workerData: this.#options, resourceLimits, ...output })
       this.#worker = worker
       let isListening = false
       let why: Error | null = null
-      worker.on('message', (news: ServingNews) => {
+      worker.on('message', (news: FrontendMessage) => {
         if (news.type === 'call') this.serve(news.call)
         else if (news.type === 'log') this.#log[news.level](news.fields, news.message)
         else if (news.type === 'refused') {
@@ -92,7 +92,7 @@ export class HttpThread {
         if (this.#isClosing) return
         const error = why ?? new Error(`the thread exited with status ${status}`)
         if (!isListening) return reject(error)
-        this.#log.error({ err: error }, `the thread that serves ${this.#face.name} has died; restarting it`)
+        this.#log.error({ err: error }, `the thread that serves ${this.#frontend.name} has died; restarting it`)
         this.#restart(RESTART_MS)
       })
     })
@@ -115,9 +115,9 @@ export class HttpThread {
   #restart(pauseMs: number): void {
     this.#restarting = setTimeout(() => {
       this.open().then(
-        () => this.#log.info({}, `serving ${this.#face.name} again`),
+        () => this.#log.info({}, `serving ${this.#frontend.name} again`),
         (error: Error) => {
-          this.#log.error({ why: error.message }, `cannot serve ${this.#face.name} again yet`)
+          this.#log.error({ why: error.message }, `cannot serve ${this.#frontend.name} again yet`)
           this.#restart(Math.min(RESTART_MS_MAX, 2 * pauseMs))
         },
       )
@@ -126,13 +126,18 @@ export class HttpThread {
 }
 
 /** The frontends that serve other protocols alongside the node. */
-export type OtherClients = ReturnType<typeof serveOthers>
+export type OtherClients = ReturnType<typeof startFrontends>
 
 /**
  * Starts the HTTP and etcd frontends, if enabled, while the node starts. They take a share of the connection limit
  * `clients`. `failed` is called if a frontend cannot start.
  */
-export function serveOthers(settings: Settings, clients: number, log: ServerLog, failed: (error: UsageError) => void) {
+export function startFrontends(
+  settings: Settings,
+  clients: number,
+  log: ServerLog,
+  failed: (error: UsageError) => void,
+) {
   const { http, etcd, address, addresses, tls } = settings
   const servers = [address, ...addresses.filter((other) => other !== address)]
   const connectionsMax = Math.min(CONNECTIONS_MAX, Math.floor(clients / 4))
@@ -147,10 +152,10 @@ export function serveOthers(settings: Settings, clients: number, log: ServerLog,
     Atomics.store(leaderlessMs, 0, Math.min(ms, 2 ** 30))
   }
   const reporting = etcd === null ? undefined : setInterval(reportLeader, LEADER_REPORT_MS).unref()
-  const open = async (name: keyof typeof FACES, own: Settings['http']): Promise<void> => {
+  const open = async (name: keyof typeof FRONTENDS, own: Settings['http']): Promise<void> => {
     if (own === null) return
     const options = { ...own, servers, tls, connectionsMax, hasHistory, leaderlessMs, version: VERSION }
-    const thread = new HttpThread(FACES[name], options, log)
+    const thread = new HttpThread(FRONTENDS[name], options, log)
     threads.push(thread)
     try {
       await thread.open()
@@ -158,7 +163,7 @@ export function serveOthers(settings: Settings, clients: number, log: ServerLog,
       failed(usage(`--${name}: ${reasonOf(error)}.`))
       return new Promise<never>(() => {})
     }
-    log.info({ url: `${isPlain ? 'http' : 'https'}://${own.address}` }, `serving ${FACES[name].name}`)
+    log.info({ url: `${isPlain ? 'http' : 'https'}://${own.address}` }, `serving ${FRONTENDS[name].name}`)
     if (isPlain && isExposed(own.address)) {
       log.warn({}, 'without TLS, others on the network can read what is sent over HTTP, access tokens included')
     }
@@ -187,7 +192,7 @@ async function tryListening(address: string): Promise<void> {
   try {
     await once(server, 'listening')
   } catch (error) {
-    throw new Error(whyDeaf(address, error))
+    throw new Error(describeListenError(address, error))
   }
   server.close()
   await once(server, 'close')

@@ -1,8 +1,8 @@
 import type { ChannelCredentials } from '@grpc/grpc-js'
 import { credentialsFor, PLAIN_CREDENTIALS, renewConnections } from '../../proto/transport/channel.ts'
 import { TlsError, type TlsFiles } from '../../proto/transport/tls/credentials.ts'
+import { describeTlsError } from '../../proto/transport/tls/errors.ts'
 import { Reports } from '../../proto/transport/tls/reports.ts'
-import { tlsTrouble } from '../../proto/transport/tls/trouble.ts'
 import type { Protection } from '../connections/index.ts'
 import type { Settings } from '../settings/index.ts'
 import { reasonOf } from '../shared/reason.ts'
@@ -26,7 +26,7 @@ export function protect(
     token: null,
     isTlsOptional: isOptional,
     onInsecure: (address, error) => {
-      const why = tlsTrouble(reasonOf(error))
+      const why = describeTlsError(reasonOf(error))
       if (why !== undefined) reports.add(address, why)
     },
   })

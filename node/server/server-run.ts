@@ -6,7 +6,7 @@ import { type DeletedFiles, serveNear } from '../api/index.ts'
 import { clientsMax, descriptorsMax } from '../connections/index.ts'
 import { Forwarder, serveForwarded } from '../forward/index.ts'
 import type { Metrics } from '../metrics/index.ts'
-import { mayFound, openData, placeOfData, reportDamage, tellDeletion } from '../open-data.ts'
+import { logDeletion, mayFound, openData, placeOfData, reportDamage } from '../open-data.ts'
 import { connectPeers, grpcPeers, type PeerTransportFactory } from '../peer/index.ts'
 import { Node } from '../runtime/node.ts'
 import { postgresOf, type Settings, type UsageError, usage } from '../settings/index.ts'
@@ -15,7 +15,7 @@ import { VERSION } from '../shared/version.ts'
 import { damageIn, RewrittenError, type Store, StoreError, WriteError } from '../store/index.ts'
 import { ClientServer, type Entrance } from './client-server.ts'
 import type { Extensions } from './extensions.ts'
-import { type OtherClients, serveOthers } from './http-thread.ts'
+import { type OtherClients, startFrontends } from './http-thread.ts'
 import type { ServerLog } from './log.ts'
 import { processStatus } from './process-status.ts'
 import { protect } from './protect.ts'
@@ -97,7 +97,7 @@ export class ServerRun {
     releases.push(() => protection?.identity.close())
     const filesMax = descriptorsMax()
     const room = clientsMax(settings.addresses.length, filesMax)
-    const others = serveOthers(settings, room, log, (error) => this.#ended({ type: 'usage', error }))
+    const others = startFrontends(settings, room, log, (error) => this.#ended({ type: 'usage', error }))
     releases.unshift(() => others.close())
     const httpReady = others.ready
     this.#httpReady = httpReady
@@ -117,7 +117,7 @@ export class ServerRun {
       const message = `${settings.dataDirectory} holds the data of another node since the files there were deleted.`
       throw new StoreError('unusable', message)
     }
-    tellState(store, log)
+    logInitialState(store, log)
     const clients = new ClientServer(log)
     const { server } = clients
     releases.push(() => clients.release())
@@ -234,7 +234,7 @@ export class ServerRun {
   }
 
   #deleted(failure: unknown): void {
-    tellDeletion(this.#settings.dataDirectory, failure, this.#log)
+    logDeletion(this.#settings.dataDirectory, failure, this.#log)
     const why = failure === null ? '' : reasonOf(failure)
     this.#deletedFiles = { timeMs: this.#deletedFiles?.timeMs ?? Date.now(), saved: false, why }
   }
@@ -316,7 +316,7 @@ function localAdminOf(dataDirectory: string | null, log: ServerLog): string | un
   }
 }
 
-function tellState({ restored, view }: Store, log: ServerLog): void {
+function logInitialState({ restored, view }: Store, log: ServerLog): void {
   const { identity, config, marks, promised } = restored
   if (identity === null) return log.info({}, 'found no state: this node is new')
   const { applied, complete } = marks

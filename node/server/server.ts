@@ -26,7 +26,7 @@ export async function serve(signals: StopSignals): Promise<void> {
     // signal would kill the process.
     process.on('SIGXFSZ', () => undefined)
     const run = await ServerRun.prepare(settings, log, exit)
-    stopWhenTold(settings, signals, log, () => run.stop())
+    stopOnSignal(settings, signals, log, () => run.stop())
     await run.start().catch((error: unknown) => {
       log.fatal(reasonOf(error))
       process.exit(1)
@@ -53,7 +53,7 @@ function exit(end: ServerEnd): never {
  * Shuts down gracefully on SIGTERM, on SIGINT and, with `--exit-with-stdin`, when standard input closes. On a second
  * signal, the process exits immediately.
  */
-function stopWhenTold({ exitsWithStdin }: Settings, signals: StopSignals, log: Logger, end: () => Promise<void>): void {
+function stopOnSignal({ exitsWithStdin }: Settings, signals: StopSignals, log: Logger, end: () => Promise<void>): void {
   let isStopping = false
   const stop = (why: string) => {
     if (isStopping) process.exit(1)

@@ -4,15 +4,15 @@
  */
 export class StopSignals {
   #early: NodeJS.Signals[] = []
-  #hear: (signal: NodeJS.Signals) => void = (signal) => this.#early.push(signal)
+  #onSignal: (signal: NodeJS.Signals) => void = (signal) => this.#early.push(signal)
 
   constructor() {
-    for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => this.#hear(signal))
+    for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => this.#onSignal(signal))
   }
 
   /** Calls `hear` for each signal, starting with those that have already arrived. */
   listen(hear: (signal: NodeJS.Signals) => void): void {
-    this.#hear = hear
+    this.#onSignal = hear
     for (const signal of this.#early) hear(signal)
     this.#early = []
   }

@@ -93,7 +93,9 @@ function directoryIn(environment: Environment): string | undefined {
   if (path === undefined) return undefined
   if (existsSync(path) && statSync(path).isFile()) {
     const remedy = 'choose another path, and copy the entries from a running DKV through its REST API'
-    throw usage(`DKV_DB_PATH: ${path} is a file, which is how DKV stores its data, but Decree needs a directory; ${remedy}.`)
+    throw usage(
+      `DKV_DB_PATH: ${path} is a file, which is how DKV stores its data, but Decree needs a directory; ${remedy}.`,
+    )
   }
   return path
 }

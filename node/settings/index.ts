@@ -155,7 +155,8 @@ function placeOfData(
   const all = [...(memory.value ? [memory] : []), directory, store].filter(({ value }) => value !== undefined)
   const rank = Math.max(...all.map((given) => given.rank))
   const [chosen, other] = all.filter((given) => given.rank === rank)
-  if (chosen !== undefined && other !== undefined) throw usage(`${chosen.from} and ${other.from} cannot be used together.`)
+  if (chosen !== undefined && other !== undefined)
+    throw usage(`${chosen.from} and ${other.from} cannot be used together.`)
   if (chosen === memory) return { dataDirectory: null, store: null }
   if (chosen === store && store.value !== undefined) return { dataDirectory: null, store: store.value }
   const usual = `./data/${address.replace(/[[\]]/g, '').replaceAll(':', '-')}`

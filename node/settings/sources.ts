@@ -56,7 +56,7 @@ export function gather(
   const isToldCluster = CLUSTER.every((name) => own.some(({ texts }) => texts(name) !== undefined))
   const dkv = isToldCluster ? null : readDkvVariables(environment)
   const sources = dkv === null ? own : [...own, { ...dkv.source, rank: 1 }]
-  const given = Object.fromEntries(SETTING_NAMES.map((name) => [name, settle(name, SETTINGS[name], sources)]))
+  const given = Object.fromEntries(SETTING_NAMES.map((name) => [name, resolveSetting(name, SETTINGS[name], sources)]))
   // The type of each value follows from the table, but `Object.fromEntries` loses it.
   return { given: given as unknown as SourcedSettings, warnings: [...warnings, ...(dkv?.warnings ?? [])] }
 }
@@ -86,7 +86,11 @@ function variableTexts(environment: Environment, name: SettingName): readonly st
   return text === undefined ? undefined : [text]
 }
 
-function settle(name: SettingName, setting: Setting<unknown>, sources: readonly Source[]): SourcedValue<unknown> {
+function resolveSetting(
+  name: SettingName,
+  setting: Setting<unknown>,
+  sources: readonly Source[],
+): SourcedValue<unknown> {
   const { kind, otherwise } = setting
   for (const { rank, label, texts } of sources) {
     const said = texts(name)

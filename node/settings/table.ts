@@ -59,11 +59,7 @@ export const SETTINGS = {
     'false',
     'keep all data in memory; a node that stops cannot come back, and its vote is lost',
   ),
-  'max-bytes': optional(
-    SIZE_OR_OFF,
-    'off',
-    'maximum size of the data; beyond it, writes that add data are rejected',
-  ),
+  'max-bytes': optional(SIZE_OR_OFF, 'off', 'maximum size of the data; beyond it, writes that add data are rejected'),
   'history-time': derived(
     TIME_OR_OFF,
     '300s with --etcd, else off',
@@ -95,11 +91,7 @@ export const SETTINGS = {
   'log-format': optional(choice('pretty', 'json'), 'pretty', 'human-readable lines, or one JSON object per line'),
   'tls-cert': derived(PATH, 'none', "connect over TLS: the file with this node's certificate, which names its address"),
   'tls-key': derived(PATH, 'none', 'the file with the private key of the certificate'),
-  'tls-ca': derived(
-    PATH,
-    'none',
-    'the file with the certificate authorities for nodes and clients',
-  ),
+  'tls-ca': derived(PATH, 'none', 'the file with the certificate authorities for nodes and clients'),
   tls: optional(
     choice('required', 'optional'),
     'required',

@@ -6,10 +6,10 @@ import { compareKeys } from '../../lang/values.ts'
  * The lowest key that programs can access. Lower keys begin with U+0000 and hold internal cluster records, such as
  * access tokens. They are excluded from programs' scans, watches and exports.
  */
-export const FIRST_NAMED = '\u0001'
+export const FIRST_USER_KEY = '\u0001'
 
 /** Whether the key holds Decree's internal data, such as access tokens. Such keys start with U+0000. */
-export function isOwnRecord(key: string): boolean {
+export function isInternalKey(key: string): boolean {
   return key.charCodeAt(0) === 0
 }
 
@@ -31,7 +31,7 @@ export function behindAll(prefix: Uint8Array): Buffer {
 /**
  * The target number of keys in each sorted array of a `SortedKeys`. An array is split when it reaches twice this size.
  */
-const PIECE_KEYS = 512
+const CHUNK_KEYS = 512
 
 /**
  * A set of keys in code point order, which is the byte order of their UTF-8 encoding. The keys are kept in chunks, so
@@ -39,43 +39,43 @@ const PIECE_KEYS = 512
  */
 export class SortedKeys {
   /** No chunk is empty, and the keys of each chunk are greater than those of the chunk before. */
-  readonly #pieces: string[][] = []
+  readonly #chunks: string[][] = []
 
   /** `keys` may be in any order, without duplicates. */
   constructor(keys: Iterable<string>) {
     const sorted = [...keys].sort(compareKeys)
-    for (let from = 0; from < sorted.length; from += PIECE_KEYS)
-      this.#pieces.push(sorted.slice(from, from + PIECE_KEYS))
+    for (let from = 0; from < sorted.length; from += CHUNK_KEYS)
+      this.#chunks.push(sorted.slice(from, from + CHUNK_KEYS))
   }
 
   /** Does nothing if the key is already there. */
   add(key: string): void {
-    const at = this.#pieceOf(key)
-    const piece = this.#pieces[at]
+    const at = this.#chunkOf(key)
+    const piece = this.#chunks[at]
     if (piece === undefined) {
-      this.#pieces.push([key])
+      this.#chunks.push([key])
       return
     }
     const index = lowerBound(piece, key)
     if (piece[index] === key) return
     piece.splice(index, 0, key)
-    if (piece.length >= 2 * PIECE_KEYS) this.#pieces.splice(at + 1, 0, piece.splice(PIECE_KEYS))
+    if (piece.length >= 2 * CHUNK_KEYS) this.#chunks.splice(at + 1, 0, piece.splice(CHUNK_KEYS))
   }
 
   /** Does nothing if the key is not there. */
   delete(key: string): void {
-    const at = this.#pieceOf(key)
-    const piece = this.#pieces[at]
+    const at = this.#chunkOf(key)
+    const piece = this.#chunks[at]
     if (piece === undefined) return
     const index = lowerBound(piece, key)
     if (piece[index] !== key) return
     piece.splice(index, 1)
-    if (piece.length === 0) this.#pieces.splice(at, 1)
+    if (piece.length === 0) this.#chunks.splice(at, 1)
   }
 
   /** A copy of all keys, in order. */
   toArray(): string[] {
-    return ([] as string[]).concat(...this.#pieces)
+    return ([] as string[]).concat(...this.#chunks)
   }
 
   /** The keys in the range, in key order or in reverse. The set must not change while the scan runs. */
@@ -85,10 +85,10 @@ export class SortedKeys {
   }
 
   *#forwards(prefix: string, start: string, to: string): IterableIterator<string> {
-    let at = this.#pieceOf(start)
-    let index = lowerBound(this.#pieces[at] ?? [], start)
-    for (; at < this.#pieces.length; at += 1) {
-      const piece = this.#pieces[at] ?? []
+    let at = this.#chunkOf(start)
+    let index = lowerBound(this.#chunks[at] ?? [], start)
+    for (; at < this.#chunks.length; at += 1) {
+      const piece = this.#chunks[at] ?? []
       for (; index < piece.length; index += 1) {
         const key = piece[index] ?? ''
         // Keys with the same prefix are adjacent, and the scan starts at or after the prefix.
@@ -100,22 +100,22 @@ export class SortedKeys {
   }
 
   *#backwards(start: string, end: string): IterableIterator<string> {
-    let at = this.#pieceOf(end)
-    let index = lowerBound(this.#pieces[at] ?? [], end) - 1
+    let at = this.#chunkOf(end)
+    let index = lowerBound(this.#chunks[at] ?? [], end) - 1
     for (; at >= 0; at -= 1) {
-      const piece = this.#pieces[at] ?? []
+      const piece = this.#chunks[at] ?? []
       for (; index >= 0; index -= 1) {
         const key = piece[index] ?? ''
         if (compareKeys(key, start) < 0) return
         yield key
       }
-      index = (this.#pieces[at - 1]?.length ?? 0) - 1
+      index = (this.#chunks[at - 1]?.length ?? 0) - 1
     }
   }
 
   /** Index of the last chunk whose first key is not greater than `key`; 0 if there is none. */
-  #pieceOf(key: string): number {
-    return Math.max(0, partition(this.#pieces, (piece) => compareKeys(piece[0] ?? '', key) <= 0) - 1)
+  #chunkOf(key: string): number {
+    return Math.max(0, partition(this.#chunks, (piece) => compareKeys(piece[0] ?? '', key) <= 0) - 1)
   }
 }
 

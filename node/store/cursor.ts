@@ -51,7 +51,7 @@ export function rangesOf({ behind, through, upTo }: WholeRange): Readonly<Record
  * includes the effect of decrees up to `slot` on that key. `sync` is the snapshot's progress, or null if none is in
  * progress.
  */
-export function toldBy(sync: SyncMark | null, slot: number): (table: Merged, key: string) => boolean {
+export function coveredBy(sync: SyncMark | null, slot: number): (table: Merged, key: string) => boolean {
   if (sync === null || slot > sync.upTo) return () => false
   const last = positionOf(sync.cursor)
   return (table, key) => (table === last.table ? compareKeys(key, last.key) <= 0 : table === 'entries')

@@ -196,7 +196,7 @@ export class DurableStore {
       const usedBytes = used + this.recorder.bytesBehind
       return { usedBytes, reusableBytes: reusable, ...this.#storage.measure() }
     }
-    return isSettled && this.recorder.hasNews ? this.#checkpoint(measure) : measure()
+    return isSettled && this.recorder.hasUnsavedWrites ? this.#checkpoint(measure) : measure()
   }
 
   /** Waits for the writes in progress, then releases the files and the lock. Idempotent. */
@@ -296,13 +296,13 @@ export class DurableStore {
     this.#ended ??= closedError(this.#place)
     for (const prevent of this.#pauses) prevent()
     const { lost } = this.#storage
-    await (lost === undefined ? this.#settle() : Promise.race([lost, this.#settle()]))
+    await (lost === undefined ? this.#drain() : Promise.race([lost, this.#drain()]))
     this.recorder.end()
-    await this.#storage.close(!this.#hasFailed && !this.#isDeleted && !this.recorder.hasNews)
+    await this.#storage.close(!this.#hasFailed && !this.#isDeleted && !this.recorder.hasUnsavedWrites)
   }
 
   /** Waits for all operations in progress, then makes a final checkpoint if configured to. */
-  async #settle(): Promise<void> {
+  async #drain(): Promise<void> {
     this.#noticesDeletion()
     if (this.#writing.size > 0 && !this.#isDeleted) {
       await new Promise<void>((resolve) => {
@@ -312,7 +312,7 @@ export class DurableStore {
     await Promise.allSettled([...this.#reads])
     for (const snapshot of this.#snapshots) snapshot.release()
     if (this.#hasFailed) return
-    if (this.#options.checkpointsOnClose !== false && !this.#isDeleted && this.recorder.hasNews) {
+    if (this.#options.checkpointsOnClose !== false && !this.#isDeleted && this.recorder.hasUnsavedWrites) {
       // If it fails, nothing is lost: the log still has everything.
       await this.#checkpoint(() => undefined).catch(() => undefined)
       this.#noticesDeletion()

@@ -61,7 +61,7 @@ export class Expiries {
   /**
    * Records that the key was written in `slot`. `before` and `after` are its old and new expiry or owner; see `endOf`.
    */
-  changed(key: string, before: End | undefined, after: End | undefined, slot: number): void {
+  changed(key: string, before: Lifetime | undefined, after: Lifetime | undefined, slot: number): void {
     if (before !== undefined && before !== after) {
       const row = rowOf(before, key)
       this.#overlay.set(row, { slot, isGone: true }, this.#overlay.get(row) === undefined)
@@ -165,7 +165,7 @@ function* changesOf(rows: Frozen<Mark>['inOrder']): FrozenRows['changes'] {
 }
 
 /** A time in ms since 1970, or the key of an owner. */
-type End = number | string
+type Lifetime = number | string
 
 /** The prefix of owner rows. It sorts after the digits of expiry rows and after the row `present`. */
 const OWNED = '~'
@@ -175,7 +175,7 @@ const OWNER_PREFIX_LENGTH = OWNED.length + 64
 const OWNERS_MAX = 500
 
 /** The owner is hashed, because two maximum-length keys would not fit in a row key. */
-function rowOf(end: End, key: string): string {
+function rowOf(end: Lifetime, key: string): string {
   return typeof end === 'string'
     ? `${OWNED}${hash('sha256', end, 'hex')}${key}`
     : `${String(end).padStart(TIME_DIGITS, '0')}${key}`

@@ -8,7 +8,7 @@ import { assertMarks, assertPromise, assertVote, voteOf } from '../core/invarian
 import { reasonOf } from '../shared/reason.ts'
 import { type Chunk, decodeChunk } from './chunk.ts'
 import { CollectedRevision } from './collected.ts'
-import { rangesOf, toldBy } from './cursor.ts'
+import { coveredBy, rangesOf } from './cursor.ts'
 import { Entries } from './entries.ts'
 import { unreadable, WriteError } from './errors.ts'
 import type { MergeObserver } from './merge-observer.ts'
@@ -61,14 +61,14 @@ export class Ledger {
   readonly #collected: CollectedRevision
   readonly #state: { -readonly [name in keyof NodeState]: NodeState[name] }
   #observer: MergeObserver | undefined
-  /** Patches that must be merged before entries or sessions are read. See `settle`. */
+  /** Patches that must be merged before entries or sessions are read. See `mergePending`. */
   readonly #pending = new PendingPatches({
     entry: (slot, key, entry) => {
-      const isLeftToSync = entry.value !== null && toldBy(this.#state.sync, slot)('entries', key)
+      const isLeftToSync = entry.value !== null && coveredBy(this.#state.sync, slot)('entries', key)
       if (!isLeftToSync) this.#entries.merge(key, inSlot(slot, entry), this.#observer)
     },
     session: (slot, timeMs, id, { dropped, acked, results }) => {
-      const isLeftToSync = !dropped && toldBy(this.#state.sync, slot)('sessions', id)
+      const isLeftToSync = !dropped && coveredBy(this.#state.sync, slot)('sessions', id)
       if (!isLeftToSync) this.#sessions.merge(id, { slot, timeMs, dropped, acked, results })
     },
   })
@@ -100,17 +100,17 @@ export class Ledger {
     this.#sessions = new Sessions(tables, state.marks)
     this.#collected = new CollectedRevision(state.collectedRevision, state.revision)
     if (log !== null) for (const record of read(log)) this.#replay(record)
-    this.settle()
+    this.mergePending()
     const { identity, pledge, config, promised, marks, sync } = this.#state
     const recent = this.#journal.takeRestored()
     this.restored = { identity, pledge, config, promised, accepted: this.#journal.accepted, marks, sync, recent }
     const settled = (): this => {
-      this.settle()
+      this.mergePending()
       return this
     }
     this.merged = mergedRows(
       () => {
-        this.settle()
+        this.mergePending()
         return { entries: this.#entries, sessions: this.#sessions, collectedRevision: this.#collected.revision }
       },
       (observer) => {
@@ -134,7 +134,7 @@ export class Ledger {
         return this.#sessions.times(after)
       },
       expiring: (timeMs, isSkipped) => settled().#entries.expiring(timeMs, isSkipped),
-      mergePending: (budget) => this.settle(budget),
+      mergePending: (budget) => this.mergePending(budget),
       owned: (owner, from) => settled().#entries.expiries.with(owner, from),
       get isMerging() {
         return !pending.isEmpty
@@ -168,7 +168,7 @@ export class Ledger {
   /**
    * Applies the writes, so that the view shows them, and returns the log record that makes them durable.
    *
-   * Throws a WriteError if one of the writes cannot be decoded; then none is applied. Throws as `settle` does.
+   * Throws a WriteError if one of the writes cannot be decoded; then none is applied. Throws as `mergePending` does.
    */
   apply(writes: readonly (Write | IdentityWrite)[]): Uint8Array {
     // Decode everything before the first change, so that a write in an unknown format changes nothing.
@@ -197,7 +197,7 @@ export class Ledger {
    * calls this first. Without reads, a node defers the call until it has sent its responses, to reduce latency. Throws
    * a StoreError `corrupt` if a row on disk cannot be read, which is fatal for the store.
    */
-  settle(budget?: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean {
+  mergePending(budget?: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean {
     if (this.#pending.isEmpty) return true
     this.#pending.merge(budget)
     if (!this.#pending.isEmpty) return false
@@ -225,7 +225,7 @@ export class Ledger {
    * Call `thaw` once they are written, before calling `freeze` again.
    */
   freeze(log: StoreLog): Checkpoint {
-    this.settle()
+    this.mergePending()
     const { complete } = this.#state.marks
     const [entries, sessions] = [this.#entries.freeze(complete), this.#sessions.freeze(complete)]
     const [journal, expiries] = [this.#journal.freeze(), this.#entries.expiries.freeze()]
@@ -249,7 +249,7 @@ export class Ledger {
   get rows(): Rows {
     return {
       rows: (table, after) => {
-        this.settle()
+        this.mergePending()
         if (table === 'entries') return this.#entries.rows(after)
         if (table === 'sessions') return this.#sessions.rows(after)
         throw new Error(`the rows of ${table} are not reported`)
@@ -267,7 +267,7 @@ export class Ledger {
   }
 
   #replay(record: Uint8Array): void {
-    this.settle()
+    this.mergePending()
     for (const each of LogRecord.decode(record).writes) {
       const write = decodeWrite(each, this.#journal.accepted)
       this.#apply(prepare(write))
@@ -282,15 +282,15 @@ export class Ledger {
       this.#advance(prepared.patch.revision, prepared.patch.timeMs)
       for (const [key, entry] of prepared.patch.entries) this.#entries.noteFeatures(key, entry)
       this.#collected.merged(slot, prepared.patch.revision)
-      this.#lookForRestore(prepared.patch)
+      this.#detectRestore(prepared.patch)
       this.#learn(decree.header.next ?? decree.header.config)
       return this.#journal.choose(slot, decree)
     }
     if ('chunk' in prepared) {
       this.#observer?.close()
-      this.settle()
+      this.mergePending()
       this.#collected.received(prepared.chunk.revision)
-      this.#lookForRestore(prepared.chunk)
+      this.#detectRestore(prepared.chunk)
       this.#mergeChunk(prepared.chunk, prepared.write)
       this.#state.sync = prepared.write.sync
       return
@@ -333,7 +333,7 @@ export class Ledger {
    * Restored entries keep their revisions from the backup, so watchers could mistake them for old entries. Watchers
    * receive the full state instead.
    */
-  #lookForRestore({ revision, sessions }: Pick<Patch | Chunk, 'revision' | 'sessions'>): void {
+  #detectRestore({ revision, sessions }: Pick<Patch | Chunk, 'revision' | 'sessions'>): void {
     for (const [id] of sessions) if (isOfKind('restore', id)) this.#collected.raiseTo(revision)
   }
 

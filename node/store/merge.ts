@@ -13,8 +13,9 @@ import { inOrder, type Session } from './rows.ts'
  * slot replaces the other one.
  */
 export function mergeSession(id: string, held: Session | undefined, arriving: Session): Session {
-  if (held === undefined) return settle(arriving)
-  if (isOfKind('execute', id) || isOfKind('lattiStore', id)) return arriving.slot > held.slot ? settle(arriving) : held
+  if (held === undefined) return pruneResults(arriving)
+  if (isOfKind('execute', id) || isOfKind('lattiStore', id))
+    return arriving.slot > held.slot ? pruneResults(arriving) : held
   const earlier = arriving.slot < held.slot ? arriving : held
   const later = earlier === held ? arriving : held
   const dropped = held.dropped || arriving.dropped
@@ -25,7 +26,7 @@ export function mergeSession(id: string, held: Session | undefined, arriving: Se
 }
 
 /** Removes what is settled: results below `acked`, and everything of a dropped session. */
-function settle({ slot, timeMs, dropped, acked, results }: Session): Session {
+function pruneResults({ slot, timeMs, dropped, acked, results }: Session): Session {
   return { slot, timeMs, dropped, acked, results: dropped ? new Map() : unsettled(acked, results) }
 }
 

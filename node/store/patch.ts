@@ -114,9 +114,9 @@ function readEntry(reader: WireReader, end: number, readValue: ReadValue): Repla
     else if (tag === PatchEntryTag.expiresMs) expiresMs = reader.count()
     else if (tag === PatchEntryTag.created) created = reader.count()
     else if (tag === PatchEntryTag.owner) owner = reader.string()
-    else reader.pass(tag, end)
+    else reader.skipUnknownField(tag, end)
   }
-  reader.ends(end)
+  reader.expectEnd(end)
   return [key, withTraits({ revision, version, value }, expiresMs, created, owner)]
 }
 
@@ -132,9 +132,9 @@ function readSession(reader: WireReader, end: number, sessions: Map<string, Sess
     else if (tag === SessionUpdateTag.id) id = reader.string()
     else if (tag === SessionUpdateTag.dropped) dropped = reader.bool()
     else if (tag === SessionUpdateTag.acked) acked = reader.count()
-    else reader.pass(tag, end)
+    else reader.skipUnknownField(tag, end)
   }
-  reader.ends(end)
+  reader.expectEnd(end)
   sessions.set(id, { dropped, acked, results })
 }
 
@@ -155,9 +155,9 @@ function readResult(
       const resultEnd = reader.partEnd(end)
       result = new Uint8Array(memory, reader.pos + shift, resultEnd - reader.pos)
       reader.pos = resultEnd
-    } else reader.pass(tag, end)
+    } else reader.skipUnknownField(tag, end)
   }
-  reader.ends(end)
+  reader.expectEnd(end)
   results.set(number, result)
 }
 

@@ -46,7 +46,7 @@ describe('a patch that is merged in steps', () => {
     // Each row takes 1 ms, and a turn may take up to 10.
     expect(turns).toBeGreaterThanOrEqual(10)
     await Promise.all([writing, measuring])
-    expect(store.recorder.hasNews).toBe(false)
+    expect(store.recorder.hasUnsavedWrites).toBe(false)
     await store.close()
   })
 })

@@ -245,7 +245,7 @@ describe('a recorder', () => {
     })
     bench.settle()
     expect(isDone).toBe(true)
-    expect(recorder.hasNews).toBe(false)
+    expect(recorder.hasUnsavedWrites).toBe(false)
     expect(recover(bench.tables, bench.place).ledger.view.get('k1')?.value).toBe(1n)
   })
 

@@ -64,7 +64,7 @@ interface Held {
 }
 
 /** A checkpoint that is being written. */
-interface Pass {
+interface CheckpointPass {
   readonly checkpoint: Checkpoint
   /** The log's position when the checkpoint began. */
   readonly position: LogPosition
@@ -107,7 +107,7 @@ export class Recorder {
   /** Records since the latest checkpoint began, including those replayed at the start. */
   #records: number
   #held: Held[] = []
-  #pass: Pass | null = null
+  #pass: CheckpointPass | null = null
   #isBeginning = false
   #isSettlingDue = false
   #hasEnded = false
@@ -183,7 +183,7 @@ export class Recorder {
   #settleSlice(): void {
     if (this.#hasEnded) return
     try {
-      if (!this.ledger.settle(this.#mergeBudget.renew())) return this.#host.soon(() => this.#settleSlice())
+      if (!this.ledger.mergePending(this.#mergeBudget.renew())) return this.#host.soon(() => this.#settleSlice())
     } catch (thrown) {
       return this.#host.failed(thrown)
     }
@@ -213,7 +213,7 @@ export class Recorder {
   }
 
   /** Whether some writes are not in the tables yet, or a checkpoint is in progress. */
-  get hasNews(): boolean {
+  get hasUnsavedWrites(): boolean {
     // Restored rows are changes without a record in the log.
     return this.#pass !== null || this.#recordBytes > this.#bytesBefore || this.ledger.changes > 0
   }
@@ -295,7 +295,7 @@ export class Recorder {
     try {
       // Freezing would finish a large merge without yielding. Instead, `#settleSlice` begins the checkpoint after the
       // merge.
-      if (this.#load() < LOAD_DEFERRED_MAX && !this.ledger.settle(this.#mergeBudget.renew())) return
+      if (this.#load() < LOAD_DEFERRED_MAX && !this.ledger.mergePending(this.#mergeBudget.renew())) return
       checkpoint = this.ledger.freeze({ storeId: this.#storeId, position })
     } catch (thrown) {
       // A row that must be written cannot be read.
@@ -308,7 +308,7 @@ export class Recorder {
     this.#stepSoon(this.#pass)
   }
 
-  #stepSoon(pass: Pass): void {
+  #stepSoon(pass: CheckpointPass): void {
     if (pass.isDue) return
     pass.isDue = true
     this.#host.soon(() => {
@@ -317,7 +317,7 @@ export class Recorder {
     })
   }
 
-  #step(pass: Pass): void {
+  #step(pass: CheckpointPass): void {
     if (this.#hasEnded || pass.underWay >= this.#options.slicesMax) return
     const slice = pass.slices.next()
     if (slice.done) {
@@ -335,7 +335,7 @@ export class Recorder {
     this.#stepSoon(pass)
   }
 
-  #finish(pass: Pass): void {
+  #finish(pass: CheckpointPass): void {
     this.#commit(pass.checkpoint.state, () => {
       this.ledger.thaw()
       this.#pass = null

@@ -95,9 +95,9 @@ export function decodeEntry(bytes: Uint8Array, readValue: ReadValue = readTruste
     else if (tag === EntryRowTag.expiresMs) expiresMs = reader.count()
     else if (tag === EntryRowTag.created) created = reader.count()
     else if (tag === EntryRowTag.owner) owner = reader.string()
-    else reader.pass(tag, end)
+    else reader.skipUnknownField(tag, end)
   }
-  reader.ends(end)
+  reader.expectEnd(end)
   return withTraits(checked({ slot, revision, version, value }), expiresMs, created, owner)
 }
 

@@ -122,8 +122,8 @@ export function scanBack(
 }
 
 /** Rows and bytes that are read between two turns of the event loop: about 1 ms of work. */
-const ROWS_AT_ONCE = 500
-const BYTES_AT_ONCE = 256 * 1024
+const ROWS_PER_TURN = 500
+const BYTES_PER_TURN = 256 * 1024
 
 /** Work that yields where it may pause, so that its caller can do something else in between. */
 export type Paused<T> = Generator<undefined, T>
@@ -141,7 +141,7 @@ export function* walk(snapshot: Rows, table: Table, after: Uint8Array): Generato
     for (const row of snapshot.rows(table, next)) {
       rows.push(row)
       bytes += row.value.length
-      if (rows.length < ROWS_AT_ONCE && bytes < BYTES_AT_ONCE) continue
+      if (rows.length < ROWS_PER_TURN && bytes < BYTES_PER_TURN) continue
       last = row.key
       break
     }

@@ -8,7 +8,7 @@ const SWEPT_MIN = 10_000
  * Maximum number of rows that one checkpoint examines; it may be exceeded by one chunk. There is a limit because writes
  * may be waiting for the checkpoint to finish.
  */
-const LOOKED_AT_MAX = 100_000
+const EXAMINED_MAX = 100_000
 
 /**
  * The tombstones of one table that were written to disk because they were still needed at a checkpoint. There are
@@ -83,7 +83,7 @@ export class Tombstones {
     if (this.size === 0 || !isDue) return
     const source = { rows: (_: Table, after: Uint8Array) => this.scan('', behind(Buffer.from(after).toString())) }
     const round = this.#round ?? { after: NOTHING, newest: 0 }
-    let left = LOOKED_AT_MAX
+    let left = EXAMINED_MAX
     for (const rows of walk(source, this.#table, round.after)) {
       for (const { key, value } of rows) {
         const slot = slotOf(value)

@@ -14,7 +14,7 @@ import {
 import { isTrusted, type Trust } from '../../proto/transport/tls/trust.ts'
 
 /** Interval at which the files are read again, in ms. */
-const LOOK_MS = 2_000
+const RELOAD_MS = 2_000
 const DAY_MS = 86_400_000
 
 /** Receives messages for the log of the node. */
@@ -31,7 +31,7 @@ export class NodeIdentity {
   #context: SecureContext
   #serverOptions: SecureContextOptions
   /** The latest report about the files, so that it is not repeated. */
-  #trouble = ''
+  #lastError = ''
   /** Called when the files have changed. */
   onChanged: () => void = () => {}
   #remindedMs = Number.NEGATIVE_INFINITY
@@ -45,7 +45,7 @@ export class NodeIdentity {
     this.#context = contextOf(this.#identity)
     this.#serverOptions = serverContextOptions(this.#identity)
     this.#remind()
-    this.#timer = setInterval(() => this.look(), LOOK_MS).unref()
+    this.#timer = setInterval(() => this.reload(), RELOAD_MS).unref()
   }
 
   /** Stops reloading the files. */
@@ -74,20 +74,20 @@ export class NodeIdentity {
   }
 
   /** Reloads the files. If they are invalid or do not match each other yet, the previous certificate stays in use. */
-  look(): void {
+  reload(): void {
     this.#remind()
     let identity: TlsIdentity
     try {
       identity = readIdentity(this.#files, SERVER_NAMES)
     } catch (error) {
       if (!(error instanceof TlsError)) throw error
-      if (error.message !== this.#trouble) {
+      if (error.message !== this.#lastError) {
         this.#log.warn({ why: error.message }, 'the earlier certificate stays in use')
       }
-      this.#trouble = error.message
+      this.#lastError = error.message
       return
     }
-    this.#trouble = ''
+    this.#lastError = ''
     if (isSameIdentity(identity, this.#identity)) return
     this.#identity = identity
     this.#context = contextOf(identity)

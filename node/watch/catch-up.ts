@@ -1,4 +1,4 @@
-import { behind, FIRST_NAMED } from '../shared/sorted-keys.ts'
+import { behind, FIRST_USER_KEY } from '../shared/sorted-keys.ts'
 import type { Batch, Progress } from './batch.ts'
 import { type ChangeBlock, NAME_ROWS } from './change-block.ts'
 import type { DecreeChanges } from './decree-changes.ts'
@@ -95,7 +95,7 @@ export class CatchUp {
   #begin(after: number | null): void {
     const { recent } = this.#source
     this.#after = after
-    this.#from = FIRST_NAMED
+    this.#from = FIRST_USER_KEY
     this.slot = recent.slot
     this.#revision = Math.max(this.#revision, recent.revision)
     this.#block = 0

@@ -1,7 +1,7 @@
 import { PatchEntryTag, PatchTag } from '../../proto/gen/decree/v1/record.tags.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { isOwnRecord } from '../shared/sorted-keys.ts'
+import { isInternalKey } from '../shared/sorted-keys.ts'
 import type { Batch } from './batch.ts'
 import { type Change, ChangeBlock } from './change-block.ts'
 import type { WatchOptions } from './options.ts'
@@ -156,7 +156,7 @@ export function revisionOf(body: Uint8Array): number {
   while (reader.pos < body.length) {
     const tag = reader.uint32()
     if (tag === PatchTag.revision) return reader.count()
-    reader.pass(tag, body.length)
+    reader.skipUnknownField(tag, body.length)
   }
   return 0
 }
@@ -174,16 +174,16 @@ function* readBody(body: Uint8Array, { rowsAtOnce }: Bounds) {
     else if (tag === PatchTag.revision) revision = reader.count()
     else if (tag === PatchTag.whole) isWhole = reader.bool()
     else if (tag === PatchTag.sessions) reader.pos = reader.partEnd(end)
-    else reader.pass(tag, end)
+    else reader.skipUnknownField(tag, end)
     if (rows % rowsAtOnce === 0) yield rowsAtOnce
   }
-  reader.ends(end)
+  reader.expectEnd(end)
   return { revision, isWhole, entries, replaced }
 }
 
 /** Internal cluster records are hidden from clients. */
 function addNamed(changes: Change[], change: Change): void {
-  if (!isOwnRecord(change.key)) changes.push(change)
+  if (!isInternalKey(change.key)) changes.push(change)
 }
 
 function readEntry(reader: WireReader, end: number): Change {
@@ -194,7 +194,7 @@ function readEntry(reader: WireReader, end: number): Change {
     const tag = reader.uint32()
     if (tag === PatchEntryTag.key) key = reader.string()
     else if (tag === PatchEntryTag.revision) revision = reader.count()
-    else reader.pass(tag, end)
+    else reader.skipUnknownField(tag, end)
   }
   reader.pos = end
   return { key, revision, start, end }

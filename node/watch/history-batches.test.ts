@@ -54,7 +54,7 @@ test('a request for progress is answered without waiting for a sign of life, aft
   client.told()
   node.write({ a: '1' }, { b: '1' })
   client.stream.requestProgress()
-  node.settle()
+  node.runPendingWork()
   expect(client.responses.map(({ batches, revision }) => [batches.length, revision]).at(-1)).toEqual([0, 2])
   expect(client.told()).toEqual(['1: a=1'])
 })

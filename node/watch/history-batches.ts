@@ -1,7 +1,7 @@
 import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { advance, type Cursor, type HistoryWindow } from '../history/index.ts'
-import { isOwnRecord } from '../shared/sorted-keys.ts'
+import { isInternalKey } from '../shared/sorted-keys.ts'
 import { type PatchEntry, writeEntry, writeEntryFields } from '../store/index.ts'
 import { type Batch, EncodedBatches } from './batch.ts'
 import { NAME_ROWS } from './change-block.ts'
@@ -57,7 +57,7 @@ export function readHistory(
     if (isOpen && lastRevision === 0) batchOf(after.revision)
     lastRevision = after.revision
     work.rows += NAME_ROWS
-    if (key.startsWith(prefix) && !isOwnRecord(key)) {
+    if (key.startsWith(prefix) && !isInternalKey(key)) {
       const change = encodedBy((writer) => {
         writeEntryFields(writer, key, after)
         if (wantsPrevious) writeEntry(writer, KeyChangeTag.previous, '', before ?? ABSENT)

@@ -9,7 +9,7 @@ import type { WatchedRows } from './rows.ts'
 import { Watch, type WatchDetail } from './watch.ts'
 
 /** Each turn of the event loop reads up to this multiple of `rowsAtOnce` rows from decrees. */
-const STEPS_AT_ONCE = 4
+const STEPS_PER_TURN = 4
 
 /** How far the node has merged the chosen decrees. */
 export interface Merged {
@@ -40,7 +40,7 @@ export class WatchHub {
   readonly #soon: (run: () => void) => void
   /** The latest state of the node. `recent` lags while large decrees are being read. */
   #merged: Merged = { complete: 0, shown: 0, body: null, isKnown: false }
-  /** The unfinished work of `#passOn`. */
+  /** The unfinished work of `#dispatchChanges`. */
   #steps: Steps | null = null
   #isWorkScheduled = false
   readonly #watches = new Set<Watch>()
@@ -150,8 +150,8 @@ export class WatchHub {
   }
 
   #work(): void {
-    this.#steps ??= this.#passOn()
-    for (let rows = 0; rows < STEPS_AT_ONCE * this.options.rowsAtOnce; ) {
+    this.#steps ??= this.#dispatchChanges()
+    for (let rows = 0; rows < STEPS_PER_TURN * this.options.rowsAtOnce; ) {
       const step = this.#steps.next()
       if (step.done === true) {
         this.#steps = null
@@ -168,7 +168,7 @@ export class WatchHub {
   }
 
   /** Reads the merged decrees in order, and wakes the affected watches. */
-  *#passOn(): Steps {
+  *#dispatchChanges(): Steps {
     if (!this.isReady) return this.#restart(this.#merged)
     while (this.recent.slot < this.#merged.complete) {
       const slot = this.recent.slot + 1

@@ -29,7 +29,7 @@ export function headOf(row: Uint8Array) {
     const tag = reader.uint32()
     if (tag === EntryRowTag.revision) revision = reader.count()
     else if (tag === EntryRowTag.value) isDead = false
-    else reader.pass(tag, row.length)
+    else reader.skipUnknownField(tag, row.length)
   }
   return { slot, revision, isDead, restAt }
 }

@@ -127,7 +127,7 @@ export class Watch {
     const needsAll = this.#isNew && this.#wantsAll
     const { history } = this.#source
     if (history !== undefined && (exact || (previous && !needsAll)) && this.#block === 0) {
-      if (!history.settle()) return this.#later()
+      if (!history.mergePending()) return this.#later()
       const cursor = { revision: this.#revision, skipped: this.#skipped }
       const { start, revision } = history.window
       if (cursor.revision >= start && revision >= recent.revision) return this.#readHistory(history, cursor, bytesMax)

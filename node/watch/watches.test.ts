@@ -29,7 +29,7 @@ test('watches of one call, and those of equal and nested prefixes, are told of w
   const client = new TestClient(node).watch('', null, 1).watch('a', null, 2).watch('ab', null, 3).watch('ab', null, 4)
   client.told()
   node.write({ ab: 'x' })
-  node.settle()
+  node.runPendingWork()
   expect(client.responses.flatMap(({ batches }) => batches.map(({ watch }) => watch))).toEqual([1, 2, 3, 4])
   client.stream.remove(3)
   client.told()
@@ -78,7 +78,7 @@ test('watches that share transactions get those that concern each, under ids of 
     .watch('', 2, 16_384)
     .watch('a', 1, 2 ** 31)
     .watch('b', 1, 2 ** 52)
-  node.settle()
+  node.runPendingWork()
   const told = new Map<number, string[]>()
   for (const { watch, revision, changes } of client.responses.flatMap(({ batches }) => batches)) {
     told.set(watch, [

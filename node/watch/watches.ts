@@ -47,7 +47,7 @@ export class Watches implements WatchService {
   readonly #streams: readonly Set<WatchStream>[] = Array.from({ length: BEAT_TICKS }, () => new Set())
   #ticks = 0
   /** Why this node cannot serve watches. */
-  #trouble: string | null = 'This node does not know a leader yet.'
+  #unavailableReason: string | null = 'This node does not know a leader yet.'
 
   constructor(host: WatchesHost, options: Partial<WatchOptions> = {}) {
     this.#host = host
@@ -69,7 +69,7 @@ export class Watches implements WatchService {
   }
 
   accept(call: WatchCall): WatchStream | string {
-    if (this.#trouble !== null) return this.#trouble
+    if (this.#unavailableReason !== null) return this.#unavailableReason
     const stream = new WatchStream(this.#hub, this.#work, call)
     this.#streams[this.#ticks % BEAT_TICKS]?.add(stream)
     return stream
@@ -94,7 +94,7 @@ export class Watches implements WatchService {
   tick(trouble: string | null): void {
     this.#ticks += 1
     this.#hub.tick()
-    this.#trouble = trouble
+    this.#unavailableReason = trouble
     if (trouble !== null) return this.refuse(trouble)
     if (this.#hub.isActive && !this.#hub.isReady) {
       // After a snapshot, the node may learn the decree of its last slot without merging anything.
@@ -106,7 +106,7 @@ export class Watches implements WatchService {
 
   /** Ends all calls. */
   refuse(why: string): void {
-    this.#trouble = why
+    this.#unavailableReason = why
     for (const streams of this.#streams) {
       const ended = [...streams]
       streams.clear()

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 
 /** The interval between checks, in ms. */
-const LOOK_MS = 500
+const CHECK_MS = 500
 
 /**
  * Closes a connection that has received nothing for `silentMsMax`, on the assumption that the peer has failed. The peer
@@ -14,11 +14,11 @@ export function breakWhenSilent(socket: Socket, silentMsMax: number, looked?: (s
   let silentMs = 0
   const timer = setInterval(() => {
     // A stall of this process counts as only one interval. Pending data is read before the next check.
-    silentMs = socket.bytesRead === read ? silentMs + LOOK_MS : 0
+    silentMs = socket.bytesRead === read ? silentMs + CHECK_MS : 0
     read = socket.bytesRead
     if (silentMs >= silentMsMax) socket.destroy()
     else looked?.(silentMs)
-  }, LOOK_MS)
+  }, CHECK_MS)
   timer.unref()
   socket.once('close', () => clearInterval(timer))
 }

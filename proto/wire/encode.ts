@@ -25,7 +25,7 @@ export function encodedBy(write: Write): Uint8Array {
  * A faster `encodedBy` for a message that will soon be sent, written or copied. The result is a view of a buffer shared
  * with other messages, so do not retain it or transfer it to another thread.
  */
-export function encodedBriefly(write: Write): Uint8Array {
+export function encodeToSharedBuffer(write: Write): Uint8Array {
   return written(SHARED, write).finishShared()
 }
 

@@ -4,7 +4,7 @@ import { BinaryReader } from '@bufbuild/protobuf/wire'
  * Reads an encoded message field by field. Generated code creates an object for each nested message, so a few malicious
  * bytes can make it do much work; this reader does not. Methods throw an Error for malformed data.
  *
- * To read a message that ends at `end`, loop while `reader.pos < end`, read a tag and then its field, and call `ends`.
+ * To read a message that ends at `end`, loop while `reader.pos < end`, read a tag and then its field, and call `expectEnd`.
  * `message` is simpler, for messages that are read rarely.
  */
 export class WireReader extends BinaryReader {
@@ -28,7 +28,7 @@ export class WireReader extends BinaryReader {
   }
 
   /** Skips a nested message in a message that ends at `end`. Returns the position of its length, to read it later. */
-  leave(end: number): number {
+  skipMessage(end: number): number {
     const at = this.pos
     this.pos = this.partEnd(end)
     return at
@@ -38,7 +38,7 @@ export class WireReader extends BinaryReader {
    * Skips an unknown field in a message that ends at `end`. A later version may send a few of them; more than 10,000
    * are an error.
    */
-  pass(tag: number, end: number): void {
+  skipUnknownField(tag: number, end: number): void {
     this.#passed += 1
     if (this.#passed > PASSED_MAX) throw new Error(`more than ${PASSED_MAX} unknown fields`)
     if (tag >>> 3 === 0) throw new Error('a field without a number')
@@ -64,13 +64,13 @@ export class WireReader extends BinaryReader {
   message(end: number, read: (tag: number) => boolean): void {
     while (this.pos < end) {
       const tag = this.uint32()
-      if (!read(tag)) this.pass(tag, end)
+      if (!read(tag)) this.skipUnknownField(tag, end)
     }
-    this.ends(end)
+    this.expectEnd(end)
   }
 
   /** Checks that a message ends at its declared length. */
-  ends(end: number): void {
+  expectEnd(end: number): void {
     if (this.pos !== end) throw new Error('a message is longer than its declared length')
   }
 

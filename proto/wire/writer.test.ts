@@ -1,7 +1,7 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { encodedBriefly, encodedBy } from './encode.ts'
+import { encodedBy, encodeToSharedBuffer } from './encode.ts'
 import { WireWriter } from './writer.ts'
 
 type Write = (writer: BinaryWriter) => unknown
@@ -67,7 +67,7 @@ test.each<Write>([
   (writer) => writer.uint64(0.5),
   (writer) => writer.sint64(2n ** 63n),
 ])('refuses a number that does not fit, and leaves nothing of its message: %s', (write) => {
-  for (const encode of [encodedBy, encodedBriefly]) {
+  for (const encode of [encodedBy, encodeToSharedBuffer]) {
     expect(() => encode((writer) => write(writer.uint32(10).fork()))).toThrow()
     expect(encode((writer) => writer.bool(true))).toEqual(Uint8Array.of(1))
   }

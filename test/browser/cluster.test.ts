@@ -74,7 +74,9 @@ describe('the web console', () => {
     const alert = page.getByRole('alert').getByText('No majority: 2 of 3 nodes are down')
     await alert.waitFor()
     await page.getByRole('treeitem', { name: 'outage/' }).dblclick()
-    await page.getByRole('treeitem', { name: 'This will load once a majority of the nodes is available again.' }).waitFor()
+    await page
+      .getByRole('treeitem', { name: 'This will load once a majority of the nodes is available again.' })
+      .waitFor()
     expect(await barriers(page)).toEqual([])
     for (const name of ['Programs', 'Watch', 'Admin', 'Cluster', 'Data']) {
       await page.getByRole('link', { name, exact: true }).click()

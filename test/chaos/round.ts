@@ -74,7 +74,7 @@ export async function round(
     if (!isEnough()) problems.push('vacuous: too little was committed in the storm')
     const toMs = clockMs()
     stormMs = toMs - fromMs
-    await clients.settle()
+    await clients.drain()
     gapMs = longestGapMs(commitsMs, { fromMs, toMs })
 
     await allListen()
@@ -118,7 +118,7 @@ async function compareDisks(nodes: Nodes, clients: JudgedClients): Promise<reado
   const problems: string[] = []
   const replicas: Replica[] = []
   await nodes.openDisks(async (node, store) => {
-    if (replicas.length === 0) clients.record.settle((key) => store.view.get(key)?.revision)
+    if (replicas.length === 0) clients.record.resolveOutcomes((key) => store.view.get(key)?.revision)
     const { slot, hash } = await hashState(store)
     replicas.push({ node, slot, hash: Buffer.from(hash).toString('hex') })
     if (slot < state.slot) problems.push(`${node} was complete up to slot ${state.slot}; killed, up to ${slot}`)

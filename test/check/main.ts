@@ -1,7 +1,7 @@
 #!/usr/bin/env node
-import { endWithOutput } from '../../client/cli/output-errors.ts'
+import { exitOnOutputError } from '../../client/cli/output-errors.ts'
 import { exitWithUsage } from '../../client/cli/usage.ts'
 import { checkCommand } from './command.ts'
 
-endWithOutput()
+exitOnOutputError()
 process.exitCode = await checkCommand(process.argv.slice(2), (text) => process.stdout.write(text)).catch(exitWithUsage)

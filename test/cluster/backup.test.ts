@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { writeBackup } from '../../client/admin/backup/backup.ts'
 import { openBackup } from '../../client/admin/backup/reader.ts'
-import { restoreBackup, type SendPiece, sendingTo } from '../../client/admin/backup/restore.ts'
+import { createRestoreSender, restoreBackup, type SendRestoreChunk } from '../../client/admin/backup/restore.ts'
 import { writeWholeFile } from '../../client/admin/backup/whole-file.ts'
 import { LeaderClient } from '../../client/admin/leader-client.ts'
 import type { Database } from '../../client/index.ts'
@@ -144,10 +144,10 @@ async function makeBackup(file: string, count: number): Promise<void> {
 /** Sends only the first chunks of a backup. */
 async function beginRestore(cluster: ProcessCluster, file: string): Promise<void> {
   const leader = new LeaderClient({ servers: cluster.addresses, credentials: PLAIN_CREDENTIALS })
-  const sendToLeader = sendingTo(leader, 10_000)
+  const sendToLeader = createRestoreSender(leader, 10_000)
   const backup = await openBackup(file)
   const interrupted = new Error('interrupted')
-  const send: SendPiece = async (request) => {
+  const send: SendRestoreChunk = async (request) => {
     if (request.from > 0) throw interrupted
     return sendToLeader(request)
   }
@@ -305,7 +305,7 @@ describe('client restore', () => {
       await makeBackup(other, 10)
       const refused = await client(cluster, 'restore', other)
       expect(refused.stderr).toMatch(
-        new RegExp(`^error: Another backup is being restored: 1000 of ${COUNT} entries are restored\. Repeat `),
+        new RegExp(`^error: Another backup is being restored: 1000 of ${COUNT} entries are restored. Repeat `),
       )
       expect(await done(client(cluster, 'restore', '--undo'))).toBe(
         'the restore is undone, and the cluster has no entries\n',

@@ -22,7 +22,9 @@ it('a node writes on while idle clients hold all connections that it has room fo
     const db = await connect({ servers: address, timeoutMs: 20_000 })
     const [host = '', port = ''] = address.split(':')
     const idle = Array.from({ length: IDLE }, () => connectSocket(Number(port), host).on('error', () => undefined))
-    await waitFor('clients to be refused', () => cluster.output(address).includes('connection limit reached; rejecting new clients'))
+    await waitFor('clients to be refused', () =>
+      cluster.output(address).includes('connection limit reached; rejecting new clients'),
+    )
     for (let n = 0; n < WRITES; n += 1) await db.put(`k${n % 10}`, VALUE, { timeoutMs: 20_000 })
     const ask = () => run(CLIENT, ['--server-ip', address, '--timeout', '3s', '-e', 'get "k0";'])
     const refused = await ask()

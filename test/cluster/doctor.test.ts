@@ -70,7 +70,11 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       const leader = await leaderOf(addresses)
       const [first = '', second = ''] = addresses.filter((address) => address !== leader)
       const readyToStop = () => runClient(['--server-ip', leader, 'ready-to-stop', second])
-      expect(await readyToStop()).toEqual({ status: 0, stdout: `the cluster stays available without ${second}\n`, stderr: '' })
+      expect(await readyToStop()).toEqual({
+        status: 0,
+        stdout: `the cluster stays available without ${second}\n`,
+        stderr: '',
+      })
       await cluster.kill(first)
       const one = await found([leader], 'node-down')
       expect(one).toMatchObject({ exitStatus: 1, status: 'attention', findings: [{ nodes: [first] }] })
@@ -121,7 +125,9 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       // One of them may notice it before the other.
       await waitFor('both to hear nothing', async () => {
         const { findings } = await found([leader], 'nodes-cut-off')
-        return findings[0]?.observed.includes(`${one} receives no messages from ${other}; ${other} receives no messages from ${one}.`)
+        return findings[0]?.observed.includes(
+          `${one} receives no messages from ${other}; ${other} receives no messages from ${one}.`,
+        )
       })
       mend(true)
       await found([leader])

@@ -14,7 +14,10 @@ it('client handoff transfers the leadership to the member that is named, or to a
     const first = await leaderOf(cluster.addresses)
     const [second = '', third = ''] = cluster.addresses.filter((address) => address !== first)
 
-    expect(await handOff(second)).toMatchObject({ status: 0, stdout: expect.stringContaining(`${second} is now the leader; `) })
+    expect(await handOff(second)).toMatchObject({
+      status: 0,
+      stdout: expect.stringContaining(`${second} is now the leader; `),
+    })
     // The old leader responds when it has promised the new ballot. Its successor may still be waiting for a disk.
     expect(await leaderOf(cluster.addresses)).toBe(second)
     expect(await handOff(second)).toMatchObject({ status: 0, stdout: `${second} is already the leader\n` })

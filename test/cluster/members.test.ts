@@ -130,7 +130,7 @@ describe('client member', () => {
         const others = [...cluster.addresses, added].filter((address) => address !== leader).sort()
         expect(cluster.output(leader)).toMatch(
           new RegExp(
-            `This node was removed from the cluster of ${others.join(', ')} at \\S+Z\. To rejoin, delete its data directory and start it with --join\.\\s*$`,
+            `This node was removed from the cluster of ${others.join(', ')} at \\S+Z. To rejoin, delete its data directory and start it with --join.\\s*$`,
           ),
         )
         cluster.loseDisk(leader)

@@ -144,7 +144,9 @@ describe('client status of a running cluster', () => {
         const { stdout } = spawnSync(process.execPath, args, { encoding: 'utf8' })
         return stdout.split('\n').find((line) => line.includes('tombstones are kept'))
       })
-      expect(told).toMatch(/ has been unreachable since \S+Z: 5 tombstones are kept for it for another 60 minutes at most$/)
+      expect(told).toMatch(
+        / has been unreachable since \S+Z: 5 tombstones are kept for it for another 60 minutes at most$/,
+      )
       expect(told).toContain(gone)
       cluster.start(gone)
       await waitFor('no tombstones', async () => (await held()).every((one) => one?.tombstones === 0))

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { open } from 'lmdb'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { openLmdbStore } from '../../node/store/index.ts'
-import { seal, unsealed } from '../../node/store/lmdb/seal.ts'
+import { appendChecksum, verifyOrThrow } from '../../node/store/lmdb/checksum.ts'
 import { LATEST_STORE_FORMAT } from '../../node/store/state.ts'
 import { State } from '../../proto/gen/decree/v1/record.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
@@ -123,8 +123,11 @@ describe('a data directory that cannot be used', () => {
     const root = open({ path: data, noSubdir: false, overlappingSync: false, ...BINARY })
     const state = root.openDB<Uint8Array, Uint8Array>('state', BINARY)
     const key = Buffer.from('state')
-    const record = State.decode(unsealed(data, 'state', key, state.get(key) ?? Buffer.alloc(0)))
-    await state.put(key, seal('state', key, State.encode({ ...record, format: LATEST_STORE_FORMAT + 1 }).finish()))
+    const record = State.decode(verifyOrThrow(data, 'state', key, state.get(key) ?? Buffer.alloc(0)))
+    await state.put(
+      key,
+      appendChecksum('state', key, State.encode({ ...record, format: LATEST_STORE_FORMAT + 1 }).finish()),
+    )
     await root.close()
     expect(await start(data, OURS)).toBe(
       `${data} was written by a newer release, in format ${LATEST_STORE_FORMAT + 1}; this node reads formats up to ${LATEST_STORE_FORMAT}.`,

@@ -72,9 +72,7 @@ describe('an address at which a node cannot listen', () => {
   })
 
   it('because nobody knows it, is named', async () => {
-    expect(await start('no-such-host.invalid')).toBe(
-      'Cannot listen on no-such-host.invalid:50051: unknown host.',
-    )
+    expect(await start('no-such-host.invalid')).toBe('Cannot listen on no-such-host.invalid:50051: unknown host.')
   })
 })
 

@@ -208,8 +208,7 @@ describe('three nodes that are sent what nobody should send', () => {
     for (const address of cluster.addresses) {
       const told = await waitFor(
         'the sentence',
-        () =>
-          cluster.output(address).match(/ignoring messages from a node of another cluster.*/g) ?? false,
+        () => cluster.output(address).match(/ignoring messages from a node of another cluster.*/g) ?? false,
       )
       expect(told).toEqual([expect.stringContaining(`peer=${A}`)])
     }

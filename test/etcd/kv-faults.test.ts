@@ -1,7 +1,7 @@
 import { status } from '@grpc/grpc-js'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { DecreeError } from '../../client/errors.ts'
-import type { Call } from '../../client/frontends/etcd/call.ts'
+import type { EtcdCall } from '../../client/frontends/etcd/call.ts'
 import { keyValues } from '../../client/frontends/etcd/kv.ts'
 import { readRows } from '../../client/history/read.ts'
 import { encodeProgram } from '../../client/program/program.ts'
@@ -28,7 +28,10 @@ const fill = () => run('for n in range(1000, 2100) { put ("n" + str(n)) "x"; }')
 type Execute = (program: Program) => Promise<ProgramResult>
 
 /** A call whose requests to the node pass through `intercept`. Without a leader, only `sessions.with` works. */
-function callWith(intercept: (program: Program, execute: Execute) => Promise<ProgramResult>, hasLeader = true): Call {
+function callWith(
+  intercept: (program: Program, execute: Execute) => Promise<ProgramResult>,
+  hasLeader = true,
+): EtcdCall {
   const execute = (program: Program, mayWrite: boolean) =>
     intercept(program, (changed) => node.session.execute(changed, mayWrite))
   const use = (act: (pooled: object) => unknown) => act({ session: { execute } })
@@ -37,7 +40,7 @@ function callWith(intercept: (program: Program, execute: Execute) => Promise<Pro
     run: (_: string, __: number, act: () => unknown) =>
       hasLeader ? use(act) : Promise.reject(new DecreeError('unreachable', 'no leader')),
   }
-  return { token: '', timeoutMs: 5_000, signal: new AbortController().signal, sessions } as unknown as Call
+  return { token: '', timeoutMs: 5_000, signal: new AbortController().signal, sessions } as unknown as EtcdCall
 }
 
 const keysOf = ({ kvs }: { readonly kvs: readonly { readonly key: Buffer }[] }) => kvs.map(({ key }) => `${key}`)

@@ -8,7 +8,7 @@ import { countPrefix, deletePrefix } from '../../client/admin/prefix/delete.ts'
 import { administer } from '../../client/admin.ts'
 import { connectSession } from '../../client/connect.ts'
 import { connect, type Database, DecreeError } from '../../client/index.ts'
-import { asking, type Request } from '../../client/program/requests.ts'
+import { createRequester, type Request } from '../../client/program/requests.ts'
 import { type Server, startServer } from '../../client/server.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
@@ -146,7 +146,7 @@ describe('with many entries', () => {
       stderr: 'error: This deletes 700 entries of "u/". To delete them anyway, add --yes.\n',
     })
     const session = await connectSession(address)
-    const ask = asking(session)
+    const ask = createRequester(session)
     const request: Request = (program) => ask(program, {})
     const count = await countPrefix(request, 'u/')
     await db.put('u/699', 'new')
@@ -164,7 +164,7 @@ describe('with many entries', () => {
       .value
   const withRequest = async (act: (request: Request) => Promise<void>) => {
     const session = await connectSession(address)
-    await act((program) => asking(session)(program, {})).finally(() => session.close())
+    await act((program) => createRequester(session)(program, {})).finally(() => session.close())
   }
 
   it('a deletion counts the keys that are deleted with their owners', async () => {

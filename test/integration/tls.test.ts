@@ -7,7 +7,7 @@ import { connect as connectTls, createSecureContext } from 'node:tls'
 import { type ChannelCredentials, Client, type ServiceDefinition, type ServiceError, status } from '@grpc/grpc-js'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
-import type { Owner } from '../../client/cli/certificates/sign.ts'
+import type { CertificateSubject } from '../../client/cli/certificates/sign.ts'
 import { connect } from '../../client/index.ts'
 import { serveClients } from '../../node/api/index.ts'
 import { FakeHandler } from '../../node/api/testing/fixture.ts'
@@ -24,8 +24,8 @@ import { type CertificateFiles, TestAuthority } from '../support/certificates.ts
 const { ForwardFrame, ForwardService, PeerFrame, PeerService } = peerServices
 const { StoreService } = storeServices
 const DAY_MS = 86_400_000
-const NODE: Owner = { type: 'node', hosts: ['127.0.0.1'] }
-const ALICE: Owner = { type: 'client', name: 'alice' }
+const NODE: CertificateSubject = { type: 'node', hosts: ['127.0.0.1'] }
+const ALICE: CertificateSubject = { type: 'client', name: 'alice' }
 
 /** Every method that the generated code defines, so that a new one is tested, too. */
 const METHODS = [clientServices, peerServices, storeServices].flatMap((module) =>
@@ -183,7 +183,7 @@ describe('a node with TLS', () => {
     const distrusted = await connected(await others.certify('distrusted', ALICE))
     const trusted = await connected(alice)
     writeFileSync(ca, read(ours.ca))
-    identity.look()
+    identity.reload()
     await distrusted.isToldToLeave
     await distrusted.isClosed
     expect(trusted.session.closed).toBe(false)
@@ -202,7 +202,7 @@ describe('a node with TLS', () => {
     await vi.waitFor(() => expect(countClients()).toBe(1))
     renewConnections(credentials)
     await ours.certify('node', NODE)
-    identity.look()
+    identity.reload()
     renewConnections(credentials)
     expect(await earlier).toMatchObject({ code: status.UNAVAILABLE })
     expect(await call(client, StoreService.session.path)).toMatchObject({ code: status.INVALID_ARGUMENT })
@@ -280,15 +280,15 @@ describe('a node with TLS', () => {
     copyFileSync(node.key, renewed)
     copyFileSync(earlier.key, node.key)
     const before = identity.expiresMs
-    identity.look()
-    identity.look()
+    identity.reload()
+    identity.reload()
     expect(identity.expiresMs).toBe(before)
     const why = `${node.key} is not the key of the certificate in ${node.cert}`
     expect(log.warn.mock.calls).toEqual([[{ why }, 'the earlier certificate stays in use']])
     await serve(identity)
     await (await connect({ servers: address, tls: alice })).close()
     copyFileSync(renewed, node.key)
-    identity.look()
+    identity.reload()
     expect(identity.expiresMs).toBeGreaterThan(before + 29 * DAY_MS)
     await (await connect({ servers: address, tls: alice })).close()
   })
@@ -302,7 +302,7 @@ describe('a node with TLS', () => {
     await (await connect({ servers: address, tls: alice })).close()
     await others.certify('changing', NODE)
     copyFileSync(others.ca, ca)
-    identity.look()
+    identity.reload()
     await (await connect({ servers: address, tls: await others.certify('bob', ALICE) })).close()
   })
 

@@ -4,7 +4,7 @@ import { parseShape } from '../../lang/parse/parse.ts'
 import { scan } from '../../lang/parse/scan.ts'
 import { explain } from '../../lang/tools/explain.ts'
 import { format } from '../../lang/tools/format.ts'
-import { Pieces } from '../../lang/tools/pieces.ts'
+import { Lexemes } from '../../lang/tools/lexemes.ts'
 import { rounds } from '../support/rounds.ts'
 import { chosen } from './choices.ts'
 import { randomModule } from './random-module.ts'
@@ -23,7 +23,7 @@ function treeOf(text: string): unknown {
 }
 
 function commentsOf(text: string): readonly string[] {
-  const pieces = new Pieces(text)
+  const pieces = new Lexemes(text)
   const all = Array.from({ length: pieces.tokens.length + 1 }, (_, token) => pieces.comments(token)).flat()
   return all.map(({ start, end }) => text.slice(start, end).replace(/[ \t\r]+$/, '')).sort()
 }

@@ -1,6 +1,6 @@
 import type {
   Block,
-  Call,
+  CallExpression,
   Declaration,
   Expression,
   Field,
@@ -215,7 +215,7 @@ class Checker implements NaiveFacts {
     }
   }
 
-  #call({ name, args, at }: Call): void {
+  #call({ name, args, at }: CallExpression): void {
     const parameters = this.#programs?.find((program) => program.name === name)?.parameters
     if (parameters !== undefined) this.#callees.push(name)
     const count =

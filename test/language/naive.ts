@@ -1,7 +1,7 @@
 import type {
   Assignment,
   Block,
-  Call,
+  CallExpression,
   Comprehension,
   Declaration,
   Expression,
@@ -183,7 +183,11 @@ class Run {
   }
 
   /** `sources` are the expressions of the arguments. The arguments of a request have none. */
-  #invoke({ parameters, result, body, end }: Declaration, args: readonly Value[], sources: Call['args']): Ending {
+  #invoke(
+    { parameters, result, body, end }: Declaration,
+    args: readonly Value[],
+    sources: CallExpression['args'],
+  ): Ending {
     const outer = this.#variables
     this.#variables = new Map()
     parameters.forEach(({ name, type }, index) => {
@@ -198,7 +202,7 @@ class Run {
     return new Ending('committed', value, ending.at)
   }
 
-  #call(node: Call): Value {
+  #call(node: CallExpression): Value {
     const args = node.args.map((arg) => this.#value(arg))
     const { program } = this.#case
     const callee = program.type === 'module' ? program.programs.find(({ name }) => name === node.name) : undefined

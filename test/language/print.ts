@@ -1,6 +1,6 @@
 import type {
   Block,
-  Call,
+  CallExpression,
   Comprehension,
   Conditional,
   Declaration,
@@ -319,7 +319,7 @@ class Layout {
     return { type: 'literal', slot: this.literals.length - 1, at: this.#put(spell(value)) }
   }
 
-  #call({ name, args }: Call): Call {
+  #call({ name, args }: CallExpression): CallExpression {
     const at = this.#put(name, '(')
     return { type: 'call', name, args: this.#items(args, (arg) => this.#anything(arg), ')'), at }
   }

@@ -1,7 +1,7 @@
 import type fc from 'fast-check'
 import type {
   Block,
-  Call,
+  CallExpression,
   Declaration,
   Expression,
   For,
@@ -242,7 +242,7 @@ export class TreeMaker {
   }
 
   /** Sometimes returns a call, if the module has a program whose result is of this kind. */
-  #programCall(kind: Kind, depth: number): Call | undefined {
+  #programCall(kind: Kind, depth: number): CallExpression | undefined {
     const fitting = this.#module?.callees.filter(
       ({ result }) => kind === 'null' || (result && kindOfType(result)) === kind,
     )

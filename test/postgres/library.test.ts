@@ -1,7 +1,7 @@
 import { Client } from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { restoreBackup } from '../../client/admin/backup/restore.ts'
-import { gently } from '../../client/admin/prefix/programs.ts'
+import { createThrottledRequest } from '../../client/admin/prefix/programs.ts'
 import { writeOwned } from '../../client/admin/prefix/writes.ts'
 import { connectSession } from '../../client/connect.ts'
 import { openOwned } from '../../client/in-process/channel.ts'
@@ -123,7 +123,7 @@ describe('a store in PostgreSQL', () => {
       session.close()
       return engine.stop()
     })
-    const request = gently(session)
+    const request = createThrottledRequest(session)
     await request(programOf('put "owner" 1;', {}))
     const writes = [{ key: 'k', value: encodeValue(1, ''), revision: 0n, expiresMs: 0, owner: 'owner' }]
     expect(await writeOwned(request, writes, false)).toEqual({ written: 0, blocked: writes })

@@ -73,7 +73,7 @@ it(
         const replicas: Replica[] = []
         for (const [node, { url }] of databases) {
           const store = await openRedisStore(url)
-          if (replicas.length === 0) record.settle((key) => store.view.get(key)?.revision)
+          if (replicas.length === 0) record.resolveOutcomes((key) => store.view.get(key)?.revision)
           const { slot, hash } = await hashState(store)
           replicas.push({ node, slot, hash: Buffer.from(hash).toString('hex') })
           await store.close()

@@ -3,7 +3,7 @@ import { isOfKind } from '../../node/codec/session-name.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
 import { ownSession } from '../../node/exec/own-session.ts'
 import type { Random } from '../support/random.ts'
-import type { Call } from '../workload/workload.ts'
+import type { WorkloadCall } from '../workload/workload.ts'
 import { Failure } from './failure.ts'
 import { canWrite } from './programs.ts'
 import type { World } from './world.ts'
@@ -32,7 +32,7 @@ export interface ClientManners {
 }
 
 interface Open {
-  readonly call: Call
+  readonly call: WorkloadCall
   readonly number: number
   readonly process: string
   readonly canWrite: boolean
@@ -103,7 +103,7 @@ export class Client {
   }
 
   /** Runs up to `lanes` concurrent sequences of calls, until `next` returns null. */
-  begin(next: () => Call | null): void {
+  begin(next: () => WorkloadCall | null): void {
     for (let lane = 0; lane < this.#manners.lanes; lane += 1) {
       const process = { name: this.#newProcess() }
       const go = (): void => {
@@ -121,7 +121,7 @@ export class Client {
   }
 
   /** Makes one call. `ended` is called when its outcome is known, or when the client stops waiting for it. */
-  run(call: Call, process: string, ended: (isKnown: boolean) => void): void {
+  run(call: WorkloadCall, process: string, ended: (isKnown: boolean) => void): void {
     const number = this.#nextNumber++
     const isOneShot = !this.#isCalm && this.#random.chance(this.#manners.oneShot)
     const isWriter = canWrite(call.program)
@@ -434,7 +434,7 @@ const ABANDONED_MS = 500
 /** Workloads whose programs may fail. */
 const MAY_FAIL: readonly string[] = ['random', 'large']
 
-function parametersOf(call: Call): ReadonlyMap<string, Value> {
+function parametersOf(call: WorkloadCall): ReadonlyMap<string, Value> {
   return new Map(
     Object.entries(call.parameters).map(([name, value]) => [name, typeof value === 'number' ? BigInt(value) : value]),
   )

@@ -1,7 +1,7 @@
 import type { Response } from '../../node/exec/index.ts'
 import type { Event } from '../check/event.ts'
 import { toJson } from '../check/replay/values.ts'
-import type { Call, Seen } from '../workload/workload.ts'
+import type { Seen, WorkloadCall } from '../workload/workload.ts'
 import type { Decrees } from './decrees.ts'
 import type { EventLog } from './event-log.ts'
 import { Failure } from './failure.ts'
@@ -20,13 +20,13 @@ export class History {
     this.#log = log
   }
 
-  invoke(process: string, { workload, program, parameters, ops, isByChance = false }: Call): void {
+  invoke(process: string, { workload, program, parameters, ops, isByChance = false }: WorkloadCall): void {
     const attempted = ops === null ? {} : { ops }
     const asked = isByChance ? {} : { program, parameters }
     this.#add({ process, type: 'invoke', workload, ...asked, ...attempted })
   }
 
-  ok(process: string, call: Call, response: Extract<Response, { type: 'committed' }>): void {
+  ok(process: string, call: WorkloadCall, response: Extract<Response, { type: 'committed' }>): void {
     this.committed += 1
     const { revision, complete } = response
     // The result was too large to be retained for the retry, so only the commit itself is known.
@@ -63,7 +63,7 @@ export class History {
    * Call this at the end of a run to fill in the outcomes that clients never learned, using the chosen decrees. A
    * request without a record was either not executed or read-only.
    */
-  settle(decrees: Decrees): void {
+  resolveOutcomes(decrees: Decrees): void {
     for (const [process, { session, number }] of this.#unknown) {
       const result = decrees.resultOf(session, number)
       if (result === undefined) continue
@@ -84,7 +84,7 @@ export class History {
   }
 }
 
-function done(call: Call, seen: Seen): ReturnType<Call['done']> {
+function done(call: WorkloadCall, seen: Seen): ReturnType<WorkloadCall['done']> {
   try {
     return call.done(seen)
   } catch (thrown) {

@@ -5,7 +5,7 @@ import type { CoreOptions, Message } from '../../node/core/index.ts'
 import { Engine } from '../../node/engine/engine.ts'
 import type { RetentionOptions } from '../../node/engine/retention.ts'
 import { storageOf } from '../../node/engine-storage.ts'
-import type { ExecutorOptions, Request, Response, RestorePiece, TokenRequest } from '../../node/exec/index.ts'
+import type { ExecutorOptions, Request, Response, RestoreChunk, TokenRequest } from '../../node/exec/index.ts'
 import type { HistoryBounds, RowsRead } from '../../node/history/index.ts'
 import type { PeerMessage } from '../../node/peer/index.ts'
 import type { EventLoop } from '../../node/shared/event-loop.ts'
@@ -25,8 +25,8 @@ import type { Random } from '../support/random.ts'
 import { SimDisk } from './disk.ts'
 import { Failure } from './failure.ts'
 import type { CrashKind } from './files.ts'
+import { forwardRequest, isForwardable } from './forwarding.ts'
 import { MachineClock } from './machine-clock.ts'
-import { isPassable, passOn } from './passing-on.ts'
 import { NodePrograms, outcomeOf } from './programs.ts'
 import { RestingTicks } from './resting.ts'
 import { Shadow } from './shadow.ts'
@@ -337,7 +337,7 @@ export class Machine {
   }
 
   /**
-   * `refused` is called if the server is not listening. `mayPassOn` allows forwarding, and is false for requests from
+   * `refused` is called if the server is not listening. `mayForward` allows forwarding, and is false for requests from
    * other nodes.
    */
   submit(
@@ -345,16 +345,16 @@ export class Machine {
     timeoutMs: number,
     respond: (response: Response) => void,
     refused: () => void,
-    mayPassOn = this.#options.isForwarding,
+    mayForward = this.#options.isForwarding,
   ): void {
     // Some clients are still connected to a process that has lost its disk.
     const shadow = this.#shadow
     if (shadow !== null && this.#random.chance(0.5)) {
       const check = this.#world.truth.decrees.expectAnswer(this.name, request)
       return shadow.submit(request, (response) => {
-        if (mayPassOn && isPassable(response)) {
+        if (mayForward && isForwardable(response)) {
           const act = (run: () => void): void => this.#ifRunning(shadow.life, run)
-          return passOn(
+          return forwardRequest(
             this.#world,
             this.name,
             shadow.engine,
@@ -382,10 +382,10 @@ export class Machine {
       engine.submit({ ...request, deadlineMs: this.#nowMs() + timeoutMs }, (response) => {
         if (life !== this.#life) return
         this.#waiting -= 1
-        if (mayPassOn && isPassable(response)) {
+        if (mayForward && isForwardable(response)) {
           const act = (run: () => void): void => this.#ifAlive(life, run)
           const passed = { request, timeoutMs, respond }
-          return passOn(this.#world, this.name, engine, passed, response.leader.address, act)
+          return forwardRequest(this.#world, this.name, engine, passed, response.leader.address, act)
         }
         const isBeforeSlot = slot !== null && slot === slotInFlight(engine) && isOfKind('reads', request.session)
         if (isBeforeSlot && response.type === 'committed')
@@ -428,7 +428,7 @@ export class Machine {
   }
 
   /** Restores a chunk of a backup. A stopped node does not respond. */
-  restore(piece: RestorePiece, respond: (response: Response) => void): void {
+  restore(piece: RestoreChunk, respond: (response: Response) => void): void {
     const life = this.#life
     this.#act(() => {
       this.#engine?.restore(piece, (response) => {

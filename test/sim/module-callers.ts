@@ -29,7 +29,7 @@ const SERVICE = callerWith('the secret of the service')
 /** These failures only concern one copy of a request. `internal` means that the parser has died. */
 const TRANSIENT = ['overloaded', 'timeout', 'internal']
 
-interface Call {
+interface ModuleCall {
   readonly id: string
   readonly request: Request
   readonly isReadOnly: boolean
@@ -48,7 +48,7 @@ export class ModuleCallers {
   readonly #operator: Operator
   readonly #truth: ModuleTruth
   readonly #mayRepeat: boolean
-  readonly #calls: Call[] = []
+  readonly #calls: ModuleCall[] = []
   #confirmed: Rules
 
   /** `mayRepeat`: the clocks are good enough for records to be held for as long as they should be. */
@@ -96,7 +96,7 @@ export class ModuleCallers {
     this.#send(isCopy ? this.#random.pick(this.#calls.slice(-10)) : this.#newCall())
   }
 
-  #newCall(): Call {
+  #newCall(): ModuleCall {
     const id = String(this.#calls.length)
     const isReadOnly = this.#random.chance(0.3)
     const parameters = new Map<string, Value>([
@@ -115,7 +115,7 @@ export class ModuleCallers {
     return call
   }
 
-  #send(call: Call, machine = this.#random.pick(this.#world.machines), mayFollow = this.#mayRepeat): void {
+  #send(call: ModuleCall, machine = this.#random.pick(this.#world.machines), mayFollow = this.#mayRepeat): void {
     const world = this.#world
     const hadWritten = this.#truth.hasWritten(call.id)
     const answered = (response: Response): void => {
@@ -127,7 +127,7 @@ export class ModuleCallers {
   }
 
   /** `hadWritten`: the write of another copy was chosen before this copy was sent. */
-  #check(call: Call, hadWritten: boolean, response: Response): void {
+  #check(call: ModuleCall, hadWritten: boolean, response: Response): void {
     if (response.type === 'committed') {
       const ran = String(response.value)
       if (call.isReadOnly && ran.startsWith('writes')) fail(call, 'is read-only and ran a program that writes')
@@ -147,13 +147,13 @@ export class ModuleCallers {
     if (message.includes('logged')) this.#world.witness.saw('failure of a stored program redacted')
   }
 
-  #checkRecord(call: Call, response: Response): void {
+  #checkRecord(call: ModuleCall, response: Response): void {
     if (call.isReadOnly) return
     const recorded = this.#world.truth.decrees.resultOf(inOwnSession(call.request).session, 1)
     if (!isDeepStrictEqual(recorded, response)) fail(call, 'received a result that is not its record')
   }
 
-  #witness({ isReadOnly }: Call, hadWritten: boolean, ran: string): void {
+  #witness({ isReadOnly }: ModuleCall, hadWritten: boolean, ran: string): void {
     const { witness } = this.#world
     const { current } = this.#truth
     if (isReadOnly) witness.saw('read-only call by name')
@@ -166,7 +166,7 @@ export class ModuleCallers {
 }
 
 /** Whether the call fails with this code under these rules. */
-function mayFail({ isReadOnly, request: { kind } }: Call, code: string, rules: Rules): boolean {
+function mayFail({ isReadOnly, request: { kind } }: ModuleCall, code: string, rules: Rules): boolean {
   if (!mayCall(rules, SERVICE.hash)) return code === 'not_allowed'
   if (rules.version === null) return code === 'unknown_program'
   if (isReadOnly && rules.version.startsWith('writes')) return code === 'protocol_error'
@@ -183,6 +183,6 @@ return ${'('.repeat(nesting)}"${version}"${')'.repeat(nesting)}; }`
   return { name: 'app', hash: '', deployedMs: 0, programs, source: version, description: version }
 }
 
-function fail({ id }: Call, what: string): never {
+function fail({ id }: ModuleCall, what: string): never {
   throw new Failure('modules', `call ${id} ${what}`)
 }

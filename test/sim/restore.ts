@@ -1,4 +1,4 @@
-import type { Response, RestorePiece } from '../../node/exec/index.ts'
+import type { Response, RestoreChunk } from '../../node/exec/index.ts'
 import { encodePatch, type Patch, type PatchEntry } from '../../node/store/index.ts'
 import type { Random } from '../support/random.ts'
 import { Failure } from './failure.ts'
@@ -27,7 +27,7 @@ export class SimBackup {
     )
   }
 
-  piece(from: number, count: number): RestorePiece {
+  piece(from: number, count: number): RestoreChunk {
     const entries = new Map([...this.entries].slice(from, from + count))
     const patch = encodePatch({ revision: REVISION, timeMs: 1, entries, sessions: new Map() })
     return { backup: 'the backup', entries: this.#keys.length, from, patch }

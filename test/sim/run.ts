@@ -3,7 +3,7 @@ import { judge } from '../check/judge.ts'
 
 import type { Random as Randomness } from '../support/random.ts'
 import { Random } from '../support/random.ts'
-import { type Call, type Count, type Seen, WORKLOADS, type Workload } from '../workload/index.ts'
+import { type Count, type Seen, WORKLOADS, type Workload, type WorkloadCall } from '../workload/index.ts'
 import { ownersWorkload } from '../workload/owners.ts'
 import { Client } from './client.ts'
 import { Failure } from './failure.ts'
@@ -171,7 +171,7 @@ class Run {
     })
   }
 
-  #nextCall(): Call {
+  #nextCall(): WorkloadCall {
     const workload = this.#random.pick(this.#workloads)
     // With few writes, a leader that is unaware of being deposed has nothing to wait for, and would answer a read
     // immediately.
@@ -202,12 +202,12 @@ class Run {
   /**
    * Makes the calls sequentially, without abandoning any. They must be safe to retry. `then` receives their results.
    */
-  #inTurn(calls: readonly Call[], then: (seen: readonly Seen[]) => void): void {
+  #inTurn(calls: readonly WorkloadCall[], then: (seen: readonly Seen[]) => void): void {
     const seen: Seen[] = []
     const next = (index: number): void => {
       const call = calls[index]
       if (call === undefined) return then(seen)
-      const noting: Call = {
+      const noting: WorkloadCall = {
         ...call,
         done: (what) => {
           seen.push(what)
@@ -350,7 +350,7 @@ class Run {
   }
 
   #check(final: readonly Seen[]): void {
-    this.#world.history.settle(this.#world.truth.decrees)
+    this.#world.history.resolveOutcomes(this.#world.truth.decrees)
     let from = 0
     for (const workload of this.#workloads) {
       const seen = final.slice(from, from + workload.final.length)

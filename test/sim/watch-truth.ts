@@ -1,6 +1,6 @@
 import { Encoded } from '../../lang/value.ts'
 import { trustedValue } from '../../node/codec/encoded-value.ts'
-import { isOwnRecord } from '../../node/shared/sorted-keys.ts'
+import { isInternalKey } from '../../node/shared/sorted-keys.ts'
 import type { Patch, PatchEntry } from '../../node/store/index.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { Failure } from './failure.ts'
@@ -41,7 +41,7 @@ export class WatchTruth {
   }
 
   #addStep(revision: number, isWhole: boolean, entries: ReadonlyMap<string, PatchEntry>): void {
-    const named = [...entries].filter(([key]) => !isOwnRecord(key))
+    const named = [...entries].filter(([key]) => !isInternalKey(key))
     if (named.length === 0) return
     const changes = new Map(named.map(([key, entry]) => [key, textOf(entry)]))
     for (const key of changes.keys()) {

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import {
   type Authority,
   authorityOf,
+  type CertificateSubject,
   createAuthority,
   createPair,
-  type Owner,
 } from '../../client/cli/certificates/sign.ts'
 
 /** The paths of a certificate, its key, and the issuing CA's certificate. */
@@ -36,7 +36,7 @@ export class TestAuthority {
   }
 
   /** Issues a certificate, replacing any earlier one with that name. `fromMs` is its creation time. */
-  async certify(name: string, owner: Owner, days = 30, fromMs = Date.now()): Promise<CertificateFiles> {
+  async certify(name: string, owner: CertificateSubject, days = 30, fromMs = Date.now()): Promise<CertificateFiles> {
     const { certificate, key } = await createPair(owner, this.#authority, days, fromMs)
     const files = {
       ca: this.ca,

@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { shellWord } from '../../client/admin/command-lines.ts'
+import { quoteForShell } from '../../client/admin/command-lines.ts'
 import { pages, ROOT } from '../docs/blocks.ts'
 import { isTranscript, transcriptOf } from '../docs/transcript.ts'
 import { openTerminal } from './terminal.ts'
@@ -9,7 +9,7 @@ import { openTerminal } from './terminal.ts'
 test('the transcripts of the first steps appear on the screen exactly as documented', async () => {
   const port = String(randomInt(20_000, 32_000))
   const start = [process.execPath, join(ROOT, 'dist/client/start.js'), '--port', port, '--http', 'off']
-  const { type, endsWith, shows } = await openTerminal(start.map(shellWord).join(' '))
+  const { type, endsWith, shows } = await openTerminal(start.map(quoteForShell).join(' '))
   const transcripts = pages().flatMap(({ path, blocks }) =>
     path === 'docs/start.md' ? blocks.filter(isTranscript) : [],
   )

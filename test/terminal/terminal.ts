@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, vi } from 'vitest'
-import { shellWord } from '../../client/admin/command-lines.ts'
+import { quoteForShell } from '../../client/admin/command-lines.ts'
 import { CLIENT } from '../support/commands.ts'
 
 /**
@@ -13,7 +13,7 @@ import { CLIENT } from '../support/commands.ts'
  */
 export async function openTerminal(command: string, variables: Readonly<Record<string, string>> = {}) {
   const home = mkdtempSync(join(tmpdir(), 'decree-terminal-'))
-  const client = `#!/bin/sh\nexec ${shellWord(process.execPath)} ${shellWord(CLIENT)} "$@"\n`
+  const client = `#!/bin/sh\nexec ${quoteForShell(process.execPath)} ${quoteForShell(CLIENT)} "$@"\n`
   writeFileSync(join(home, 'decree-client'), client, { mode: 0o755 })
   const env = { HOME: home, PATH: `${home}:${process.env.PATH}`, LANG: 'C.UTF-8', SHELL: '/bin/sh', ...variables }
   const tmux = async (...args: readonly string[]) => {

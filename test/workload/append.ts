@@ -1,6 +1,6 @@
 import type { MicroOperation } from '../check/event.ts'
 import type { Random } from '../support/random.ts'
-import type { Call, Seen, Workload } from './workload.ts'
+import type { Seen, Workload, WorkloadCall } from './workload.ts'
 
 const KEYS = 4
 
@@ -13,7 +13,7 @@ export function appendWorkload(): Workload {
   return {
     name: 'append',
     setup: [],
-    next(random: Random): Call {
+    next(random: Random): WorkloadCall {
       const key = `list${random.below(KEYS)}`
       const other = `list${random.below(KEYS)}`
       const kind = random.fraction()
@@ -36,7 +36,7 @@ const APPEND = 'put $key get $key + $element;'
 const APPEND_AND_READ = 'put $key get $key + $element; get $other;'
 const APPEND_BOTH = 'put $key get $key + $element; put $other get $other + $second;'
 
-function readCall(key: string): Call {
+function readCall(key: string): WorkloadCall {
   return call('get $key;', { key }, [read(key)])
 }
 
@@ -48,7 +48,7 @@ function append(key: string, element: number): MicroOperation {
   return ['append', key, element]
 }
 
-function call(program: string, parameters: Record<string, string>, ops: readonly MicroOperation[]): Call {
+function call(program: string, parameters: Record<string, string>, ops: readonly MicroOperation[]): WorkloadCall {
   return {
     workload: 'append',
     program,

@@ -1,5 +1,5 @@
 import type { Random } from '../support/random.ts'
-import type { Call, Seen, Workload } from './workload.ts'
+import type { Seen, Workload, WorkloadCall } from './workload.ts'
 
 /**
  * Every call sets a key to the current time, which must never decrease from one transaction to the next, regardless of
@@ -9,7 +9,7 @@ export function clockWorkload(): Workload {
   return {
     name: 'clock',
     setup: [],
-    next: (random: Random): Call => call(random.chance(0.4) ? LOOK : SET),
+    next: (random: Random): WorkloadCall => call(random.chance(0.4) ? LOOK : SET),
     final: [call(MARKED)],
     verify([marked]) {
       const back = marked?.reads.get('clock back')
@@ -24,7 +24,7 @@ const SET = `t = now(); if get "clock" != null && t < get "clock" { put "clock b
 const LOOK = 'if get "clock" != null && now() < get "clock" { return "back"; }'
 const MARKED = 'get "clock back"; get "uuid twice";'
 
-function call(program: string): Call {
+function call(program: string): WorkloadCall {
   const done = ({ value }: Seen): null => {
     if (value === 'back') throw new Error('now() of a read is before what had been written when it ran')
     return null

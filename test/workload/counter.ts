@@ -1,16 +1,22 @@
 import type { Random } from '../support/random.ts'
-import type { Call, Workload } from './workload.ts'
+import type { Workload, WorkloadCall } from './workload.ts'
 
 /**
  * A counter that all clients increment. Every acknowledged call must be counted exactly once, regardless of how often
  * it was sent.
  */
 export function counterWorkload(): Workload {
-  const read: Call = { workload: 'counter', program: 'get "counter";', parameters: {}, ops: null, done: () => null }
+  const read: WorkloadCall = {
+    workload: 'counter',
+    program: 'get "counter";',
+    parameters: {},
+    ops: null,
+    done: () => null,
+  }
   return {
     name: 'counter',
     setup: [],
-    next(random: Random): Call {
+    next(random: Random): WorkloadCall {
       if (random.chance(0.2)) return read
       return { workload: 'counter', program: INCREMENT, parameters: { one: 1 }, ops: null, done: () => null }
     },

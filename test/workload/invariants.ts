@@ -1,7 +1,7 @@
 import type { Random } from '../support/random.ts'
-import type { Call, Seen, Simple, Workload } from './workload.ts'
+import type { Seen, Simple, Workload, WorkloadCall } from './workload.ts'
 
-function call(workload: string, program: string, parameters: Readonly<Record<string, Simple>> = {}): Call {
+function call(workload: string, program: string, parameters: Readonly<Record<string, Simple>> = {}): WorkloadCall {
   return { workload, program, parameters, ops: null, done: () => null }
 }
 
@@ -21,7 +21,7 @@ export function bankWorkload(): Workload {
   return {
     name: 'bank',
     setup: [call('bank', accounts.map((account) => `put "${account}" $opening;`).join(' '), { opening: OPENING })],
-    next(random: Random): Call {
+    next(random: Random): WorkloadCall {
       if (random.chance(0.3)) return readAll
       const from = random.pick(accounts)
       const to = random.pick(accounts.filter((account) => account !== from))
@@ -49,7 +49,7 @@ export function skewWorkload(): Workload {
   return {
     name: 'skew',
     setup: [],
-    next(random: Random): Call {
+    next(random: Random): WorkloadCall {
       const [left, right] = random.pick(pairs)
       const [mine, theirs] = random.chance(0.5) ? [left, right] : [right, left]
       return random.chance(0.6)

@@ -1,5 +1,5 @@
 import type { Random } from '../support/random.ts'
-import type { Call, Workload } from './workload.ts'
+import type { Workload, WorkloadCall } from './workload.ts'
 
 /** Number of different shapes. It is small, because parsing them is the most expensive part of a run. */
 const SHAPES = 8
@@ -9,11 +9,11 @@ const SHAPES = 8
  * small ones, which may overtake them. One shape is invalid.
  */
 export function largeWorkload(): Workload {
-  const read: Call = { workload: 'large', program: 'get "large";', parameters: {}, ops: null, done: () => null }
+  const read: WorkloadCall = { workload: 'large', program: 'get "large";', parameters: {}, ops: null, done: () => null }
   return {
     name: 'large',
     setup: [],
-    next(random: Random): Call {
+    next(random: Random): WorkloadCall {
       const kind = random.fraction()
       if (kind < 0.15) return read
       const program = kind < 0.4 ? INCREMENT : kind < 0.43 ? WRONG : largeText(random.below(SHAPES), random.below(3))

@@ -1,6 +1,6 @@
 import type { Random } from '../support/random.ts'
 import { Moments } from './moments.ts'
-import type { Call, Seen, Workload } from './workload.ts'
+import type { Seen, Workload, WorkloadCall } from './workload.ts'
 
 /** Number of recent keys that calls use. */
 const RECENT = 6
@@ -57,7 +57,7 @@ export function leasesWorkload(hasOwned = true): Workload {
   return {
     name: 'leases',
     setup: [],
-    next(random: Random): Call {
+    next(random: Random): WorkloadCall {
       if (recent.length === 0 || random.chance(0.2)) {
         const lease = take(random.pick([50, 300, 1_500, 4_000]))
         const taken = ({ value }: Seen, begunAt: number): void => saw(lease, Number(value), begunAt)

@@ -1,7 +1,7 @@
 import { LOCK, RENEW, UNLOCK } from '../../client/lock/programs.ts'
 import type { Random } from '../support/random.ts'
 import { Moments } from './moments.ts'
-import type { Call, Workload } from './workload.ts'
+import type { Workload, WorkloadCall } from './workload.ts'
 
 /** The number of recent callers that remain active after their first call. */
 const RECENT = 6
@@ -42,7 +42,7 @@ export function locksWorkload(): Workload {
   return {
     name: 'locks',
     setup: [],
-    next(random: Random): Call {
+    next(random: Random): WorkloadCall {
       const ms = random.pick([50, 300, 1_500])
       if (recent.length === 0 || random.chance(0.2)) {
         return moments.call(LOCK, { name: 'report', owner: 'somebody', ms }, ({ value }, begunAt) => {

@@ -1,7 +1,7 @@
 import type { MicroOperation } from '../check/event.ts'
 import type { Random } from '../support/random.ts'
 import { readRegister } from './register.ts'
-import type { Call, Workload } from './workload.ts'
+import type { Workload, WorkloadCall } from './workload.ts'
 
 const KEYS = 3
 
@@ -14,7 +14,7 @@ export function logicWorkload(): Workload {
   return {
     name: 'logic',
     setup: [],
-    next(random: Random): Call {
+    next(random: Random): WorkloadCall {
       const key = `logic${random.below(KEYS)}`
       if (random.chance(0.3)) return readRegister('logic', key)
       last += 1

@@ -1,5 +1,5 @@
 import type { Random } from '../support/random.ts'
-import type { Call, Seen, Simple, Workload } from './workload.ts'
+import type { Seen, Simple, Workload, WorkloadCall } from './workload.ts'
 
 /**
  * The prefixes are similar, so that the keys of the groups are adjacent. Their order by code points differs from that
@@ -18,7 +18,7 @@ export function membersWorkload(): Workload {
   return {
     name: 'members',
     setup: [],
-    next(random: Random): Call {
+    next(random: Random): WorkloadCall {
       const group = random.pick(GROUPS)
       const of = { prefix: `${group}/`, counter: `count ${group}` }
       const name = random.pick(NAMES)
@@ -53,7 +53,7 @@ const COUNT = 'if len(scan $prefix) == (get $counter ?? 0) { return "agree"; } r
 const LIST = 'return scan $prefix after $after limit 4;'
 const MARKED = 'get "phantom";'
 
-function call(program: string, parameters: Readonly<Record<string, Simple>> = {}): Call {
+function call(program: string, parameters: Readonly<Record<string, Simple>> = {}): WorkloadCall {
   const done = ({ value }: Seen): null => {
     if (value === 'differ') throw new Error(`a scan of ${String(parameters.prefix)} differs from its count`)
     return null

@@ -1,4 +1,4 @@
-import type { Call, Seen, Simple } from './workload.ts'
+import type { Seen, Simple, WorkloadCall } from './workload.ts'
 
 /** Assigns sequence numbers to the start and end of each call, so that a workload can order its calls. */
 export class Moments {
@@ -15,7 +15,7 @@ export class Moments {
     program: string,
     parameters: Readonly<Record<string, Simple>>,
     check: (seen: Seen, begunAt: number) => void = () => {},
-  ): Call {
+  ): WorkloadCall {
     this.now += 1
     const begunAt = this.now
     const done = (seen: Seen): null => {

@@ -1,6 +1,6 @@
 import type { Random } from '../support/random.ts'
 import { Moments } from './moments.ts'
-import type { Call, Seen, Workload } from './workload.ts'
+import type { Seen, Workload, WorkloadCall } from './workload.ts'
 
 /** The number of recent owners that calls use. */
 const RECENT = 3
@@ -34,7 +34,7 @@ export function ownersWorkload(): Workload {
     else if (begunAt > group.seenAt) group.goneAt = Math.min(group.goneAt, moments.now)
   }
 
-  const create = (ms: number): Call => {
+  const create = (ms: number): WorkloadCall => {
     last += 1
     const never = Number.POSITIVE_INFINITY
     const group = { owner: `owner ${last}`, seats: `seat ${last}.`, seenAt: never, goneAt: never }
@@ -48,7 +48,7 @@ export function ownersWorkload(): Workload {
   return {
     name: 'owners',
     setup: [],
-    next(random: Random): Call {
+    next(random: Random): WorkloadCall {
       const ms = random.pick([50, 300, 4_000])
       if (recent.length === 0 || random.chance(0.12)) return create(ms)
       const group = random.pick(recent)

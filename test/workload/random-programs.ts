@@ -1,5 +1,5 @@
 import type { Random } from '../support/random.ts'
-import type { Call, Workload } from './workload.ts'
+import type { Workload, WorkloadCall } from './workload.ts'
 
 const KEYS = 6
 /** Number of different texts. It is small, because compiling them is the most expensive part of a run. */
@@ -10,7 +10,7 @@ export function randomWorkload(): Workload {
   return {
     name: 'random',
     setup: [],
-    next(random: Random): Call {
+    next(random: Random): WorkloadCall {
       // There are few texts, but many parameters.
       const text = programOf(random.below(TEXTS))
       const parameters: Record<string, string | number> = {}

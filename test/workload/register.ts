@@ -1,6 +1,6 @@
 import type { MicroOperation } from '../check/event.ts'
 import type { Random } from '../support/random.ts'
-import type { Call, Seen, Workload } from './workload.ts'
+import type { Seen, Workload, WorkloadCall } from './workload.ts'
 
 const KEYS = 5
 
@@ -12,7 +12,7 @@ export function registerWorkload(): Workload {
   return {
     name: 'register',
     setup: [],
-    next(random: Random): Call {
+    next(random: Random): WorkloadCall {
       const key = `register${random.below(KEYS)}`
       const kind = random.fraction()
       if (kind < 0.35) return readRegister('register', key)
@@ -28,7 +28,7 @@ export function registerWorkload(): Workload {
 }
 
 /** Reads one register. */
-export function readRegister(workload: string, key: string): Call {
+export function readRegister(workload: string, key: string): WorkloadCall {
   return {
     workload,
     program: 'get $key;',
@@ -38,12 +38,12 @@ export function readRegister(workload: string, key: string): Call {
   }
 }
 
-function writeCall(key: string, value: number): Call {
+function writeCall(key: string, value: number): WorkloadCall {
   const ops: readonly MicroOperation[] = [['w', key, value]]
   return { workload: 'register', program: 'put $key $value;', parameters: { key, value }, ops, done: () => ops }
 }
 
-function compareCall(key: string, expected: number, value: number): Call {
+function compareCall(key: string, expected: number, value: number): WorkloadCall {
   return {
     workload: 'register',
     program: 'if get $key == $expected { put $key $value; }',

@@ -14,7 +14,7 @@ export interface Seen {
 }
 
 /** A program to be run, and its meaning for the checkers. */
-export interface Call {
+export interface WorkloadCall {
   readonly workload: string
   readonly program: string
   readonly parameters: Readonly<Record<string, Simple>>
@@ -36,10 +36,10 @@ export interface Call {
 export interface Workload {
   readonly name: string
   /** Calls to run sequentially before all others. */
-  readonly setup: readonly Call[]
-  next(random: Random): Call
+  readonly setup: readonly WorkloadCall[]
+  next(random: Random): WorkloadCall
   /** Reads of all keys, to be made after the storm. */
-  readonly final: readonly Call[]
+  readonly final: readonly WorkloadCall[]
   /**
    * Checks the results of the final reads beyond what the checkers do, and throws an Error if they are wrong. `count`
    * returns how many calls of a program were acknowledged, and how many have an unknown outcome.

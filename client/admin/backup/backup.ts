@@ -4,14 +4,20 @@ import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
 import type { BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../../errors.ts'
-import { askStatus, type ClusterAccess } from '../ask.ts'
+import { type ClusterAccess, fetchClusterStatus } from '../fetch-status.ts'
 import { usesPostgres } from '../health.ts'
 import { withLeader } from '../leader-client.ts'
 import { timeAheadMs } from '../remarks.ts'
 import { systemReason } from '../words.ts'
 import { formatEntry, formatHead, formatTrailer } from './format.ts'
 import { openBackup } from './reader.ts'
-import { checkFitsPostgres, type OnEntries, restoreBackup, type SendPiece, sendingTo } from './restore.ts'
+import {
+  checkFitsPostgres,
+  createRestoreSender,
+  type OnEntries,
+  restoreBackup,
+  type SendRestoreChunk,
+} from './restore.ts'
 import { findSources, findSurvivors, firstReachable, receiveBackup } from './source.ts'
 import { writeWholeFile } from './whole-file.ts'
 
@@ -83,16 +89,16 @@ export async function restoreInto(
   path: string,
   { timeoutMs, onProgress }: { readonly timeoutMs?: number | undefined } & Pick<SavingOptions, 'onProgress'> = {},
 ): Promise<number> {
-  const servers = await askStatus(access)
+  const servers = await fetchClusterStatus(access)
   return withLeader(access, (leader) =>
-    restoreFile(path, sendingTo(leader, timeoutMs), onProgress, timeAheadMs(servers), usesPostgres(servers)),
+    restoreFile(path, createRestoreSender(leader, timeoutMs), onProgress, timeAheadMs(servers), usesPostgres(servers)),
   )
 }
 
 /** Restores a backup file with `restoreBackup`. `isPostgres` is true if the target stores its data in PostgreSQL. */
 export async function restoreFile(
   path: string,
-  send: SendPiece,
+  send: SendRestoreChunk,
   onProgress: OnEntries = () => {},
   aheadMs = 0,
   isPostgres = false,

@@ -20,7 +20,7 @@ export async function* entriesOf(
 }
 
 /** Flattens chunks into individual entries. */
-export async function* single<Piece, Entry>(
+export async function* flattenChunks<Piece, Entry>(
   pieces: AsyncIterable<Piece>,
   entriesIn: (piece: Piece) => readonly Entry[],
 ): AsyncGenerator<Entry, undefined> {
@@ -28,7 +28,7 @@ export async function* single<Piece, Entry>(
 }
 
 /** Merge-joins two sequences that are sorted by key. */
-export async function* pairs<A extends { readonly key: string }, B extends { readonly key: string }>(
+export async function* mergeJoin<A extends { readonly key: string }, B extends { readonly key: string }>(
   first: AsyncGenerator<A, undefined>,
   second: AsyncGenerator<B, undefined>,
 ): AsyncGenerator<readonly [A | undefined, B | undefined]> {

@@ -7,7 +7,7 @@ import { openLocal } from '../../local.ts'
 import { runClient } from '../../testing/run-client.ts'
 import { encodeValue } from '../../value.ts'
 import { writeBackup } from './backup.ts'
-import { shiftedEntry } from './source.ts'
+import { shiftExpiry } from './source.ts'
 
 let directory: string
 let file: string
@@ -49,7 +49,7 @@ test.each([
 })
 
 test('correcting expiry times neither moves nor creates the mark of a half-deleted owner', () => {
-  const shifted = (expiresMs: number, ms: number) => shiftedEntry({ expiresMs }, ms).expiresMs
+  const shifted = (expiresMs: number, ms: number) => shiftExpiry({ expiresMs }, ms).expiresMs
   expect([shifted(MARKED_MS, 500), shifted(MARKED_MS, -500), shifted(0, 500)]).toEqual([MARKED_MS, MARKED_MS, 0])
   expect([shifted(100, 500), shifted(100, -500)]).toEqual([600, MARKED_MS + 1])
 })

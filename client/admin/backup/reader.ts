@@ -34,7 +34,7 @@ export async function openBackup(path: string): Promise<BackupFile> {
   try {
     file = await open(path, 'r')
   } catch (error) {
-    throw unusable(path, `cannot be read: ${systemReason(error)}`)
+    throw unusableBackupError(path, `cannot be read: ${systemReason(error)}`)
   }
   try {
     const entries = read(path, file)
@@ -58,7 +58,7 @@ async function* read(path: string, file: FileHandle): AsyncGenerator<readonly Pa
     const entries: PatchEntry[] = []
     for (const bytes of chunk) {
       lines += 1
-      if (trailer !== undefined) throw damaged(path, `line ${lines} follows the end marker`)
+      if (trailer !== undefined) throw corruptBackupError(path, `line ${lines} follows the end marker`)
       const line = bytes.toString()
       if (head === undefined) head = headOf(path, line)
       else trailer = parseTrailer(line) ?? undefined
@@ -72,17 +72,20 @@ async function* read(path: string, file: FileHandle): AsyncGenerator<readonly Pa
     count += entries.length
     if (entries.length > 0) yield entries
   }
-  if (head === undefined || trailer === undefined) throw unusable(path, CUT_OFF)
-  if (trailer.entries !== count) throw damaged(path, `it has ${count} of ${trailer.entries} entries`)
-  if (trailer.sha256 !== hash.digest('hex')) throw damaged(path, 'its checksum does not match')
+  if (head === undefined || trailer === undefined) throw unusableBackupError(path, TRUNCATED)
+  if (trailer.entries !== count) throw corruptBackupError(path, `it has ${count} of ${trailer.entries} entries`)
+  if (trailer.sha256 !== hash.digest('hex')) throw corruptBackupError(path, 'its checksum does not match')
   return { head, trailer }
 }
 
 function headOf(path: string, line: string): BackupHead {
   const head = parseHead(line)
-  if (head === null) throw unusable(path, FOREIGN)
+  if (head === null) throw unusableBackupError(path, NOT_A_BACKUP)
   if (typeof head !== 'number') return head
-  throw unusable(path, `is a backup in format ${head}, which this version cannot read; use the version that wrote it`)
+  throw unusableBackupError(
+    path,
+    `is a backup in format ${head}, which this version cannot read; use the version that wrote it`,
+  )
 }
 
 function entryOf(path: string, line: string, number: number, before: string): PatchEntry {
@@ -90,7 +93,10 @@ function entryOf(path: string, line: string, number: number, before: string): Pa
     return parseEntry(line, before)
   } catch (error) {
     if (error instanceof LineError || error instanceof DecreeError) {
-      throw damaged(path, `line ${number} ${error instanceof LineError ? error.message : `is invalid: ${error.message}`}`)
+      throw corruptBackupError(
+        path,
+        `line ${number} ${error instanceof LineError ? error.message : `is invalid: ${error.message}`}`,
+      )
     }
     throw error
   }
@@ -115,13 +121,13 @@ async function* linesOf(path: string, file: FileHandle): AsyncGenerator<readonly
       }
       rest.push(chunk.subarray(from))
       restBytes += chunk.length - from
-      if (restBytes > LINE_BYTES_MAX) throw unusable(path, FOREIGN)
+      if (restBytes > LINE_BYTES_MAX) throw unusableBackupError(path, NOT_A_BACKUP)
       yield lines
     }
   } catch (error) {
-    throw error instanceof DecreeError ? error : troubleOf(path, error)
+    throw error instanceof DecreeError ? error : translateReadError(path, error)
   }
-  if (restBytes > 0) throw unusable(path, CUT_OFF)
+  if (restBytes > 0) throw unusableBackupError(path, TRUNCATED)
 }
 
 /** Reads the file from the start. Avoids a read stream, which would close the file at the end. */
@@ -136,21 +142,22 @@ async function* bytesOf(file: FileHandle): AsyncGenerator<Buffer> {
 }
 
 /** Translates the errors of zlib and of the file system. */
-function troubleOf(path: string, error: unknown): DecreeError {
+function translateReadError(path: string, error: unknown): DecreeError {
   const code = error instanceof Error && 'code' in error ? error.code : undefined
-  if (code === 'Z_BUF_ERROR') return unusable(path, CUT_OFF)
-  if (error instanceof Error && error.message === 'incorrect header check') return unusable(path, FOREIGN)
-  if (typeof code === 'string' && code.startsWith('Z_')) return damaged(path, 'it cannot be decompressed')
-  return unusable(path, `cannot be read: ${systemReason(error)}`)
+  if (code === 'Z_BUF_ERROR') return unusableBackupError(path, TRUNCATED)
+  if (error instanceof Error && error.message === 'incorrect header check')
+    return unusableBackupError(path, NOT_A_BACKUP)
+  if (typeof code === 'string' && code.startsWith('Z_')) return corruptBackupError(path, 'it cannot be decompressed')
+  return unusableBackupError(path, `cannot be read: ${systemReason(error)}`)
 }
 
-const FOREIGN = 'is not a backup; specify a file written by `client backup`'
-const CUT_OFF = 'is incomplete: the file is truncated; copy it again, or use another backup'
+const NOT_A_BACKUP = 'is not a backup; specify a file written by `client backup`'
+const TRUNCATED = 'is incomplete: the file is truncated; copy it again, or use another backup'
 
-function damaged(path: string, why: string): DecreeError {
-  return unusable(path, `is damaged: ${why}; copy it again, or use another backup`)
+function corruptBackupError(path: string, why: string): DecreeError {
+  return unusableBackupError(path, `is damaged: ${why}; copy it again, or use another backup`)
 }
 
-function unusable(path: string, why: string): DecreeError {
+function unusableBackupError(path: string, why: string): DecreeError {
   return invalid(`${path} ${why}`)
 }

@@ -2,15 +2,15 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { DecreeError } from '../../errors.ts'
-import type { ClusterAccess } from '../ask.ts'
+import type { ClusterAccess } from '../fetch-status.ts'
 import { systemReason } from '../words.ts'
 import { type Backup, backUp, type SavingOptions } from './backup.ts'
 import { LossDetector } from './loss.ts'
 import { openBackup } from './reader.ts'
-import { backupName, backupTimes, isInFuture, outdated, removePartial, writeStatus } from './series.ts'
+import { backupName, backupTimes, isInFuture, outdatedBackups, removePartial, writeStatus } from './series.ts'
 
 /** Pause after a failed backup, in ms, unless the next one is due earlier. */
-const AGAIN_MS = 60_000
+const RETRY_DELAY_MS = 60_000
 
 interface RegularOptions extends Pick<SavingOptions, 'guard'> {
   /** The time between two backups, in ms. */
@@ -60,21 +60,21 @@ export async function* backUpRegularly(
       const namedMs = Math.floor(beganMs / 1_000) * 1_000
       const previousMs = times.find((ms) => ms < namedMs)
       const warning = await losses.add(namedMs, made, previousMs)
-      const old = await losses.replaceable(times, outdated(times, keep, beganMs, made.time.getTime()))
-      tidy(directory, old, beganMs, everyMs)
+      const old = await losses.replaceable(times, outdatedBackups(times, keep, beganMs, made.time.getTime()))
+      pruneAndWriteMetrics(directory, old, beganMs, everyMs)
       yield { ...made, file, deleted: old.length, warning }
       lastError = ''
     } catch (error) {
       if (!(error instanceof DecreeError)) throw error
       if (error.message !== lastError) yield error
       lastError = error.message
-      await pause(Math.min(everyMs, AGAIN_MS))
+      await pause(Math.min(everyMs, RETRY_DELAY_MS))
     }
   }
 }
 
 /** Deletes old backups and records the time of the latest one. */
-function tidy(directory: string, old: readonly number[], latestMs: number, everyMs: number): void {
+function pruneAndWriteMetrics(directory: string, old: readonly number[], latestMs: number, everyMs: number): void {
   try {
     for (const ms of old) rmSync(join(directory, backupName(ms)))
     writeStatus(directory, latestMs, everyMs)

@@ -3,7 +3,7 @@ import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import type { RestoreRequest } from '../../../proto/gen/decree/v1/store.ts'
 import { DecreeError, type Outcome } from '../../errors.ts'
 import { encodeValue } from '../../value.ts'
-import { repeatRestore, restoreBackup } from './restore.ts'
+import { restoreBackup, retryRestoreRequest } from './restore.ts'
 
 /** More entries than fit in one request. */
 const MANY = 1_500
@@ -46,7 +46,7 @@ test.each([
 
 it('a request that had no response until the time was over may have had its effect', async () => {
   const error = new DecreeError('unreachable', 'no response', { outcome: 'unknown' })
-  const asked = repeatRestore(async () => ({ error, isTemporary: true }), 1)
+  const asked = retryRestoreRequest(async () => ({ error, isTemporary: true }), 1)
   await expect(asked).rejects.toMatchObject({ code: 'timeout', outcome: 'unknown' })
 })
 

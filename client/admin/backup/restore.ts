@@ -5,10 +5,10 @@ import { formatFor, isModuleKey } from '../../../proto/wire/entries-format.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { countedBytes } from '../../wire/size.ts'
-import { type Failure, type LeaderClient, persist } from '../leader-client.ts'
+import { type Failure, type LeaderClient, retryTemporaryFailures } from '../leader-client.ts'
 import type { BackupHead } from './format.ts'
 import type { BackupFile } from './reader.ts'
-import { isUnreachable, shiftedEntry } from './source.ts'
+import { isUnreachable, shiftExpiry } from './source.ts'
 
 /** Maximum number of entries in one request. The leader handles them in about 20 ms. */
 const ENTRIES_MAX = 1_000
@@ -16,7 +16,7 @@ const ENTRIES_MAX = 1_000
 const BYTES_MAX = 512 * 1024
 
 /** Default time in ms to keep retrying a request while no leader executes it. */
-export const PATIENCE_MS = 30_000
+export const RESTORE_TIMEOUT_MS = 30_000
 
 /** Progress of a backup or restore. */
 export interface EntriesProgress {
@@ -31,7 +31,7 @@ export type OnEntries = (progress: EntriesProgress) => void
  * Sends a request to the leader. Returns the number of entries restored so far. Throws a DecreeError if the request is
  * rejected.
  */
-export type SendPiece = (request: RestoreRequest) => Promise<number>
+export type SendRestoreChunk = (request: RestoreRequest) => Promise<number>
 
 /**
  * Starts or resumes a restore. The cluster tracks the progress, so this can be interrupted and repeated at any time.
@@ -39,7 +39,7 @@ export type SendPiece = (request: RestoreRequest) => Promise<number>
  */
 export async function restoreBackup(
   backup: Pick<BackupFile, 'trailer' | 'read'> & { readonly head: Pick<BackupHead, 'revision' | 'timeMs'> },
-  send: SendPiece,
+  send: SendRestoreChunk,
   onProgress: OnEntries,
   aheadMs = 0,
 ): Promise<void> {
@@ -57,7 +57,7 @@ export async function restoreBackup(
     const patch = Patch.encode(content).finish()
     const piece = { backup: sha256, entries: all, from: restored, patch: Buffer.from(patch), undo: false }
     const now = await send(piece).catch((error: unknown) => {
-      throw isLast && hasTokens ? perhapsDone(error, restored) : error
+      throw isLast && hasTokens ? explainFinalRejection(error, restored) : error
     })
     if (now < restored) {
       throw invalid('another command has restarted the restore; run this command again')
@@ -76,7 +76,7 @@ export async function restoreBackup(
       // Internal records (keys that start with U+0000) hold either access tokens or modules.
       hasTokens ||= entry.key.startsWith('\0') && !isModuleKey(entry.key)
       if (read <= restored) continue
-      next.push(shiftedEntry(entry, aheadMs))
+      next.push(shiftExpiry(entry, aheadMs))
       bytes += entry.key.length + countedBytes(entry.value)
       while (next.length >= ENTRIES_MAX || bytes >= BYTES_MAX) await sendNext()
     }
@@ -90,7 +90,7 @@ export async function restoreBackup(
  * also have had tokens before, or another command may have undone the restore and added some. `restored` is the number
  * of entries that the cluster had accepted.
  */
-function perhapsDone(error: unknown, restored: number): unknown {
+function explainFinalRejection(error: unknown, restored: number): unknown {
   const isDenied = error instanceof DecreeError && error.code === 'not_allowed'
   if (!isDenied || (restored === 0 && error.outcome === 'none')) return error
   const guess = 'If no token was required before, the backup has probably been restored, and its access tokens apply'
@@ -114,15 +114,15 @@ export async function checkFitsPostgres(entries: AsyncIterable<readonly PatchEnt
 }
 
 /** Undoes an unfinished restore. Throws a DecreeError. */
-export async function undoRestore(send: SendPiece, onProgress: (left: number) => void): Promise<void> {
+export async function undoRestore(send: SendRestoreChunk, onProgress: (left: number) => void): Promise<void> {
   const request: RestoreRequest = { backup: '', entries: 0, from: 0, patch: Buffer.alloc(0), undo: true }
   for (let left = await send(request); left > 0; left = await send(request)) onProgress(left)
 }
 
 /** Sends the chunks of a backup to the current leader. */
-export function sendingTo(leader: LeaderClient, patienceMs = PATIENCE_MS): SendPiece {
+export function createRestoreSender(leader: LeaderClient, patienceMs = RESTORE_TIMEOUT_MS): SendRestoreChunk {
   return (piece) =>
-    repeatRestore(async () => {
+    retryRestoreRequest(async () => {
       const result = await leader.attempt<RestoreResponse>((client, ...rest) => client.restore(piece, ...rest))
       // Unlike other requests, this one is retried even while the cluster has no majority.
       return 'error' in result && isUnreachable(result.error) ? { ...result, isTemporary: true } : result
@@ -133,12 +133,12 @@ export function sendingTo(leader: LeaderClient, patienceMs = PATIENCE_MS): SendP
  * Retries a request until it succeeds, is rejected permanently, or `patienceMs` elapses. Returns the number of entries
  * restored so far. Throws a DecreeError, with code `timeout` if time runs out.
  */
-export async function repeatRestore(
+export async function retryRestoreRequest(
   ask: () => Promise<RestoreResponse | Failure>,
-  patienceMs = PATIENCE_MS,
+  patienceMs = RESTORE_TIMEOUT_MS,
 ): Promise<number> {
   try {
-    const { restored } = await persist(patienceMs, ask)
+    const { restored } = await retryTemporaryFailures(patienceMs, ask)
     return restored
   } catch (error) {
     if (!isUnreachable(error)) throw error

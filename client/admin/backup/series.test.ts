@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { backupName, outdated } from './series.ts'
+import { backupName, outdatedBackups } from './series.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -10,7 +10,7 @@ test('of hourly backups, the latest ones, the last of each day and the last of e
   let nowMs = startMs
   for (; nowMs < startMs + 500 * DAY_MS; nowMs += HOUR_MS) {
     const made = [nowMs, ...times]
-    const old = new Set(outdated(made, 48, nowMs))
+    const old = new Set(outdatedBackups(made, 48, nowMs))
     times = made.filter((ms) => !old.has(ms))
   }
   nowMs -= HOUR_MS
@@ -28,17 +28,17 @@ test('the backup just made remains, also if the clock was set back', () => {
   const nowMs = Date.parse('2025-01-01T00:30:00.123Z')
   const madeMs = Date.parse('2025-01-01T00:30:00Z')
   const later = [12, 11, 10].map((hours) => madeMs + hours * HOUR_MS)
-  expect(outdated([...later, madeMs], 3, nowMs)).toEqual([])
+  expect(outdatedBackups([...later, madeMs], 3, nowMs)).toEqual([])
 })
 
 test('backups dated in the future are kept, and do not count among the latest ones', () => {
   const nowMs = Date.parse('2025-01-01T12:00:00Z')
   const times = [400 * 24, 400 * 24 - 1, 0, -1, -2].map((hours) => nowMs + hours * HOUR_MS)
-  expect(outdated(times, 2, nowMs)).toEqual([nowMs - 2 * HOUR_MS])
+  expect(outdatedBackups(times, 2, nowMs)).toEqual([nowMs - 2 * HOUR_MS])
 })
 
 test('a clock that is ahead of the cluster does not make the daily backups look old', () => {
   const clusterMs = Date.parse('2025-01-01T12:00:00Z')
   const nowMs = clusterMs + 400 * DAY_MS
-  expect(outdated([nowMs, clusterMs - DAY_MS, clusterMs - 2 * DAY_MS], 1, nowMs, clusterMs)).toEqual([])
+  expect(outdatedBackups([nowMs, clusterMs - DAY_MS, clusterMs - 2 * DAY_MS], 1, nowMs, clusterMs)).toEqual([])
 })

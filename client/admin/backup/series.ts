@@ -11,7 +11,7 @@ const DAY_MS = 86_400_000
 const CLOCK_TOLERANCE_MS = 60_000
 
 /** The last backup of each period is kept for `keptMs`. Weeks begin on Monday, in UTC. */
-const THINNED = [
+const RETENTION_TIERS = [
   { periodMs: DAY_MS, offsetMs: 0, keptMs: 30 * DAY_MS },
   { periodMs: 7 * DAY_MS, offsetMs: 3 * DAY_MS, keptMs: 365 * DAY_MS },
 ] as const
@@ -66,12 +66,17 @@ export function removePartial(directory: string): void {
  * Ages are measured against the earlier of local time (`nowMs`) and cluster time (`clusterMs`), so that one fast clock
  * cannot make all backups look old.
  */
-export function outdated(all: readonly number[], keep: number, nowMs: number, clusterMs = nowMs): readonly number[] {
+export function outdatedBackups(
+  all: readonly number[],
+  keep: number,
+  nowMs: number,
+  clusterMs = nowMs,
+): readonly number[] {
   const times = all.filter((ms) => !isInFuture(ms, nowMs))
   // If the clock was set back slightly, the backup just made does not have the latest name. Names are truncated to
   // whole seconds.
   const kept = new Set([...times.slice(0, keep), Math.floor(nowMs / 1_000) * 1_000])
-  for (const { periodMs, offsetMs, keptMs } of THINNED) {
+  for (const { periodMs, offsetMs, keptMs } of RETENTION_TIERS) {
     const periods = new Set<number>()
     for (const ms of times) {
       const period = Math.floor((ms + offsetMs) / periodMs)

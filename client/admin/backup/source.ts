@@ -4,18 +4,18 @@ import { MARKED_MS } from '../../../proto/wire/entries-format.ts'
 import { DecreeError } from '../../errors.ts'
 import { OWN_CONNECTION_OPTIONS } from '../../limits.ts'
 import { onAbort } from '../../session/cancellation.ts'
-import { plainTrouble } from '../../session/network-trouble.ts'
+import { describeConnectError } from '../../session/connect-errors.ts'
 import { correctMissingRoute } from '../../session/unary.ts'
-import { askOne, askStatus, type ClusterAccess } from '../ask.ts'
 import { withCluster } from '../diagnosis.ts'
-import { judge } from '../health.ts'
+import { type ClusterAccess, fetchClusterStatus, fetchNodeStatus } from '../fetch-status.ts'
+import { assessHealth } from '../health.ts'
 import { timeAheadMs } from '../remarks.ts'
 
 /**
  * The longest wait for the next chunk, in ms. A proxy answers pings itself, so only this limit detects a hung node
  * behind a proxy. The limit allows for a node that must catch up first, and for the largest message at 1 Mbit/s.
  */
-const PIECE_MS_MAX = 90_000
+const CHUNK_TIMEOUT_MS = 90_000
 
 /** The nodes that can serve a backup, in order of preference, and the revision that the backup must include. */
 interface Sources {
@@ -32,8 +32,8 @@ export function findSources(access: ClusterAccess, timeoutMs?: number): Promise<
     const waiting = { timeoutMs, signal: access.signal }
     const answer = await session.execute({ text: '', parameters: [] }, false, waiting)
     const revision = answer.$case === 'committed' ? answer.value.revision : 0
-    const found = await askStatus(all, { timeoutMs })
-    const { leader } = judge(found)
+    const found = await fetchClusterStatus(all, { timeoutMs })
+    const { leader } = assessHealth(found)
     const addresses = found.flatMap((server) =>
       server.reached && server.status.cluster !== '' ? [server.address] : [],
     )
@@ -46,9 +46,9 @@ export function findSources(access: ClusterAccess, timeoutMs?: number): Promise<
  * none.
  */
 export async function findSurvivors(access: ClusterAccess, timeoutMs?: number): Promise<Sources> {
-  const found = await askStatus(access, { timeoutMs })
+  const found = await fetchClusterStatus(access, { timeoutMs })
   const formed = found.flatMap((server) => (server.reached && server.status.cluster !== '' ? [server] : []))
-  if (formed.length === 0) throw new DecreeError('unreachable', judge(found).summary)
+  if (formed.length === 0) throw new DecreeError('unreachable', assessHealth(found).summary)
   const addresses = formed.sort((a, b) => b.status.complete - a.status.complete).map(({ address }) => address)
   return { addresses, revision: 0 }
 }
@@ -59,7 +59,7 @@ export async function findSurvivors(access: ClusterAccess, timeoutMs?: number): 
  * not allow backups, `unreachable` if the node cannot send all chunks.
  */
 async function* receiveFrom(access: ClusterAccess, address: string, revision: number): AsyncGenerator<BackupPiece> {
-  const aheadMs = timeAheadMs([await askOne(access, address)])
+  const aheadMs = timeAheadMs([await fetchNodeStatus(access, address)])
   const client = new AdminClient(address, access.credentials, OWN_CONNECTION_OPTIONS)
   const call = client.backup({ revision })
   const release = access.signal && onAbort(access.signal, () => call.cancel())
@@ -68,21 +68,24 @@ async function* receiveFrom(access: ClusterAccess, address: string, revision: nu
     isSilent = true
     call.cancel()
   }
-  let timer = setTimeout(giveUp, PIECE_MS_MAX)
+  let timer = setTimeout(giveUp, CHUNK_TIMEOUT_MS)
   try {
     for await (const piece of call) {
       // Time spent in the consumer does not count toward the timeout.
       clearTimeout(timer)
-      yield shifted(piece as BackupPiece, -aheadMs)
-      timer = setTimeout(giveUp, PIECE_MS_MAX)
+      yield shiftChunkTimes(piece as BackupPiece, -aheadMs)
+      timer = setTimeout(giveUp, CHUNK_TIMEOUT_MS)
     }
   } catch (error) {
     if (isSilent) {
-      throw new DecreeError('unreachable', `${address} failed to send the backup: it sent nothing for ${PIECE_MS_MAX / 1_000} s`)
+      throw new DecreeError(
+        'unreachable',
+        `${address} failed to send the backup: it sent nothing for ${CHUNK_TIMEOUT_MS / 1_000} s`,
+      )
     }
     const { code, details } = correctMissingRoute(error as ServiceError)
     const isOld = code === codes.UNIMPLEMENTED
-    const why = isOld ? 'it runs an older version; update it first' : plainTrouble(details)
+    const why = isOld ? 'it runs an older version; update it first' : describeConnectError(details)
     const reason = code === codes.PERMISSION_DENIED ? 'not_allowed' : 'unreachable'
     throw new DecreeError(reason, `${address} failed to send the backup: ${why}`, { cause: error })
   } finally {
@@ -127,17 +130,17 @@ export function isUnreachable(error: unknown): error is DecreeError {
   return error instanceof DecreeError && error.code === 'unreachable'
 }
 
-function shifted(piece: BackupPiece, ms: number): BackupPiece {
+function shiftChunkTimes(piece: BackupPiece, ms: number): BackupPiece {
   if (ms === 0) return piece
   const { state, entries } = piece
   return {
     state: state && { ...state, timeMs: Math.max(0, state.timeMs + ms) },
-    entries: entries.map((entry) => shiftedEntry(entry, ms)),
+    entries: entries.map((entry) => shiftExpiry(entry, ms)),
   }
 }
 
 /** Returns the entry with its expiry shifted by `ms`. */
-export function shiftedEntry<Entry extends { readonly expiresMs: number }>(entry: Entry, ms: number): Entry {
+export function shiftExpiry<Entry extends { readonly expiresMs: number }>(entry: Entry, ms: number): Entry {
   // "Never" and the mark of a half-deleted owner are sentinels, not timestamps.
   if (entry.expiresMs <= MARKED_MS) return entry
   return { ...entry, expiresMs: Math.max(MARKED_MS + 1, entry.expiresMs + ms) }

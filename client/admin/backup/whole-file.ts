@@ -17,7 +17,7 @@ export async function writeWholeFile<T>(
   write: (to: Writable) => Promise<T>,
   guard: (partial: string) => () => void = () => () => {},
 ): Promise<T> {
-  const place = placeOf(path)
+  const place = resolveOutputPath(path)
   const partial = `${place}.partial-${randomBytes(4).toString('hex')}`
   const release = guard(partial)
   // `flush` syncs the file before it is closed.
@@ -43,7 +43,7 @@ export async function writeWholeFile<T>(
 }
 
 /** Resolves symbolic links. Rejects devices and pipes, because the rename would replace them. */
-export function placeOf(path: string): string {
+export function resolveOutputPath(path: string): string {
   const found = statSync(path, { throwIfNoEntry: false })
   if (found === undefined) return path
   if (!found.isFile()) throw new Error(`it is ${found.isDirectory() ? 'a directory' : 'not a regular file'}`)

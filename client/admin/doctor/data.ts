@@ -1,20 +1,22 @@
-import { clientLine, shellWord } from '../command-lines.ts'
+import { clientLine, quoteForShell } from '../command-lines.ts'
 import { faultRemarks } from '../remarks.ts'
 import { countText, durationText } from '../words.ts'
-import { addressesOf, type Draft, membersOf, type Rule, running, type View } from './view.ts'
+import { addressesOf, type FindingDraft, membersOf, type Rule, runningMembers, type View } from './view.ts'
 
 /** Reports faults that the nodes found by comparing their data. */
 export const wrongData: Rule = (view) =>
-  running(view).flatMap((node) =>
+  runningMembers(view).flatMap((node) =>
     faultRemarks(node).map(({ other, text }) =>
-      other === '' ? unreadable(node.address, text, view) : different([node.address, other], text),
+      other === ''
+        ? unreadableDataFinding(node.address, text, view)
+        : divergentDataFinding([node.address, other], text),
     ),
   )
 
-const RENEW =
+const REBUILD_STEPS =
   'stop it, delete its data directory, and start it with --join, so that it copies everything from the others'
 
-function unreadable(address: string, text: string, view: View): Draft {
+function unreadableDataFinding(address: string, text: string, view: View): FindingDraft {
   const isAlone = membersOf(view).length === 1
   return {
     code: 'data-damaged',
@@ -23,11 +25,11 @@ function unreadable(address: string, text: string, view: View): Draft {
     effect: 'The node exits when a program needs this data.',
     remedy: isAlone
       ? 'Its disk or memory is probably faulty. It is the only node, so restore the latest backup on another machine.'
-      : `Its disk or memory is probably faulty. Check them. Then rebuild the node: ${RENEW}.`,
+      : `Its disk or memory is probably faulty. Check them. Then rebuild the node: ${REBUILD_STEPS}.`,
   }
 }
 
-function different(nodes: readonly string[], text: string): Draft {
+function divergentDataFinding(nodes: readonly string[], text: string): FindingDraft {
   return {
     code: 'data-differs',
     nodes,
@@ -35,7 +37,7 @@ function different(nodes: readonly string[], text: string): Draft {
     effect: 'One of the nodes has incorrect data, and programs may read wrong values while it is the leader.',
     remedy:
       'In a cluster of three, the faulty node is the one that appears in two of these findings; otherwise compare what each node ' +
-      `returns while it is the leader. Rebuild the faulty node: ${RENEW}. Please report this, because Decree may be the cause.`,
+      `returns while it is the leader. Rebuild the faulty node: ${REBUILD_STEPS}. Please report this, because Decree may be the cause.`,
   }
 }
 
@@ -48,7 +50,10 @@ export const oldBackups: Rule = (view) => {
   const { directory, latestMs, everyMs, future } = backups
   const ageMs = latestMs === null ? null : Date.now() - latestMs
   if (ageMs !== null && everyMs !== null && ageMs <= INTERVALS_MAX * everyMs) return []
-  const made = everyMs === null ? 'no scheduled backup has been written there' : `one should be made every ${durationText(everyMs)}`
+  const made =
+    everyMs === null
+      ? 'no scheduled backup has been written there'
+      : `one should be made every ${durationText(everyMs)}`
   const ignored = future === 0 ? '' : ` This ignores ${countText(future, 'file')} with a date in the future.`
   // The original --keep is unknown, and a command with the default could delete backups.
   const isEmpty = latestMs === null && future === 0
@@ -63,6 +68,6 @@ export const oldBackups: Rule = (view) => {
     remedy: isEmpty
       ? 'Check the output of the service that makes the backups. If there is no such service, create one that runs:'
       : 'Check the output of the service that runs `backup --every`, and start it again with its original options.',
-    commands: isEmpty ? [clientLine(addressesOf(view), `backup --every 1h ${shellWord(directory)}`)] : [],
+    commands: isEmpty ? [clientLine(addressesOf(view), `backup --every 1h ${quoteForShell(directory)}`)] : [],
   }
 }

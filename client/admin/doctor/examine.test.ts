@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { examinationJson, examinationText } from '../../cli/admin/doctor.ts'
-import type { ServerStatus } from '../ask.ts'
+import type { ServerStatus } from '../fetch-status.ts'
 import { examinationOf, findingsOf } from './examine.ts'
 import { FINDINGS, type Finding, type FindingCode } from './finding.ts'
 import { added, type Case, D, DOWN, HELD, silent } from './testing/case.ts'

@@ -1,8 +1,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { AskOptions, ClusterAccess, ServerStatus } from '../ask.ts'
 import { readSeries } from '../backup/series.ts'
-import { judge } from '../health.ts'
-import { askForLeader } from '../leader-client.ts'
+import type { ClusterAccess, FetchStatusOptions, ServerStatus } from '../fetch-status.ts'
+import { assessHealth } from '../health.ts'
+import { fetchStatusAwaitingLeader } from '../leader-client.ts'
 import * as data from './data.ts'
 import { FINDINGS, type Finding, type Severity } from './finding.ts'
 import * as machines from './machines.ts'
@@ -16,7 +16,7 @@ import type { Rule, View } from './view.ts'
 const RULES: readonly Rule[] = [data, machines, membership, nodes, settings].flatMap((rules) => Object.values(rules))
 
 /** Time between the two status samples. */
-const BETWEEN_MS = 1_000
+const SAMPLE_INTERVAL_MS = 1_000
 
 /** What is wrong with a cluster. */
 export interface Examination {
@@ -34,13 +34,13 @@ export interface Examination {
  */
 export async function examine(
   access: ClusterAccess,
-  { backups: directory, ...options }: AskOptions & { readonly backups?: string | undefined } = {},
+  { backups: directory, ...options }: FetchStatusOptions & { readonly backups?: string | undefined } = {},
 ): Promise<Examination> {
   const backups = directory === undefined ? undefined : readSeries(directory)
-  const before = await askForLeader(access, options)
+  const before = await fetchStatusAwaitingLeader(access, options)
   if (findingsOf({ servers: before, before, backups }).length === 0) return examinationOf(before, [])
-  await pause(BETWEEN_MS)
-  const servers = await askForLeader(access, options)
+  await pause(SAMPLE_INTERVAL_MS)
+  const servers = await fetchStatusAwaitingLeader(access, options)
   return examinationOf(servers, findingsOf({ servers, before, backups }))
 }
 
@@ -49,12 +49,12 @@ export function examinationOf(servers: readonly ServerStatus[], findings: readon
   const rated = findings.map(({ code, ...rest }) => ({ code, severity: FINDINGS[code], ...rest }))
   const isBroken = rated.some(({ severity }) => severity === 'broken')
   const status = rated.length === 0 ? 'healthy' : isBroken ? 'broken' : 'attention'
-  return { status, summary: judge(servers).summary, findings: rated }
+  return { status, summary: assessHealth(servers).summary, findings: rated }
 }
 
 /** Applies all rules. Returns the worst finding first. */
 export function findingsOf(view: View): readonly Finding[] {
-  const why = judge(view.servers).standstill
+  const why = assessHealth(view.servers).standstill
   const isCluster = why === null || why === 'no-majority' || why === 'no-leader'
   // The other rules have nothing to compare unless there is exactly one cluster.
   const found = [standstill, ...(isCluster ? RULES : [])].flatMap((rule) => rule(view))

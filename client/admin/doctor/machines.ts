@@ -2,7 +2,7 @@ import { sizeText } from '../../../proto/util/size.ts'
 import { clientLine } from '../command-lines.ts'
 import { certificateFault, clockFault, deletedFilesFault, timeFault } from '../remarks.ts'
 import { countText, listText, msText, sentence } from '../words.ts'
-import { earlier, type Rule, running } from './view.ts'
+import { earlierStatus, type Rule, runningMembers } from './view.ts'
 
 /** With many callers, queued requests, responses and compiled programs can use this much memory. */
 const MEMORY_BYTES_MIN = 256 * 2 ** 20
@@ -10,7 +10,7 @@ const MEMORY_BYTES_MIN = 256 * 2 ** 20
 const CONNECTIONS_SHARE = 0.9
 
 export const fullDisks: Rule = (view) =>
-  running(view).flatMap(({ address, held }) => {
+  runningMembers(view).flatMap(({ address, held }) => {
     if (held === undefined || held.warning === '') return []
     return {
       code: held.isFull ? 'disk-full' : 'disk-nearly-full',
@@ -59,7 +59,7 @@ export const wrongClocks: Rule = (view) =>
 /** Decree timestamps are monotonic, so cluster time stays ahead for a while after most clocks were wrong. */
 export const wrongTime: Rule = (view) =>
   timeFault(view.servers).map((fault) => {
-    const nodes = running(view).map(({ address }) => address)
+    const nodes = runningMembers(view).map(({ address }) => address)
     return {
       code: 'time-ahead',
       nodes,
@@ -80,7 +80,8 @@ export const expiringCertificates: Rule = (view) =>
       code: 'certificate-expires',
       nodes: [server.address],
       observed: sentence(fault),
-      effect: 'Once the certificate has expired, other nodes and clients refuse to connect to the node, and it cannot restart.',
+      effect:
+        'Once the certificate has expired, other nodes and clients refuse to connect to the node, and it cannot restart.',
       remedy: 'Replace the --tls-cert and --tls-key files. The node reloads them automatically. With your own CA:',
       commands: [clientLine([], `cert node ${server.address}`)],
     })),
@@ -91,7 +92,7 @@ export const expiringCertificates: Rule = (view) =>
  * followers elect a new leader if the wait exceeds their timeout minus the time since the last heartbeat.
  */
 export const slowDisks: Rule = (view) => {
-  const slow = running(view).flatMap(({ address, process }) => {
+  const slow = runningMembers(view).flatMap(({ address, process }) => {
     const { syncs, settings } = process ?? {}
     if (syncs === undefined || settings === undefined) return []
     const patienceMs = settings.suspectMs - settings.heartbeatMs
@@ -118,12 +119,12 @@ export const slowDisks: Rule = (view) => {
   }
 }
 
-export const littleMemory: Rule = (view) =>
-  running(view).flatMap((node) => {
+export const lowMemory: Rule = (view) =>
+  runningMembers(view).flatMap((node) => {
     const { address, process } = node
     if (process === undefined) return []
     // Garbage counts as used until it is collected.
-    const freeMemoryBytes = Math.max(process.freeMemoryBytes, earlier(view, node)?.process?.freeMemoryBytes ?? 0)
+    const freeMemoryBytes = Math.max(process.freeMemoryBytes, earlierStatus(view, node)?.process?.freeMemoryBytes ?? 0)
     if (freeMemoryBytes >= MEMORY_BYTES_MIN) return []
     return {
       code: 'memory-low',
@@ -138,8 +139,8 @@ export const littleMemory: Rule = (view) =>
     }
   })
 
-export const fewFiles: Rule = (view) =>
-  running(view).flatMap(({ address, process }) => {
+export const lowFileLimit: Rule = (view) =>
+  runningMembers(view).flatMap(({ address, process }) => {
     if (process === undefined) return []
     const { clients, clientsMax, filesMax, filesReserved } = process
     const isTight = filesMax > 0 && clientsMax + filesReserved > filesMax

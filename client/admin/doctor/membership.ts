@@ -3,7 +3,7 @@ import { changeOf, changeText, joiningText, toleranceText } from '../member-list
 import { nodeOf } from '../presence.ts'
 import { delayRemark } from '../remarks.ts'
 import { durationText, listText } from '../words.ts'
-import { addressesOf, membersOf, type Rule, running } from './view.ts'
+import { addressesOf, membersOf, type Rule, runningMembers } from './view.ts'
 
 /** A change that started at least this long ago should make progress every second. */
 const CHANGE_MS_MIN = 10_000
@@ -27,7 +27,8 @@ export const stuckChange: Rule = (view) => {
     observed:
       `${changeText(change)}, but the change is not making progress${progress === '' ? '' : ` (${progress})`}. ` +
       `It was requested ${durationText(sinceMs)} ago.`,
-    effect: 'The cluster works with its current members. No other membership change is possible until this one finishes.',
+    effect:
+      'The cluster works with its current members. No other membership change is possible until this one finishes.',
     remedy: add === undefined ? 'Watch it with the same command:' : remedyOfAddition,
     commands: [clientLine(members, `member remove ${address}`)],
   }
@@ -49,9 +50,7 @@ export const unsuitableSize: Rule = (view) => {
     observed: isAlone
       ? `${members[0]} is the only member.`
       : `The cluster has ${members.length} members, an even number.`,
-    effect: isAlone
-      ? 'If it fails, the cluster is unavailable. If its disk is lost, all data is lost.'
-      : effectOfEven,
+    effect: isAlone ? 'If it fails, the cluster is unavailable. If its disk is lost, all data is lost.' : effectOfEven,
     remedy: isAlone
       ? 'Add two nodes on other machines, one at a time. NEW is the address of the new node; add its --data-dir and TLS options:'
       : 'Add a node on another machine, or remove one. To add one, replace NEW with its address, and add its --data-dir and TLS options:',
@@ -60,7 +59,7 @@ export const unsuitableSize: Rule = (view) => {
 }
 
 /** User-supplied addresses that belong to neither a member nor a joining node. */
-export const strangers: Rule = (view) => {
+export const nonMembers: Rule = (view) => {
   const members = membersOf(view)
   if (members.length === 0) return []
   const addresses = members.map((member) => member.address)
@@ -92,7 +91,7 @@ export const strangers: Rule = (view) => {
 
 /** A member that forces the other members to retain tombstones. */
 export const keptTombstones: Rule = (view) =>
-  running(view).flatMap(({ held }) => {
+  runningMembers(view).flatMap(({ held }) => {
     const remark = held === undefined ? '' : delayRemark(held, held.delay)
     if (remark === '') return []
     return {

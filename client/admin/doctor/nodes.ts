@@ -1,10 +1,10 @@
-import type { NoStatus } from '../ask.ts'
 import { clientLine } from '../command-lines.ts'
+import type { NoStatus } from '../fetch-status.ts'
 import { highestApplied } from '../health.ts'
-import { changeOf, spares, toleranceText } from '../member-list.ts'
-import { isGone, isHeard, isReached, nodeOf, silenceOf } from '../presence.ts'
+import { changeOf, toleranceText, toleratedFailures } from '../member-list.ts'
+import { hasRecentPeerContact, isDefinitelyDown, isReached, nodeOf, silenceOf } from '../presence.ts'
 import { countText, durationText, listText } from '../words.ts'
-import { type Draft, earlier, isSilent, membersOf, type Rule, running, type View } from './view.ts'
+import { earlierStatus, type FindingDraft, isSilent, membersOf, type Rule, runningMembers, type View } from './view.ts'
 
 /** Members that are down or do not respond to this command. */
 export const missingNodes: Rule = (view) => {
@@ -14,15 +14,15 @@ export const missingNodes: Rule = (view) => {
     if (isReached(servers, member)) return []
     const { address } = member
     const node = nodeOf(servers, member)
-    if (node === undefined || node.reached) return [withoutData(address, view)]
-    if (isHeard(servers, member)) return [unreachable(node)]
+    if (node === undefined || node.reached) return [missingDataFinding(address, view)]
+    if (hasRecentPeerContact(servers, member)) return [unreachableFinding(node)]
     const silentMs = silenceOf(servers, member)
     const since = silentMs === null ? '' : ` The other nodes have heard nothing from it for ${durationText(silentMs)}.`
-    if (node.isRefusal) return [withoutConnection(node, since, toleranceOf(view))]
+    if (node.isRefusal) return [tlsFailureFinding(node, since, toleranceOf(view))]
     return {
       code: 'node-down',
       nodes: [address],
-      observed: `${address} ${isGone(servers, member) || spares(servers, members) >= 0 ? 'is down' : 'does not answer'}: ${node.why}.${since}`,
+      observed: `${address} ${isDefinitelyDown(servers, member) || toleratedFailures(servers, members) >= 0 ? 'is down' : 'does not answer'}: ${node.why}.${since}`,
       effect: toleranceOf(view),
       remedy:
         'Start it again with its original command, so that it finds its data: the same --data-dir or --store, in the same ' +
@@ -32,12 +32,12 @@ export const missingNodes: Rule = (view) => {
   })
 }
 
-function withoutData(address: string, view: View): Draft {
-  const canJoin = spares(view.servers, membersOf(view)) >= 0
+function missingDataFinding(address: string, view: View): FindingDraft {
+  const canJoin = toleratedFailures(view.servers, membersOf(view)) >= 0
   const whenLost = canJoin
     ? 'If the data is lost, let the node join as a new member, which copies everything from the others.'
     : 'A node whose data is lost can only join again when a majority is running: see the first finding.'
-  const up = running(view).map((node) => node.address)
+  const up = runningMembers(view).map((node) => node.address)
   return {
     code: 'node-without-data',
     nodes: [address],
@@ -52,7 +52,7 @@ function withoutData(address: string, view: View): Draft {
  * Reports a node with a TLS problem. Restarting would not help, and a node with an expired certificate would fail to
  * start.
  */
-function withoutConnection({ address, why }: NoStatus, since: string, effect: string): Draft {
+function tlsFailureFinding({ address, why }: NoStatus, since: string, effect: string): FindingDraft {
   return {
     code: 'node-down',
     nodes: [address],
@@ -64,7 +64,7 @@ function withoutConnection({ address, why }: NoStatus, since: string, effect: st
   }
 }
 
-function unreachable({ address, why, isRefusal = false }: NoStatus): Draft {
+function unreachableFinding({ address, why, isRefusal = false }: NoStatus): FindingDraft {
   return {
     code: 'node-unreachable',
     nodes: [address],
@@ -80,16 +80,18 @@ function unreachable({ address, why, isRefusal = false }: NoStatus): Draft {
 
 /** How many more failures the cluster survives. */
 function toleranceOf(view: View): string {
-  const spare = spares(view.servers, membersOf(view))
+  const spare = toleratedFailures(view.servers, membersOf(view))
   if (spare < 0) return 'The other nodes are not enough for the cluster to work.'
   const rest = spare === 0 ? 'but it stops when one more node fails' : `and it still ${toleranceText(spare)}`
   return `The other nodes are enough for the cluster to work, ${rest}.`
 }
 
 export const cutOffNodes: Rule = (view) => {
-  const nodes = running(view)
+  const nodes = runningMembers(view)
   const isolated = nodes.flatMap((node) => {
-    const peers = nodes.filter((peer) => isSilent(node, peer) && isSilent(earlier(view, node), earlier(view, peer)))
+    const peers = nodes.filter(
+      (peer) => isSilent(node, peer) && isSilent(earlierStatus(view, node), earlierStatus(view, peer)),
+    )
     return peers.length === 0 ? [] : [{ node: node.address, peers: peers.map(({ address }) => address) }]
   })
   if (isolated.length === 0) return []
@@ -112,7 +114,7 @@ export const cutOffNodes: Rule = (view) => {
 export const laggingNodes: Rule = (view) => {
   const { servers, before } = view
   const leaving = changeOf(servers)?.remove?.id
-  return running(view).flatMap(({ id, address, complete }) => {
+  return runningMembers(view).flatMap(({ id, address, complete }) => {
     if (complete >= highestApplied(before) || id === leaving) return []
     const lacking = highestApplied(servers) - complete
     return {

@@ -1,7 +1,7 @@
 import type { SettingsStatus } from '../../../proto/gen/decree/v1/store.ts'
 import { clientLine, serverLine } from '../command-lines.ts'
 import { listText, msText } from '../words.ts'
-import { addressesOf, groups, type Rule, running } from './view.ts'
+import { addressesOf, groupAddresses, type Rule, runningMembers } from './view.ts'
 
 /** The settings that should be the same on all nodes, as text; undefined if a setting has no effect on a node. */
 const SHARED: readonly (readonly [flag: string, textOf: (settings: SettingsStatus) => string | undefined])[] = [
@@ -13,9 +13,9 @@ const SHARED: readonly (readonly [flag: string, textOf: (settings: SettingsStatu
 ]
 
 export const differingSettings: Rule = (view) => {
-  const nodes = running(view)
+  const nodes = runningMembers(view)
   const differing = SHARED.flatMap(([flag, textOf]) => {
-    const values = groups(nodes, ({ process }) => process?.settings && textOf(process.settings))
+    const values = groupAddresses(nodes, ({ process }) => process?.settings && textOf(process.settings))
     return values.size < 2 ? [] : [{ flag, values }]
   })
   if (differing.length === 0) return []
@@ -26,15 +26,14 @@ export const differingSettings: Rule = (view) => {
     code: 'settings-differ',
     nodes: nodes.map(({ address }) => address),
     observed: `Settings that should be the same on all nodes differ: ${said.join('; ')}.`,
-    effect:
-      'The cluster works, but failure detection and leader selection vary from node to node.',
+    effect: 'The cluster works, but failure detection and leader selection vary from node to node.',
     remedy: 'Choose one value for each setting, and restart the nodes that use a different value, one at a time.',
   }
 }
 
 /** Nodes whose round-trip time to a peer is at least their suspect timeout. */
-export const shortPatience: Rule = (view) =>
-  running(view).flatMap(({ address, peers, process }) => {
+export const shortSuspectTimeout: Rule = (view) =>
+  runningMembers(view).flatMap(({ address, peers, process }) => {
     const suspectMs = process?.settings?.suspectMs ?? Number.POSITIVE_INFINITY
     const far = peers.filter(({ roundTripMs }) => (roundTripMs ?? 0) >= suspectMs)
     if (far.length === 0) return []
@@ -51,7 +50,7 @@ export const shortPatience: Rule = (view) =>
   })
 
 export const volatileNodes: Rule = (view) => {
-  const nodes = running(view).filter(({ process }) => process?.settings?.memory === true)
+  const nodes = runningMembers(view).filter(({ process }) => process?.settings?.memory === true)
   if (nodes.length === 0) return []
   const addresses = nodes.map(({ address }) => address)
   const members = addressesOf(view)
@@ -81,7 +80,7 @@ export const volatileNodes: Rule = (view) => {
  */
 export const outdatedLists: Rule = (view) => {
   const members = addressesOf(view)
-  const lists = running(view).flatMap(({ address, process }) => {
+  const lists = runningMembers(view).flatMap(({ address, process }) => {
     const nodeIps = process?.settings?.nodeIps ?? members
     const isUseful = members.length === 1 || nodeIps.some((each) => each !== address && members.includes(each))
     return isUseful ? [] : [{ address, text: `${address} has ${nodeIps.join(' ')}` }]
@@ -97,8 +96,8 @@ export const outdatedLists: Rule = (view) => {
 }
 
 export const differentVersions: Rule = (view) => {
-  const nodes = running(view)
-  const versions = groups(nodes, ({ version }) => version)
+  const nodes = runningMembers(view)
+  const versions = groupAddresses(nodes, ({ version }) => version)
   if (versions.size < 2) return []
   const said = Array.from(versions, ([version, where]) => `${version} on ${listText(where)}`)
   return {
@@ -112,7 +111,7 @@ export const differentVersions: Rule = (view) => {
 
 /** Finds nodes whose release is too old to report everything that the rules check. */
 export const uncheckedNodes: Rule = (view) => {
-  const nodes = running(view).flatMap(({ process, address }) => (process === undefined ? [address] : []))
+  const nodes = runningMembers(view).flatMap(({ process, address }) => (process === undefined ? [address] : []))
   if (nodes.length === 0) return []
   return {
     code: 'not-checked',

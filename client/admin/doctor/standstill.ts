@@ -1,38 +1,46 @@
-import type { ServerStatus } from '../ask.ts'
 import { clientLine } from '../command-lines.ts'
-import { judge, type Standstill } from '../health.ts'
-import { spares } from '../member-list.ts'
-import { isGone, isUp, nodeOf } from '../presence.ts'
+import type { ServerStatus } from '../fetch-status.ts'
+import { assessHealth, type Standstill } from '../health.ts'
+import { toleratedFailures } from '../member-list.ts'
+import { isDefinitelyDown, isUp, nodeOf } from '../presence.ts'
 import { countText, listText } from '../words.ts'
-import { addressesOf, type Draft, groups, membersOf, type Rule, running, type View } from './view.ts'
+import {
+  addressesOf,
+  type FindingDraft,
+  groupAddresses,
+  membersOf,
+  type Rule,
+  runningMembers,
+  type View,
+} from './view.ts'
 
 export const standstill: Rule = (view) => {
-  const why = judge(view.servers).standstill
+  const why = assessHealth(view.servers).standstill
   return why === null ? [] : [EXPLAIN[why](view)]
 }
 
 /** Lists the servers that returned no status, each with the reason. */
-function silentText(servers: readonly ServerStatus[]): string {
+function describeUnreachableServers(servers: readonly ServerStatus[]): string {
   return listText(servers.flatMap((server) => (server.reached ? [] : [`${server.address} (${server.why})`])))
 }
 
 /** A sentence about nodes that answer without belonging to a cluster; empty if there are none. */
-function emptyText(servers: readonly ServerStatus[]): string {
+function describeEmptyNodes(servers: readonly ServerStatus[]): string {
   const empty = servers.flatMap((server) => (server.reached ? [server.status.address] : []))
   if (empty.length === 0) return ''
   return ` ${listText(empty)} ${empty.length === 1 ? 'is' : 'are'} running without data, outside the cluster.`
 }
 
-const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
+const EXPLAIN: Readonly<Record<Standstill, (view: View) => FindingDraft>> = {
   'no-answer': ({ servers }) => {
-    const empty = emptyText(servers)
+    const empty = describeEmptyNodes(servers)
     const nodes = servers.map(({ address }) => address)
     // Suggest no command: the other members are unknown, and a node that lists only itself would create a separate
     // cluster.
     return {
       code: 'no-answer',
       nodes,
-      observed: `No ${empty === '' ? 'node' : 'member'} answers: ${silentText(servers)}.${empty}`,
+      observed: `No ${empty === '' ? 'node' : 'member'} answers: ${describeUnreachableServers(servers)}.${empty}`,
       effect:
         'If these are all the nodes and they are down, the cluster is unavailable. Nothing that was written is lost. If only this ' +
         'machine cannot reach them, the cluster works.',
@@ -46,7 +54,7 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
     return {
       code: 'no-access',
       nodes: refused.map(({ address }) => address),
-      observed: `No member could be examined: ${silentText(servers)}.${emptyText(servers)}`,
+      observed: `No member could be examined: ${describeUnreachableServers(servers)}.${describeEmptyNodes(servers)}`,
       effect:
         `${listText(refused.map(({ address }) => address))} ${refused.length === 1 ? 'is' : 'are'} running, but ` +
         `${refused.length === 1 ? 'its' : 'their'} status is not accessible to this command, so it is not known whether the cluster ` +
@@ -59,7 +67,7 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
   },
   'several-clusters': ({ servers }) => {
     const formed = servers.flatMap((server) => (server.reached && server.status.cluster !== '' ? [server.status] : []))
-    const clusters = [...groups(formed, ({ cluster }) => cluster).values()]
+    const clusters = [...groupAddresses(formed, ({ cluster }) => cluster).values()]
     return {
       code: 'several-clusters',
       nodes: clusters.flat(),
@@ -74,12 +82,13 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
   },
   'no-cluster': ({ servers }) => {
     const waiting = servers.flatMap((server) => (server.reached ? [server.status] : []))
-    const lists = groups(waiting, ({ process }) => process?.settings?.nodeIps.join(' '))
+    const lists = groupAddresses(waiting, ({ process }) => process?.settings?.nodeIps.join(' '))
     const missing = servers.flatMap((server) => (server.reached ? [] : [server.address]))
     const finding = {
       code: 'no-cluster',
       nodes: waiting.map(({ address }) => address),
-      effect: 'The cluster is unavailable until it has formed, which requires all of its nodes to be running at the same time.',
+      effect:
+        'The cluster is unavailable until it has formed, which requires all of its nodes to be running at the same time.',
     } as const
     if (lists.size > 1) {
       const said = Array.from(lists, ([list, nodes]) => `${listText(nodes)} with ${list}`)
@@ -108,7 +117,7 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
   'no-majority': (view) => {
     const members = membersOf(view)
     const up = members.flatMap((member) => (isUp(view.servers, member) ? [member.address] : [])).sort()
-    const lacking = -spares(view.servers, members)
+    const lacking = -toleratedFailures(view.servers, members)
     const finding = {
       code: 'no-majority',
       nodes: up,
@@ -131,7 +140,7 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
         commands: [clientLine(up, 'backup --survivors survivors.gz')],
       }
     }
-    const silent = members.filter((member) => !up.includes(member.address) && !isGone(view.servers, member))
+    const silent = members.filter((member) => !up.includes(member.address) && !isDefinitelyDown(view.servers, member))
     if (silent.length > 0) {
       const others = listText(silent.map(({ address }) => address).sort())
       const [it, itself] = up.length === 1 ? ['it', 'it is'] : ['they', 'they are']
@@ -156,8 +165,8 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => Draft>> = {
   },
   'no-leader': (view) => ({
     code: 'no-leader',
-    nodes: running(view).map(({ address }) => address),
-    observed: `${running(view).length} of ${countText(membersOf(view).length, 'member')} are running, but there is no leader.`,
+    nodes: runningMembers(view).map(({ address }) => address),
+    observed: `${runningMembers(view).length} of ${countText(membersOf(view).length, 'member')} are running, but there is no leader.`,
     effect: 'The cluster is unavailable until a leader is elected, which usually takes a fifth of a second.',
     remedy:
       'Wait a few seconds, and examine the cluster again. If there is still no leader, the nodes cannot reach each other ' +

@@ -1,7 +1,7 @@
 import type { MemberStatus, StatusResponse } from '../../../proto/gen/decree/v1/store.ts'
-import type { ServerStatus } from '../ask.ts'
 import type { Series } from '../backup/series.ts'
-import { latest } from '../health.ts'
+import type { ServerStatus } from '../fetch-status.ts'
+import { authoritativeStatus } from '../health.ts'
 import { isReached } from '../presence.ts'
 import type { Finding } from './finding.ts'
 
@@ -16,13 +16,13 @@ export interface View {
 }
 
 /** A finding whose `commands` may be omitted. */
-export type Draft = Omit<Finding, 'commands'> & Partial<Finding>
+export type FindingDraft = Omit<Finding, 'commands'> & Partial<Finding>
 
-export type Rule = (view: View) => Draft | readonly Draft[]
+export type Rule = (view: View) => FindingDraft | readonly FindingDraft[]
 
 /** The members according to the node with the latest list. */
 export function membersOf({ servers }: View): readonly MemberStatus[] {
-  return latest(servers)?.members ?? []
+  return authoritativeStatus(servers)?.members ?? []
 }
 
 export function addressesOf(view: View): string[] {
@@ -30,14 +30,14 @@ export function addressesOf(view: View): string[] {
 }
 
 /** The members that are running and can be examined. */
-export function running(view: View): readonly StatusResponse[] {
+export function runningMembers(view: View): readonly StatusResponse[] {
   const { servers } = view
   const ids = new Set(membersOf(view).flatMap((member) => (isReached(servers, member) ? [member.id] : [])))
   return servers.flatMap((server) => (server.reached && ids.has(server.status.id) ? [server.status] : []))
 }
 
 /** Returns the node's status from the earlier sample, or undefined if it was unreachable then. */
-export function earlier({ before }: View, { id }: StatusResponse): StatusResponse | undefined {
+export function earlierStatus({ before }: View, { id }: StatusResponse): StatusResponse | undefined {
   return before.flatMap((server) => (server.reached && server.status.id === id ? [server.status] : []))[0]
 }
 
@@ -52,7 +52,7 @@ export function isSilent(node: StatusResponse | undefined, peer: StatusResponse 
 }
 
 /** Groups node addresses by the result of `keyOf`. */
-export function groups(
+export function groupAddresses(
   nodes: readonly StatusResponse[],
   keyOf: (node: StatusResponse) => string | undefined,
 ): ReadonlyMap<string, readonly string[]> {

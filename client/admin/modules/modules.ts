@@ -1,12 +1,12 @@
-import { shown } from '../../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../../lang/diagnostics/shown.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { formatSignature, type Signature } from '../../../lang/module/signature.ts'
 import type { ModulesResponse, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
 import type { ModuleRequest } from '../../../proto/wire/modules.ts'
-import { checkWaiting, invalid, shownArgument } from '../../arguments.ts'
+import { describeArgument, invalid, validateCallOptions } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
-import { unexpected } from '../../program/requests.ts'
-import { compiling } from '../../program/tools.ts'
+import { unexpectedResponse } from '../../program/requests.ts'
+import { convertLanguageErrors } from '../../program/tools.ts'
 import type { CallOptions } from '../../session/call.ts'
 import { breakingChanges } from './breaking-changes.ts'
 
@@ -86,7 +86,7 @@ export function administerModules(send: Send): AdminModules {
   return {
     async deploy(text, options = {}) {
       checkString(text, 'the source of a module')
-      checkWaiting(options, 'the options')
+      validateCallOptions(options, 'the options')
       // The platform on which a file was checked out must change neither its hash nor its multi-line strings.
       const source = text.replace(/^\ufeff/, '').replaceAll('\r\n', '\n')
       const module = await compile(source)
@@ -99,7 +99,7 @@ export function administerModules(send: Send): AdminModules {
       // The expected hash ensures that the module that is replaced is the one that was checked.
       const request = { type: 'deploy', module: encode(module, source), expectedHash: previousHash ?? '' } as const
       const [deployed] = (await send(request, options)).modules
-      if (deployed === undefined) throw unexpected('a deployment')
+      if (deployed === undefined) throw unexpectedResponse('a deployment')
       return { name, hash: deployed.hash, previousHash }
     },
     async list(options = {}) {
@@ -123,7 +123,7 @@ export function administerModules(send: Send): AdminModules {
 async function compile(source: string): Promise<Module> {
   // Loading the parser is slow, and no other operation needs it.
   const { compileModule } = await import('../../../lang/module/module.ts')
-  const module = compiling(() => compileModule(source))
+  const module = convertLanguageErrors(() => compileModule(source))
   const { name, notes, programs } = module
   if (programs.length === 0)
     throw invalid(`${name} exports no programs; write "export program" for those that clients call`)
@@ -134,14 +134,14 @@ async function compile(source: string): Promise<Module> {
 }
 
 function checkString(value: string, what: string): void {
-  if (typeof value !== 'string') throw invalid(`${what} must be a string, not ${shownArgument(value)}`)
+  if (typeof value !== 'string') throw invalid(`${what} must be a string, not ${describeArgument(value)}`)
 }
 
 function checkHash(name: string, actual: string | null, expected: string | null | undefined): void {
   if (expected === undefined || expected === actual) return
   if (actual === null) throw invalid(`${name} is not deployed, so it does not have the expected hash`)
   if (expected === null) throw invalid(`${name} is already deployed, with the hash ${actual}`)
-  throw invalid(`${name} has the hash ${actual}, not ${shown(String(expected), actual.length)}`)
+  throw invalid(`${name} has the hash ${actual}, not ${abbreviate(String(expected), actual.length)}`)
 }
 
 function checkCompatible(current: StoredModule, next: Module): void {

@@ -1,8 +1,8 @@
 import type { ModulesResponse } from '../../../proto/gen/decree/v1/store.ts'
 import type { ModuleRequest } from '../../../proto/wire/modules.ts'
-import type { ClusterAccess } from '../ask.ts'
 import { cancellable } from '../cancellable.ts'
-import { askLeader, examined, persist, REFUSALS_MS_MAX } from '../leader-client.ts'
+import type { ClusterAccess } from '../fetch-status.ts'
+import { ADMIN_RETRY_MS_MAX, callLeader, checkAdminResponse, retryTemporaryFailures } from '../leader-client.ts'
 import { type AdminModules, administerModules } from './modules.ts'
 
 /** The modules of a cluster that is reached over gRPC. */
@@ -14,9 +14,9 @@ export function modulesOf(access: ClusterAccess): AdminModules {
 export function sendToLeader(
   access: ClusterAccess,
   request: ModuleRequest,
-  timeoutMs: number = REFUSALS_MS_MAX,
+  timeoutMs: number = ADMIN_RETRY_MS_MAX,
 ): Promise<ModulesResponse> {
-  return askLeader<ModulesResponse>(access, timeoutMs, (client, ...rest) => {
+  return callLeader<ModulesResponse>(access, timeoutMs, (client, ...rest) => {
     switch (request.type) {
       case 'list':
         return client.listModules({}, ...rest)
@@ -36,10 +36,14 @@ export function modulesInProcess(
 ): AdminModules {
   return administerModules((request, options) =>
     cancellable(options, (signal) => {
-      const { timeoutMs = REFUSALS_MS_MAX } = options
+      const { timeoutMs = ADMIN_RETRY_MS_MAX } = options
       // A leader that fails after proposing a change cannot know whether the change will be chosen.
       const outcome = request.type === 'deploy' || request.type === 'remove' ? 'unknown' : 'none'
-      return persist(timeoutMs, async () => examined(await attempt(request, timeoutMs), outcome), signal)
+      return retryTemporaryFailures(
+        timeoutMs,
+        async () => checkAdminResponse(await attempt(request, timeoutMs), outcome),
+        signal,
+      )
     }),
   )
 }

@@ -2,7 +2,7 @@ import { listOf, programOf, type Request } from '../../program/requests.ts'
 import { scanPages } from '../../program/scan.ts'
 import { decodeValue, encodeValue } from '../../value.ts'
 import { asInt, asList, asString } from '../../wire/parts.ts'
-import { isTooLarge, knowsOwners } from './owners.ts'
+import { isTooLarge, supportsOwners } from './owners.ts'
 
 /** One program can check and delete an owner with this many keys within the cost limit. */
 export const OWNED_KEYS_MAX = 1_000
@@ -42,7 +42,7 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   let [entries, outside, revision] = [0, 0, 0n]
   let example: string | undefined
   const largeOwners: string[] = []
-  const text = pageOf((await knowsOwners(request)) ? 'result = owned(key);' : 'result = [];')
+  const text = pageOf((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
   // A page of a single key is too large only if that key owns thousands of others.
   const passingLargeOwners: Request = (program) =>
     request(program).catch((error: unknown) => {
@@ -105,7 +105,7 @@ export async function deletePrefix(
 ): Promise<PrefixExtent> {
   let [entries, outside] = [0, 0]
   const revision = encodeValue(count.revision, 'revision')
-  const hasOwners = await knowsOwners(request)
+  const hasOwners = await supportsOwners(request)
   const more = [{ name: 'revision', value: revision }]
   if (hasOwners) more.push({ name: 'skipped', value: encodeValue(count.largeOwners, 'skipped') })
   const withCount: Request = (program) => request({ ...program, parameters: [...program.parameters, ...more] })

@@ -1,13 +1,13 @@
 import type { PatchEntry } from '../../../proto/gen/decree/v1/record.ts'
 import { formatValue } from '../../json/value.ts'
-import { programOf, type Request, unexpected } from '../../program/requests.ts'
+import { programOf, type Request, unexpectedResponse } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
 import { asInt, NULL_VALUE } from '../../wire/parts.ts'
-import { liveEntriesOf, pairs, single } from '../backup/entries.ts'
+import { flattenChunks, liveEntriesOf, mergeJoin } from '../backup/entries.ts'
 import type { BackupFile } from '../backup/reader.ts'
-import { shiftedEntry } from '../backup/source.ts'
+import { shiftExpiry } from '../backup/source.ts'
 import { type EntryWithOwner, pagesWithOwners } from './owners.ts'
-import type { Programs } from './programs.ts'
+import type { BulkRunner } from './programs.ts'
 import type { Write } from './writes.ts'
 
 export type Difference = 'missing' | 'different' | 'added'
@@ -23,18 +23,18 @@ export interface ComparedKey {
 
 /** Compares the entries with a prefix in the cluster with those in a backup, in key order. Throws a DecreeError. */
 export async function* comparePrefix(
-  { request, aheadMs }: Programs,
+  { request, aheadMs }: BulkRunner,
   backup: Pick<BackupFile, 'read'>,
   prefix: string,
 ): AsyncGenerator<ComparedKey, void, undefined> {
   const timeMs = await timeOf(request)
   const hasExpired = ({ expiresMs = 0 }: Pick<FoundEntry, 'expiresMs'>) => expiresMs !== 0 && expiresMs <= timeMs()
   // Convert expiry times to this cluster's time.
-  const savedEntries = single(liveEntriesOf(backup, prefix), (entries) => {
-    return entries.map((entry) => shiftedEntry(entry, aheadMs))
+  const savedEntries = flattenChunks(liveEntriesOf(backup, prefix), (entries) => {
+    return entries.map((entry) => shiftExpiry(entry, aheadMs))
   })
-  const presentEntries = single(pagesWithOwners(request, prefix), (entries) => entries)
-  for await (const [then, now] of pairs(savedEntries, presentEntries)) {
+  const presentEntries = flattenChunks(pagesWithOwners(request, prefix), (entries) => entries)
+  for await (const [then, now] of mergeJoin(savedEntries, presentEntries)) {
     // The cluster deletes an entry some time after it has expired.
     const [saved, present] = [then && hasExpired(then) ? undefined : then, now && hasExpired(now) ? undefined : now]
     yield {
@@ -56,7 +56,7 @@ async function timeOf(request: Request): Promise<() => number> {
   const { value } = await request(programOf('return now();', {}))
   const beganMs = performance.now()
   const nowMs = asInt(value.value)
-  if (nowMs === undefined) throw unexpected('the time')
+  if (nowMs === undefined) throw unexpectedResponse('the time')
   return () => Number(nowMs) + performance.now() - beganMs
 }
 

@@ -11,7 +11,7 @@ export interface EntryWithOwner extends FoundEntry {
 }
 
 /** Whether the servers have the functions `owned` and `entry`. Servers without these functions store no owned keys. */
-export async function knowsOwners(request: Request): Promise<boolean> {
+export async function supportsOwners(request: Request): Promise<boolean> {
   try {
     await request(programOf('for key in [] { return owned(key); }', {}))
     return true
@@ -46,7 +46,7 @@ export async function* pagesWithOwners(
   prefix: string,
   say: (sentence: string) => void = () => {},
 ): AsyncGenerator<readonly EntryWithOwner[], void, undefined> {
-  if (!(await knowsOwners(request))) {
+  if (!(await supportsOwners(request))) {
     for await (const { entries } of expiryPages(request, prefix, say)) yield entries
     return
   }

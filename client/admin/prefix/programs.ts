@@ -1,19 +1,19 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { asking, type Request } from '../../program/requests.ts'
+import { createRequester, type Request } from '../../program/requests.ts'
 import type { CallOptions } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
-import { askStatus, type ClusterAccess } from '../ask.ts'
 import { withCluster } from '../diagnosis.ts'
-import { latest } from '../health.ts'
+import { type ClusterAccess, fetchClusterStatus } from '../fetch-status.ts'
+import { authoritativeStatus } from '../health.ts'
 import { timeAheadMs } from '../remarks.ts'
 
 /** How long one program may take by default, in ms. A cluster without a leader may need some time. */
-const PATIENCE_MS = 60_000
+const DEFAULT_TIMEOUT_MS = 60_000
 /** Maximum pause between programs, in ms. A program may have been slow only because there was no leader. */
 const REST_MS_MAX = 200
 
 /** Runs the programs of a command that changes many entries. */
-export interface Programs {
+export interface BulkRunner {
   readonly request: Request
   /** How far cluster time, which governs expiry, is ahead of wall-clock time. */
   readonly aheadMs: number
@@ -22,24 +22,24 @@ export interface Programs {
 }
 
 /** Connects to a cluster, and calls `act`. Throws a DecreeError. */
-export function withPrograms<T>(
+export function withBulkRunner<T>(
   access: ClusterAccess,
   timeoutMs: number | undefined,
-  act: (programs: Programs) => Promise<T>,
+  act: (programs: BulkRunner) => Promise<T>,
 ): Promise<T> {
   return withCluster(access, timeoutMs, async (session, all) => {
-    const servers = await askStatus(all)
-    const request = gently(session, { timeoutMs, signal: access.signal })
-    return act({ request, aheadMs: timeAheadMs(servers), cluster: latest(servers)?.cluster })
+    const servers = await fetchClusterStatus(all)
+    const request = createThrottledRequest(session, { timeoutMs, signal: access.signal })
+    return act({ request, aheadMs: timeAheadMs(servers), cluster: authoritativeStatus(servers)?.cluster })
   })
 }
 
 /** Runs one program at a time and pauses for as long as each one took, to limit the impact on other callers. */
-export function gently(
+export function createThrottledRequest(
   session: Pick<Session, 'execute'>,
-  { timeoutMs = PATIENCE_MS, signal }: CallOptions = {},
+  { timeoutMs = DEFAULT_TIMEOUT_MS, signal }: CallOptions = {},
 ): Request {
-  const ask = asking(session)
+  const ask = createRequester(session)
   let restMs = 0
   return async (program) => {
     await pause(restMs, undefined, { signal })

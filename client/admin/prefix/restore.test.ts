@@ -8,7 +8,7 @@ import { openLocalData } from '../../local-data.ts'
 import type { Request } from '../../program/requests.ts'
 import { runClient } from '../../testing/run-client.ts'
 import { openBackup } from '../backup/reader.ts'
-import { gently } from './programs.ts'
+import { createThrottledRequest } from './programs.ts'
 import { restorePrefix } from './restore.ts'
 
 const HOUR_MS = 3_600_000
@@ -161,7 +161,7 @@ test('what others write meanwhile is never replaced', async () => {
   const data = await openLocalData(directory)
   const session = await data.connect()
   const backup = await openBackup(file)
-  const request = gently(session)
+  const request = createThrottledRequest(session)
   const meddling: Request = async (program) => {
     if (program.text.includes('put key')) {
       const text = 'put "u/0001" "theirs"; put "u/0003" "theirs"; put "u/new" "theirs";'
@@ -193,7 +193,7 @@ test('the time of the cluster decides what has expired, not the clock of this ma
   const data = await openLocalData(directory)
   const session = await data.connect()
   const backup = await openBackup(file)
-  const request = gently(session)
+  const request = createThrottledRequest(session)
   const late: Request = (program) =>
     request({ ...program, text: program.text.replace('return now()', 'return now() + 2h') })
   const check = (by: Request) => restorePrefix({ request: by, aheadMs: 0 }, backup, 'u/', { check: true })

@@ -4,9 +4,9 @@ import { liveEntriesOf } from '../backup/entries.ts'
 import { type BackupFile, openBackup } from '../backup/reader.ts'
 import { entriesText } from '../words.ts'
 import { comparePrefix } from './differences.ts'
-import { knowsOwners } from './owners.ts'
-import type { Programs } from './programs.ts'
-import { batching, deleteUnlessOwner, type Write, writeOwned, writeUnowned } from './writes.ts'
+import { supportsOwners } from './owners.ts'
+import type { BulkRunner } from './programs.ts'
+import { createWriteBatcher, deleteUnlessOwner, type Write, writeOwned, writeUnowned } from './writes.ts'
 
 /** How the entries with a prefix differ from those of a backup. */
 export interface PrefixDifferences {
@@ -58,23 +58,23 @@ export async function restorePrefixFrom(
   path: string,
   prefix: string,
   options: PrefixMode & { readonly onProgress?: ((compared: number) => void) | undefined },
-  use: (act: (programs: Programs) => Promise<PrefixRestore>) => Promise<PrefixRestore>,
+  use: (act: (programs: BulkRunner) => Promise<PrefixRestore>) => Promise<PrefixRestore>,
 ): Promise<PrefixRestored> {
   if (prefix === '' && options.exact) {
     const why = 'cannot overwrite an entire live cluster; specify a prefix, or restore into a new cluster'
     throw invalid(why)
   }
   const backup = await openBackup(path)
-  const act = async (programs: Programs) => {
-    if (options.exact && !options.check) await confirmDoubtfulBackup(programs, backup, prefix, options)
+  const act = async (programs: BulkRunner) => {
+    if (options.exact && !options.check) await confirmSuspiciousBackup(programs, backup, prefix, options)
     return restorePrefix(programs, backup, prefix, options, options.onProgress)
   }
   return { ...(await use(act).finally(backup.close)), time: new Date(backup.head.timeMs) }
 }
 
 /** Throws unless the backup is plausible, an exact restore would destroy nothing, or the caller confirms the restore. */
-async function confirmDoubtfulBackup(
-  programs: Programs,
+async function confirmSuspiciousBackup(
+  programs: BulkRunner,
   backup: BackupFile,
   prefix: string,
   { confirm }: PrefixMode,
@@ -104,14 +104,14 @@ const PROGRESS_ENTRIES = 1_000
  * `onProgress` receives the number of keys compared so far. Throws a DecreeError.
  */
 export async function restorePrefix(
-  programs: Programs,
+  programs: BulkRunner,
   backup: Pick<BackupFile, 'read'>,
   prefix: string,
   { check = false, exact = false }: PrefixMode = {},
   onProgress: (compared: number) => void = () => {},
 ): Promise<PrefixRestore> {
   const { request } = programs
-  const hasOwners = await knowsOwners(request)
+  const hasOwners = await supportsOwners(request)
   const found = { saved: 0, missing: 0, different: 0, added: 0, owned: 0, written: 0, kept: 0 }
   let compared = 0
   const compare = async function* () {
@@ -122,16 +122,16 @@ export async function restorePrefix(
     }
   }
   const undeleted: Write[] = []
-  const puts = batching(async (writes) => {
+  const puts = createWriteBatcher(async (writes) => {
     const { written } = await writeUnowned(request, writes)
     found.written += written
   })
-  const deletions = batching(async (writes) => {
+  const deletions = createWriteBatcher(async (writes) => {
     const { written, blocked } = await (hasOwners ? deleteUnlessOwner : writeUnowned)(request, writes)
     found.written += written
     undeleted.push(...blocked)
   })
-  const ownedPuts = batching(async (writes) => {
+  const ownedPuts = createWriteBatcher(async (writes) => {
     const { written, blocked } = hasOwners ? await writeOwned(request, writes, check) : { written: 0, blocked: writes }
     found.written += written
     for (const { revision } of blocked) found[revision === 0n ? 'owned' : 'kept'] += 1

@@ -29,7 +29,7 @@ const ENTRIES_MAX = 200
 const BYTES_MAX = 64 * 1024
 
 /** Collects writes, and passes them to `send` in batches that fit into one program. */
-export function batching(send: (writes: readonly Write[]) => Promise<void>) {
+export function createWriteBatcher(send: (writes: readonly Write[]) => Promise<void>) {
   let writes: Write[] = []
   let bytes = 0
   const flush = async () => {
@@ -66,7 +66,7 @@ const EXPIRING = forEachUnchanged(`
   if end == 0 { ${put()} } else if end > now() { ${put('ttl end - now()')} }
 `)
 const DELETING = forEachUnchanged(`if len(owned(key)) > 0 { ${BLOCK} } else { ${put()} }`)
-const attaching = (statements: string) =>
+const ownedWriteProgram = (statements: string) =>
   forEachUnchanged(`
   owner = $owners[next];
   if !exists owner || entry(owner).owner != null || len(owned(key)) > 0 { ${BLOCK} } else { ${statements} }
@@ -84,7 +84,7 @@ export async function deleteUnlessOwner(request: Request, writes: readonly Write
     return await run(request, DELETING, writes)
   } catch (error) {
     if (!isTooLarge(error)) throw error
-    return inHalves(writes, (half) => deleteUnlessOwner(request, half))
+    return bisectBatch(writes, (half) => deleteUnlessOwner(request, half))
   }
 }
 
@@ -95,7 +95,7 @@ export async function deleteUnlessOwner(request: Request, writes: readonly Write
  */
 export async function writeOwned(request: Request, writes: readonly Write[], check: boolean): Promise<Outcome> {
   try {
-    return await run(request, attaching(check ? '' : put('ttl owner')), writes)
+    return await run(request, ownedWriteProgram(check ? '' : put('ttl owner')), writes)
   } catch (error) {
     if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
     const isForbidden = error.code === 'not_allowed'
@@ -106,12 +106,12 @@ export async function writeOwned(request: Request, writes: readonly Write[], che
     const isUnsupported = position === undefined && ['invalid_argument', 'version_mismatch'].includes(error.code)
     if ((isForbidden && hasOneOwner) || isUnsupported) return { written: 0, blocked: writes }
     if (!isForbidden && !isTooLarge(error)) throw error
-    return inHalves(writes, (half) => writeOwned(request, half, check))
+    return bisectBatch(writes, (half) => writeOwned(request, half, check))
   }
 }
 
 /** Bisects a rejected batch to find the writes that caused the rejection, and reports those writes as blocked. */
-async function inHalves(
+async function bisectBatch(
   writes: readonly Write[],
   send: (half: readonly Write[]) => Promise<Outcome>,
 ): Promise<Outcome> {

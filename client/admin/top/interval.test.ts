@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { LoadStatus } from '../../../proto/gen/decree/v1/store.ts'
-import { between, percentile, together } from './interval.ts'
+import { activityBetween, percentile, sumIntervals } from './interval.ts'
 
 const BEFORE: LoadStatus = {
   upMs: 10_000,
@@ -41,7 +41,7 @@ const NOW: LoadStatus = {
 
 describe('what a node did between two responses', () => {
   it('is counted per second, with the most expensive programs first', () => {
-    expect(between(BEFORE, NOW)).toEqual({
+    expect(activityBetween(BEFORE, NOW)).toEqual({
       committed: 20,
       aborted: 1,
       failed: 0,
@@ -58,13 +58,13 @@ describe('what a node did between two responses', () => {
   })
 
   it('is unknown if it was started in between', () => {
-    expect(between(NOW, BEFORE)).toBeNull()
+    expect(activityBetween(NOW, BEFORE)).toBeNull()
   })
 
   it('is added to what others did', () => {
-    const one = between(BEFORE, NOW)!
-    const idle = between(NOW, { ...NOW, upMs: 13_000 })!
-    const { committed, durations, programs } = together([one, idle, one])
+    const one = activityBetween(BEFORE, NOW)!
+    const idle = activityBetween(NOW, { ...NOW, upMs: 13_000 })!
+    const { committed, durations, programs } = sumIntervals([one, idle, one])
     expect(committed).toBe(40)
     expect(durations).toEqual([
       { ms: 1, count: 20 },
@@ -76,7 +76,7 @@ describe('what a node did between two responses', () => {
 })
 
 it('finds percentiles', () => {
-  const interval = between(BEFORE, NOW)!
+  const interval = activityBetween(BEFORE, NOW)!
   expect([0.4, 0.5, 0.97, 0.99, 1].map((share) => percentile(interval, share))).toEqual([1, 2, 2, 4, 4])
-  expect(percentile(between(NOW, { ...NOW, upMs: 13_000 })!, 0.5)).toBeNull()
+  expect(percentile(activityBetween(NOW, { ...NOW, upMs: 13_000 })!, 0.5)).toBeNull()
 })

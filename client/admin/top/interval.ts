@@ -9,7 +9,7 @@ export interface Interval extends Readonly<Omit<LoadStatus, 'upMs' | 'waiting' |
 export type ProgramRate = Readonly<Omit<ProgramLoad, 'id'>>
 
 /** Returns a node's activity between two responses, or null if it restarted in between. */
-export function between(before: LoadStatus, now: LoadStatus): Interval | null {
+export function activityBetween(before: LoadStatus, now: LoadStatus): Interval | null {
   const seconds = (now.upMs - before.upMs) / 1_000
   if (seconds <= 0) return null
   const rate = (count: number) => count / seconds
@@ -30,7 +30,7 @@ export function between(before: LoadStatus, now: LoadStatus): Interval | null {
 }
 
 /** Sums the activity of several nodes. */
-export function together(intervals: readonly Interval[]): Interval {
+export function sumIntervals(intervals: readonly Interval[]): Interval {
   const sum = (of: (interval: Interval) => number) => intervals.reduce((total, interval) => total + of(interval), 0)
   const durations = new Map<number, number>()
   for (const { ms, count } of intervals.flatMap((interval) => interval.durations)) {

@@ -1,12 +1,12 @@
-import { absenceOf } from '../ask.ts'
-import { highestApplied, judge } from '../health.ts'
+import { toAbsentNode } from '../fetch-status.ts'
+import { assessHealth, highestApplied } from '../health.ts'
 import { type Interval, percentile } from './interval.ts'
-import { clusterInterval, type Seen } from './poll.ts'
+import { clusterInterval, type NodeSample } from './poll.ts'
 
 /** Formats the nodes' activity as one line of JSON. */
-export function topJson(nodes: readonly Seen[]): string {
+export function topJson(nodes: readonly NodeSample[]): string {
   const servers = nodes.map(({ server }) => server)
-  const { isHealthy, summary, leader, up, members } = judge(servers)
+  const { isHealthy, summary, leader, up, members } = assessHealth(servers)
   const highest = highestApplied(servers)
   const all = clusterInterval(nodes)
   return JSON.stringify({
@@ -17,7 +17,7 @@ export function topJson(nodes: readonly Seen[]): string {
     members,
     ...rates(all),
     nodes: nodes.map(({ server, interval }) => {
-      if (!server.reached) return absenceOf(server)
+      if (!server.reached) return toAbsentNode(server)
       const { role, complete, load, held, process } = server.status
       return {
         address: server.address,

@@ -3,20 +3,26 @@ import { type LoadStatus, StoreClient } from '../../../proto/gen/decree/v1/store
 import { OWN_CONNECTION_OPTIONS } from '../../limits.ts'
 import { onAbort } from '../../session/cancellation.ts'
 import { within } from '../../session/deadline.ts'
-import { askBy, type ClusterAccess, namedBy, oncePerNode, type ServerStatus } from '../ask.ts'
-import { between, type Interval, together } from './interval.ts'
+import {
+  type ClusterAccess,
+  deduplicateNodes,
+  fetchStatusWithClient,
+  reportedAddresses,
+  type ServerStatus,
+} from '../fetch-status.ts'
+import { activityBetween, type Interval, sumIntervals } from './interval.ts'
 
 /** How long a round waits for slow nodes before falling back to their previous responses. */
 const ROUND_MS = 800
 
 /** A node's state as of its last response. */
-export interface Seen {
+export interface NodeSample {
   readonly server: ServerStatus
   /** Activity between the last two responses. Null if unknown, as with older versions. */
   readonly interval: Interval | null
 }
 
-interface Asked extends Seen {
+interface PolledNode extends NodeSample {
   readonly load: LoadStatus | undefined
   /** When the last request was sent. All times come from `performance.now()`. */
   readonly askedMs: number
@@ -27,19 +33,19 @@ interface Asked extends Seen {
 }
 
 /** Returns the cluster's activity, or null if the leader's activity is unknown. */
-export function clusterInterval(nodes: readonly Seen[]): Interval | null {
+export function clusterInterval(nodes: readonly NodeSample[]): Interval | null {
   const isUnknown = nodes.some(({ server, interval }) => {
     return server.reached && server.status.role === 'leader' && interval === null
   })
   const intervals = nodes.flatMap(({ interval }) => interval ?? [])
-  return isUnknown || intervals.length === 0 ? null : together(intervals)
+  return isUnknown || intervals.length === 0 ? null : sumIntervals(intervals)
 }
 
 /** Polls the nodes of a cluster and follows membership changes. */
 export class Poll {
   readonly #access: ClusterAccess
   readonly #timeoutMs: number | undefined
-  readonly #nodes = new Map<string, Asked>()
+  readonly #nodes = new Map<string, PolledNode>()
   /** The connections to the nodes that have responded. */
   readonly #clients = new Map<string, StoreClient>()
   #onBroken: () => void = () => undefined
@@ -65,25 +71,27 @@ export class Poll {
     this.#broken = new Promise((resolve) => {
       this.#onBroken = resolve
     })
-    const members = [...this.#nodes.values()].flatMap(({ server }) => (server.reached ? namedBy(server.status) : []))
+    const members = [...this.#nodes.values()].flatMap(({ server }) =>
+      server.reached ? reportedAddresses(server.status) : [],
+    )
     const addresses = new Set([...this.#access.servers, ...members])
     for (const address of this.#nodes.keys()) if (!addresses.has(address)) this.#nodes.delete(address)
     for (const [address, client] of this.#clients) if (!addresses.has(address)) this.#drop(address, client)
-    const asked = Promise.all([...addresses].map((address) => this.#ask(address)))
+    const asked = Promise.all([...addresses].map((address) => this.#poll(address)))
     await within(ROUND_MS, asked)
   }
 
   /** The nodes that are known, by address. */
-  get nodes(): readonly Seen[] {
-    const servers = oncePerNode([...this.#nodes.values()].map(({ server }) => server))
+  get nodes(): readonly NodeSample[] {
+    const servers = deduplicateNodes([...this.#nodes.values()].map(({ server }) => server))
     return servers
       .flatMap(({ address }) => this.#nodes.get(address) ?? [])
-      .map((node) => ({ ...node, server: this.#withoutEnded(node) }))
+      .map((node) => ({ ...node, server: this.#withoutExitedPeers(node) }))
       .sort((a, b) => (a.server.address < b.server.address ? -1 : 1))
   }
 
   /** Drops stale reports of recent contact with a peer that has since exited. */
-  #withoutEnded({ server, askedMs }: Asked): ServerStatus {
+  #withoutExitedPeers({ server, askedMs }: PolledNode): ServerStatus {
     if (!server.reached) return server
     const peers = server.status.peers.filter(({ address, silentMs = 0 }) => {
       const { server: peer, lostMs = null } = this.#nodes.get(address) ?? {}
@@ -94,31 +102,36 @@ export class Poll {
   }
 
   /** Polls a node, and then any previously unknown nodes that it reports. */
-  #ask(address: string): Promise<void> {
+  #poll(address: string): Promise<void> {
     const last = this.#nodes.get(address)
-    const pending = last?.pending ?? this.#hear(address, last?.load)
+    const pending = last?.pending ?? this.#fetchStatus(address, last?.load)
     const server = { address, reached: false, why: 'no answer yet' } as const
     const unasked = { server, load: undefined, interval: null, askedMs: 0, lostMs: null }
     this.#nodes.set(address, { ...(last ?? unasked), pending })
     return pending
   }
 
-  async #hear(address: string, before: LoadStatus | undefined): Promise<void> {
+  async #fetchStatus(address: string, before: LoadStatus | undefined): Promise<void> {
     const askedMs = performance.now()
     const client =
       this.#clients.get(address) ?? new StoreClient(address, this.#access.credentials, OWN_CONNECTION_OPTIONS)
-    const server = await askBy(client, address, { load: true, timeoutMs: this.#timeoutMs }, this.#access.signal)
+    const server = await fetchStatusWithClient(
+      client,
+      address,
+      { load: true, timeoutMs: this.#timeoutMs },
+      this.#access.signal,
+    )
     const isOpen = client.getChannel().getConnectivityState(false) === connectivityState.READY
     if (server.reached && isOpen && this.#access.signal?.aborted !== true) this.#keep(address, client)
     else this.#drop(address, client)
     const load = server.reached ? server.status.load : undefined
-    const interval = before === undefined || load === undefined ? null : between(before, load)
+    const interval = before === undefined || load === undefined ? null : activityBetween(before, load)
     const last = this.#nodes.get(address)
     const lostMs = server.reached ? null : last?.server.reached ? performance.now() : (last?.lostMs ?? null)
     this.#nodes.set(address, { server, load, interval, pending: null, askedMs, lostMs })
     if (!server.reached) return
-    const named = namedBy(server.status).filter((node) => !this.#nodes.has(node))
-    await Promise.all(named.map((node) => this.#ask(node)))
+    const named = reportedAddresses(server.status).filter((node) => !this.#nodes.has(node))
+    await Promise.all(named.map((node) => this.#poll(node)))
   }
 
   #keep(address: string, client: StoreClient): void {

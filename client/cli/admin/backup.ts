@@ -1,22 +1,30 @@
-import type { ClusterAccess } from '../../admin/ask.ts'
 import { backUp, restoreFile, saveBackup } from '../../admin/backup/backup.ts'
 import { backUpRegularly } from '../../admin/backup/regular.ts'
 import { undoRestore } from '../../admin/backup/restore.ts'
+import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { parseValidity } from '../../admin/tokens.ts'
 import { entriesText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { errorJson } from '../../json/answer.ts'
 import { readCredentials } from '../access.ts'
+import { type CommandResult, entryProgressReporter, type Progress, runAndReport } from '../command-result.ts'
 import { openCluster, openDirectory } from '../copy/place.ts'
-import { type Done, type Progress, showing, tellDone } from '../done.ts'
-import { clusterOf, type Define, patienceOf, refuse, type SharedOptions, type Streams, timeoutOf } from '../given.ts'
+import {
+  clusterOf,
+  type Define,
+  explicitTimeoutOf,
+  rejectOptions,
+  type SharedOptions,
+  type Streams,
+  timeoutOf,
+} from '../shared-options.ts'
 import { removeOnSignal } from '../signals.ts'
 import { parseCount, UsageError } from '../usage.ts'
-import { type RestoreGiven, restorePrefix } from './prefix.ts'
+import { type RestoreCommandOptions, restorePrefix } from './prefix.ts'
 import { withStoredData } from './stored-data.ts'
 
-interface BackupGiven extends SharedOptions {
+interface BackupCommandOptions extends SharedOptions {
   readonly directory?: string
   readonly survivors?: boolean
   readonly every?: string
@@ -29,30 +37,33 @@ const KEEP_MAX = 100_000
 const EVERY_MS_MAX = 7 * 86_400_000
 
 export function addBackupCommands(define: Define, streams: Streams): void {
-  define<BackupGiven>(
+  define<BackupCommandOptions>(
     'backup',
     'writes a consistent snapshot of all entries to a file',
     async (given, [file = '']) => {
-      if (given.every !== undefined) return backUpOften(given, file, streams)
+      if (given.every !== undefined) return runScheduledBackups(given, file, streams)
       if (given.keep !== undefined) throw new UsageError('--keep needs --every.')
-      checkPlace(given)
+      validateLocation(given)
       // The backup itself may be written to standard output.
       const output = file === '-' ? streams.stderr : streams.stdout
-      return tellDone(given, { ...streams, stdout: output }, (progress) => backup(given, file, streams, progress))
+      return runAndReport(given, { ...streams, stdout: output }, (progress) => backup(given, file, streams, progress))
     },
   )
     .argument('<file>', 'the output file (- for standard output), or a directory with --every')
     .option('--every <time>', 'make a backup at this interval, such as 30m or 1h, until interrupted')
-    .option('--keep <number>', `number of backups to keep, besides the last one of each day and week (default: ${KEEP})`)
+    .option(
+      '--keep <number>',
+      `number of backups to keep, besides the last one of each day and week (default: ${KEEP})`,
+    )
     .option('--survivors', 'back up the most up-to-date node of a cluster that has no majority')
     .option('--directory <path>', 'back up an openLocal data directory instead of a cluster')
-  define<RestoreGiven>(
+  define<RestoreCommandOptions>(
     'restore',
     'restores a backup into an empty cluster, or resumes a restore; with PREFIX, restores ' +
       'missing entries into a live cluster',
     async (given, [file, prefix]) => {
-      checkPlace(given)
-      return tellDone(given, streams, async (progress) => {
+      validateLocation(given)
+      return runAndReport(given, streams, async (progress) => {
         if (prefix !== undefined && given.undo) throw new UsageError('--undo takes neither a file nor a prefix.')
         if (file !== undefined && prefix !== undefined) return restorePrefix(given, file, prefix, progress, streams)
         if (given.check || given.exact) throw new UsageError('--check and --exact need a file and a prefix.')
@@ -69,13 +80,18 @@ export function addBackupCommands(define: Define, streams: Streams): void {
     .option('--directory <path>', 'restore into an openLocal data directory instead of a cluster')
 }
 
-function checkPlace({ directory, serverIp }: BackupGiven): void {
+function validateLocation({ directory, serverIp }: BackupCommandOptions): void {
   if (directory !== undefined && serverIp !== undefined) {
     throw new UsageError('--directory and --server-ip cannot be used together.')
   }
 }
 
-async function backup(given: BackupGiven, file: string, { stdout }: Streams, progress: Progress): Promise<Done> {
+async function backup(
+  given: BackupCommandOptions,
+  file: string,
+  { stdout }: Streams,
+  progress: Progress,
+): Promise<CommandResult> {
   if (file === '-' && stdout.isTTY === true) {
     throw new UsageError('A backup is binary; specify a file or redirect standard output.')
   }
@@ -83,7 +99,11 @@ async function backup(given: BackupGiven, file: string, { stdout }: Streams, pro
   // The output must be complete, so it is an error if the reader closes the pipe early.
   if (file === '-' && stdout === process.stdout) process.exitCode = 1
   const to = file === '-' ? stdout : file
-  const saving = { onProgress: showing(progress, 'saved'), guard: removeOnSignal, end: to !== process.stdout }
+  const saving = {
+    onProgress: entryProgressReporter(progress, 'saved'),
+    guard: removeOnSignal,
+    end: to !== process.stdout,
+  }
   const { entries, revision, slot, time, cluster } = await (directory === undefined
     ? backUp(clusterOf(given), to, { ...saving, timeoutMs: timeoutOf(given), survivors })
     : withStoredData(directory, (data) => saveBackup(data.backup(), to, saving))
@@ -99,8 +119,12 @@ async function backup(given: BackupGiven, file: string, { stdout }: Streams, pro
 }
 
 /** `backup --every`: runs until terminated by a signal. Reports failures and continues. */
-async function backUpOften(given: BackupGiven, directory: string, { stdout, stderr }: Streams): Promise<1> {
-  refuse('backup', given, ['timeout'])
+async function runScheduledBackups(
+  given: BackupCommandOptions,
+  directory: string,
+  { stdout, stderr }: Streams,
+): Promise<1> {
+  rejectOptions('backup', given, ['timeout'])
   if (given.directory !== undefined || given.survivors) {
     throw new UsageError('--every cannot be used with --directory or --survivors.')
   }
@@ -144,18 +168,22 @@ async function accessOf(given: SharedOptions): Promise<ClusterAccess> {
   }
 }
 
-async function restore(given: RestoreGiven, file: string | undefined, progress: Progress): Promise<Done> {
+async function restore(
+  given: RestoreCommandOptions,
+  file: string | undefined,
+  progress: Progress,
+): Promise<CommandResult> {
   if ((file === undefined) === (given.undo !== true)) throw new UsageError('restore takes a file, or --undo.')
-  const patienceMs = patienceOf(given)
+  const patienceMs = explicitTimeoutOf(given)
   if (file !== undefined) progress.show(`checking ${file}`)
   const { directory } = given
   const target = await (directory === undefined ? openCluster(clusterOf(given), patienceMs) : openDirectory(directory))
-  const act = async (): Promise<Done> => {
+  const act = async (): Promise<CommandResult> => {
     if (file === undefined) {
       await undoRestore(target.write, (left) => progress.show(`${entriesText(left)} left to delete`))
       return { text: 'the restore is undone, and the cluster has no entries', fields: { entries: 0 } }
     }
-    const onProgress = showing(progress, 'restored')
+    const onProgress = entryProgressReporter(progress, 'restored')
     const entries = await restoreFile(
       file,
       target.write,

@@ -3,8 +3,8 @@ import { type Examination, examine } from '../../admin/doctor/examine.ts'
 import type { Finding, Severity } from '../../admin/doctor/finding.ts'
 import { readyToStop } from '../../admin/ready-to-stop.ts'
 import { DecreeError } from '../../errors.ts'
-import { tellDone } from '../done.ts'
-import { addressOf, clusterOf, type Define, type SharedOptions, type Streams, timeoutOf } from '../given.ts'
+import { runAndReport } from '../command-result.ts'
+import { addressOf, clusterOf, type Define, type SharedOptions, type Streams, timeoutOf } from '../shared-options.ts'
 
 /** Width of the text in columns. Command lines are not wrapped. */
 const COLUMNS = 100
@@ -51,7 +51,7 @@ export function addDoctorCommands(define: Define, streams: Streams): void {
   const ready = 'checks whether the cluster stays available if this node stops now'
   define('ready-to-stop', ready, async (given, [text = '']) => {
     const address = addressOf(text, 'ready-to-stop')
-    return tellDone(given, streams, async () => {
+    return runAndReport(given, streams, async () => {
       const { why } = await readyToStop(clusterOf(given), address, { timeoutMs: timeoutOf(given) })
       if (why !== null) throw new DecreeError('unreachable', why)
       return { text: `the cluster stays available without ${address}`, fields: {} }

@@ -1,27 +1,37 @@
-import { askStatus } from '../../admin/ask.ts'
+import { fetchClusterStatus } from '../../admin/fetch-status.ts'
 import { type MemberList, membersOf } from '../../admin/member-list.ts'
-import type { Wish } from '../../admin/member-plan.ts'
+import type { RequestedChange } from '../../admin/member-plan.ts'
 import { changeMembers } from '../../admin/members.ts'
 import { DecreeError } from '../../errors.ts'
-import { confirm, type Done, NO_PROGRESS, progressOn, tellDone } from '../done.ts'
-import { addressOf, clusterOf, type Define, patienceOf, type SharedOptions, type Streams, timeoutOf } from '../given.ts'
+import { type CommandResult, confirm, createProgress, NO_PROGRESS, runAndReport } from '../command-result.ts'
+import {
+  addressOf,
+  clusterOf,
+  type Define,
+  explicitTimeoutOf,
+  type SharedOptions,
+  type Streams,
+  timeoutOf,
+} from '../shared-options.ts'
 import { table } from '../table.ts'
 
-interface RemoveGiven extends SharedOptions {
+interface RemoveCommandOptions extends SharedOptions {
   readonly yes?: boolean
 }
 
 export function addMemberCommands(define: Define, streams: Streams): void {
   define('list', 'shows the members, their state, and how many can fail', async (given) => {
-    const members = membersOf(await askStatus(clusterOf(given), { timeoutMs: timeoutOf(given) }))
+    const members = membersOf(await fetchClusterStatus(clusterOf(given), { timeoutMs: timeoutOf(given) }))
     streams.stdout.write(`${given.json ? JSON.stringify(members) : memberTable(members)}\n`)
     return members.healthy ? 0 : 1
   })
   define('add <address>', 'adds a running node that does not belong to a cluster yet', (given, [address = '']) =>
     change(given, { type: 'add', address: addressOf(address, 'member add') }, streams),
   )
-  define<RemoveGiven>('remove <address>', 'removes a member, or cancels its addition', (given, [address = '']) =>
-    change(given, { type: 'remove', address: addressOf(address, 'member remove') }, streams),
+  define<RemoveCommandOptions>(
+    'remove <address>',
+    'removes a member, or cancels its addition',
+    (given, [address = '']) => change(given, { type: 'remove', address: addressOf(address, 'member remove') }, streams),
   ).option('--yes', 'proceed even if the cluster would tolerate no further failure')
   define(
     'replace <old> [new]',
@@ -41,15 +51,15 @@ function memberTable({ members, summary }: MemberList): string {
   return [...table(['address', 'id', 'state', 'version'], rows), summary].join('\n')
 }
 
-function change(given: RemoveGiven, wish: Wish, streams: Streams): Promise<number> {
+function change(given: RemoveCommandOptions, wish: RequestedChange, streams: Streams): Promise<number> {
   const { json = false, yes = false } = given
   // Membership changes are slow, so report progress even when standard error is a file.
-  const progress = json ? NO_PROGRESS : progressOn(streams.stderr)
+  const progress = json ? NO_PROGRESS : createProgress(streams.stderr)
   let latest = ''
-  const act = async (): Promise<Done> => {
+  const act = async (): Promise<CommandResult> => {
     try {
       const { summary, members, tolerates } = await changeMembers(clusterOf(given), wish, {
-        timeoutMs: patienceOf(given),
+        timeoutMs: explicitTimeoutOf(given),
         onProgress: (text) => {
           latest = text
           progress.show(text)
@@ -65,7 +75,7 @@ function change(given: RemoveGiven, wish: Wish, streams: Streams): Promise<numbe
       progress.clear()
     }
   }
-  return tellDone(given, streams, act, ({ code, message }) =>
+  return runAndReport(given, streams, act, ({ code, message }) =>
     JSON.stringify(code === 'timeout' ? { status: 'waiting', why: latest } : { status: 'refused', why: message }),
   )
 }

@@ -1,17 +1,17 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import { countPrefix, deletePrefix, OWNED_KEYS_MAX, type PrefixExtent } from '../../admin/prefix/delete.ts'
-import { gently, withPrograms } from '../../admin/prefix/programs.ts'
+import { createThrottledRequest, withBulkRunner } from '../../admin/prefix/programs.ts'
 import { type PrefixMode, type PrefixRestored, restorePrefixFrom } from '../../admin/prefix/restore.ts'
 import { countText, entriesText } from '../../admin/words.ts'
 import type { LocalData } from '../../local-data.ts'
-import { confirm, type Done, type Progress, tellDone } from '../done.ts'
-import { clusterOf, type Define, patienceOf, type SharedOptions, type Streams } from '../given.ts'
+import { type CommandResult, confirm, type Progress, runAndReport } from '../command-result.ts'
+import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
 import { withStoredData } from './stored-data.ts'
 
 /** The options of `restore`. */
-export interface RestoreGiven extends SharedOptions {
+export interface RestoreCommandOptions extends SharedOptions {
   readonly directory?: string
   readonly check?: boolean
   readonly exact?: boolean
@@ -21,16 +21,16 @@ export interface RestoreGiven extends SharedOptions {
 
 /** `restore FILE PREFIX`. */
 export async function restorePrefix(
-  given: RestoreGiven,
+  given: RestoreCommandOptions,
   file: string,
   text: string,
   progress: Progress,
   streams: Streams,
-): Promise<Done> {
+): Promise<CommandResult> {
   const { directory, check = false, exact = false } = given
   if (check && exact) throw new UsageError('--check and --exact cannot be used together.')
   const prefix = checkArgument(text, 'the prefix')
-  const timeoutMs = patienceOf(given)
+  const timeoutMs = explicitTimeoutOf(given)
   progress.show(`checking ${file}`)
   const onProgress = (compared: number) => progress.show(`${entriesText(compared)} compared`)
   const ask = (warning: string) => {
@@ -39,14 +39,16 @@ export async function restorePrefix(
   }
   const found = await restorePrefixFrom(file, prefix, { check, exact, onProgress, confirm: ask }, async (act) =>
     directory === undefined
-      ? withPrograms(clusterOf(given), timeoutMs, act)
+      ? withBulkRunner(clusterOf(given), timeoutMs, act)
       : withStoredData(directory, async (data) => {
           const cluster = await clusterIdOf(data)
           const session = await data.connect()
-          return act({ request: gently(session, { timeoutMs }), aheadMs: 0, cluster }).finally(() => session.close())
+          return act({ request: createThrottledRequest(session, { timeoutMs }), aheadMs: 0, cluster }).finally(() =>
+            session.close(),
+          )
         }),
   )
-  return { text: sentenceOf(found, prefix, { check, exact }), fields: found }
+  return { text: describePrefixRestore(found, prefix, { check, exact }), fields: found }
 }
 
 async function clusterIdOf(data: LocalData): Promise<string | undefined> {
@@ -55,7 +57,8 @@ async function clusterIdOf(data: LocalData): Promise<string | undefined> {
 }
 
 export function addDeleteCommand(define: Define, streams: Streams): void {
-  const description = 'deletes all entries whose keys start with PREFIX, after showing the count and asking for confirmation'
+  const description =
+    'deletes all entries whose keys start with PREFIX, after showing the count and asking for confirmation'
   define<SharedOptions & { readonly yes?: boolean }>('delete <prefix>', description, async (given, [text = '']) => {
     const prefix = checkArgument(text, 'the prefix')
     if (prefix === '' && given.yes) {
@@ -63,8 +66,8 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
         '--yes requires a non-empty prefix: an empty prefix, such as an unset variable, matches all keys.',
       )
     }
-    return tellDone(given, streams, (progress) =>
-      withPrograms(clusterOf(given), patienceOf(given), async ({ request }) => {
+    return runAndReport(given, streams, (progress) =>
+      withBulkRunner(clusterOf(given), explicitTimeoutOf(given), async ({ request }) => {
         const count = await countPrefix(request, prefix)
         if (count.entries > 0 && !given.yes) {
           progress.clear()
@@ -75,7 +78,8 @@ export function addDeleteCommand(define: Define, streams: Streams): void {
           progress.show(`${entriesText(now)} deleted`),
         )
         const left = count.entries - entries
-        const rest = left > 0 ? `; ${entriesText(left)} written, deleted or given owned keys by other clients in the meantime` : ''
+        const rest =
+          left > 0 ? `; ${entriesText(left)} written, deleted or given owned keys by other clients in the meantime` : ''
         const more = ownedText({ ...owned, example: owned.outside === count.outside ? count.example : undefined })
         return {
           text: `${entriesText(entries)} of ${quoted(prefix)} deleted${more}${rest}`,
@@ -102,7 +106,7 @@ function ownedText({
   return parts.map((part) => `, and ${part}`).join('')
 }
 
-function sentenceOf(
+function describePrefixRestore(
   { saved, missing, different, added, owned, written, kept, time }: PrefixRestored,
   prefix: string,
   { check, exact }: PrefixMode,

@@ -1,18 +1,18 @@
 import { sizeText } from '../../../proto/util/size.ts'
-import { absenceText, type ServerStatus } from '../../admin/ask.ts'
-import { highestApplied, judge } from '../../admin/health.ts'
+import { formatAbsentNode, type ServerStatus } from '../../admin/fetch-status.ts'
+import { assessHealth, highestApplied } from '../../admin/health.ts'
 import { changeOf, changeText, joiningText } from '../../admin/member-list.ts'
 import {
   certificateFault,
   clockFault,
   deletedFilesFault,
   faultRemarks,
-  heldRemarks,
+  storageRemarks,
   timeFault,
 } from '../../admin/remarks.ts'
 import { type Row, table } from '../table.ts'
 
-const HELD_COLUMNS = ['data', 'keys', 'tombstones', 'sessions', 'expired', 'in use', 'on disk', 'memory']
+const STORAGE_COLUMNS = ['data', 'keys', 'tombstones', 'sessions', 'expired', 'in use', 'on disk', 'memory']
 
 const CACHE_COLUMNS = ['program cache', 'shapes', 'bytes', 'text hits', 'shape hits', 'misses']
 
@@ -29,23 +29,23 @@ export function statusTable(servers: readonly ServerStatus[], isVerbose = false)
   const progress = joiningText(servers)
   const rows = servers.map((server) => row(server, highestApplied(servers), change?.add?.id, isVerbose))
   const columns = isVerbose ? VERBOSE_COLUMNS : COLUMNS
-  const details = [table(HELD_COLUMNS, servers.flatMap(heldRow)), table(CACHE_COLUMNS, servers.flatMap(cacheRow))]
+  const details = [table(STORAGE_COLUMNS, servers.flatMap(storageRow)), table(CACHE_COLUMNS, servers.flatMap(cacheRow))]
   return [
     ...table(hasHashes ? [...columns, 'state'] : columns, rows),
     ...(isVerbose ? details.flat() : []),
     ...servers.flatMap((server) => (server.reached ? faultRemarks(server.status) : [])).map(({ text }) => text),
     ...servers.flatMap(deletedFilesFault).map(({ text }) => `${text}; run client doctor`),
-    ...heldRemarks(servers),
+    ...storageRemarks(servers),
     ...servers.flatMap(clockFault).map((fault) => `${fault}; correct the clock`),
     ...timeFault(servers),
     ...servers.flatMap((server) => certificateFault(server)).map((fault) => `${fault}; renew it`),
     ...(change === undefined ? [] : [`${changeText(change)}${progress && ` (${progress})`}`]),
-    judge(servers).summary,
+    assessHealth(servers).summary,
   ].join('\n')
 }
 
 function row(server: ServerStatus, highest: number, joining: string | undefined, isVerbose: boolean): Row {
-  if (!server.reached) return { cells: [server.address], remark: absenceText(server) }
+  if (!server.reached) return { cells: [server.address], remark: formatAbsentNode(server) }
   const { address, id, role, ballot, applied, complete, revision, version, stateHash, hashSlot, held } = server.status
   const lag = highest - complete
   const sizes = [held?.usedBytes, held?.fileBytes, held?.memoryBytes].map((bytes) =>
@@ -59,7 +59,7 @@ function row(server: ServerStatus, highest: number, joining: string | undefined,
 }
 
 /** Returns the node's row of storage statistics, or no row for an older node that does not report them. */
-function heldRow(server: ServerStatus): readonly Row[] {
+function storageRow(server: ServerStatus): readonly Row[] {
   if (!server.reached || server.status.held === undefined) return []
   const { entries, tombstones, sessions, expiredSessions, usedBytes, fileBytes, memoryBytes } = server.status.held
   const counts = [entries, tombstones, sessions, expiredSessions].map(String)

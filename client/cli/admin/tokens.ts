@@ -1,12 +1,12 @@
 import { quoted } from '../../../lang/tools/visible.ts'
 import { addToken, listTokens, parseValidity, revokeToken, type Token } from '../../admin/tokens.ts'
 import type { DecreeError } from '../../errors.ts'
-import { type Done, tellDone } from '../done.ts'
-import { clusterOf, type Define, patienceOf, type SharedOptions, type Streams } from '../given.ts'
+import { type CommandResult, runAndReport } from '../command-result.ts'
+import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { table, timeText } from '../table.ts'
 import { UsageError } from '../usage.ts'
 
-interface AddGiven extends SharedOptions {
+interface AddTokenOptions extends SharedOptions {
   readonly read?: readonly string[]
   readonly write?: readonly string[]
   readonly call?: readonly string[]
@@ -15,20 +15,25 @@ interface AddGiven extends SharedOptions {
 }
 
 export function addTokenCommands(define: Define, streams: Streams): void {
-  const report = (given: SharedOptions, act: () => Promise<Done>) => tellDone(given, streams, act, refusalJson)
-  define<AddGiven>('add <name>', 'adds a token and prints its secret, which cannot be shown again', (given, args) => {
-    const { read = [], write = [], call = [], admin = false, expires: time } = given
-    const [name = ''] = args
-    const expires = time === undefined ? null : validUntil(time)
-    return report(given, async () => {
-      const wanted = { name, read, write, call, admin, expires }
-      const { secret, isFirst } = await addToken(clusterOf(given), wanted, patienceOf(given))
-      if (isFirst && !given.json) {
-        streams.stderr.write('From now on, every request to the cluster needs an access token.\n')
-      }
-      return { text: secret, fields: { name, secret } }
-    })
-  })
+  const report = (given: SharedOptions, act: () => Promise<CommandResult>) =>
+    runAndReport(given, streams, act, refusalJson)
+  define<AddTokenOptions>(
+    'add <name>',
+    'adds a token and prints its secret, which cannot be shown again',
+    (given, args) => {
+      const { read = [], write = [], call = [], admin = false, expires: time } = given
+      const [name = ''] = args
+      const expires = time === undefined ? null : validUntil(time)
+      return report(given, async () => {
+        const wanted = { name, read, write, call, admin, expires }
+        const { secret, isFirst } = await addToken(clusterOf(given), wanted, explicitTimeoutOf(given))
+        if (isFirst && !given.json) {
+          streams.stderr.write('From now on, every request to the cluster needs an access token.\n')
+        }
+        return { text: secret, fields: { name, secret } }
+      })
+    },
+  )
     .option('--read <prefix...>', 'allow reading keys with these prefixes ("" for all keys)')
     .option('--write <prefix...>', 'allow writing keys with these prefixes ("" for all keys)')
     .option('--call <program...>', 'allow calls of these stored programs, such as bank.transfer or "bank.*"')
@@ -36,14 +41,14 @@ export function addTokenCommands(define: Define, streams: Streams): void {
     .option('--expires <time>', 'how long the token is valid, such as 12h or 90d (default: no expiry)')
   define('list', 'shows the tokens, without their secrets', (given) =>
     report(given, async () => {
-      const tokens = await listTokens(clusterOf(given), patienceOf(given))
+      const tokens = await listTokens(clusterOf(given), explicitTimeoutOf(given))
       // The JSON output of a listing has no `status` field.
       return { text: lines(tokens), fields: { status: undefined, tokens } }
     }),
   )
   define('revoke <name>', 'revokes a token and closes the connections that use it', (given, [name = '']) =>
     report(given, async () => {
-      await revokeToken(clusterOf(given), name, patienceOf(given))
+      await revokeToken(clusterOf(given), name, explicitTimeoutOf(given))
       return { text: `${name} is revoked`, fields: { name } }
     }),
   )

@@ -7,10 +7,10 @@ import {
   APPLE_DAYS_MAX,
   type Authority,
   authorityOf,
+  type CertificateSubject,
   createAuthority,
   createPair,
   expiryOf,
-  type Owner,
   ownerOf,
   type Pair,
 } from './sign.ts'
@@ -18,7 +18,7 @@ import {
 /** A certificate to issue. `file` is the base name of its files. */
 export interface Request {
   readonly file: string
-  readonly owner: Owner
+  readonly owner: CertificateSubject
 }
 
 /** The names of the two files of a certificate. */
@@ -59,7 +59,7 @@ export async function issue(
   // Validate all requests before writing any file.
   const checked = requests.map(({ file, owner }) => {
     const place = { certificate: `${file}.pem`, key: `${file}-key.pem` }
-    return { place, owner: renewed(owner, place) }
+    return { place, owner: withExistingNames(owner, place) }
   })
   const written: Written[] = []
   for (const { place, owner } of checked) written.push(write(place, await createPair(owner, authority, days, nowMs)))
@@ -79,8 +79,8 @@ export async function issue(
  * Adds the existing certificate's names to the owner, so that a renewal preserves them. Throws `UsageError` if either
  * file has a different purpose, such as the certificate of a client with the same name as the node.
  */
-function renewed(owner: Owner, { certificate, key }: CertificateFiles): Owner {
-  const [earlier, earlierKey] = [readIfThere(certificate), readIfThere(key)]
+function withExistingNames(owner: CertificateSubject, { certificate, key }: CertificateFiles): CertificateSubject {
+  const [earlier, earlierKey] = [readIfExists(certificate), readIfExists(key)]
   const [who, remedy] =
     owner.type === 'node'
       ? [`the node ${owner.hosts[0]}`, 'use another name or address of the node']
@@ -146,7 +146,7 @@ async function readAuthority(nowMs: number): Promise<Authority> {
 }
 
 function parse<T>(path: string, kind: string, read: (text: string) => T): T {
-  const text = readIfThere(path)
+  const text = readIfExists(path)
   if (text === undefined) {
     const remedy = 'change to the directory of your CA, or make one with `client cert init`'
     throw new UsageError(`there is no ${path} here; ${remedy}.`)
@@ -159,7 +159,7 @@ function parse<T>(path: string, kind: string, read: (text: string) => T): T {
 }
 
 /** The text of a file; undefined if there is none. Throws `UsageError` if it cannot be read. */
-function readIfThere(path: string): string | undefined {
+function readIfExists(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8')
   } catch (error) {

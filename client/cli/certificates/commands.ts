@@ -1,10 +1,10 @@
 import { isIPv4, isIPv6 } from 'node:net'
 import { DEFAULT_PORT, hostOf, portOf } from '../../../proto/transport/address.ts'
-import { addressesIn, type Define, type SharedOptions, type Streams } from '../given.ts'
+import { addressesIn, type Define, type SharedOptions, type Streams } from '../shared-options.ts'
 import { parseCount, UsageError } from '../usage.ts'
 import type { Request } from './certify.ts'
 
-interface CertificateGiven extends SharedOptions {
+interface CertificateCommandOptions extends SharedOptions {
   readonly days: number
   readonly name?: readonly string[]
 }
@@ -18,13 +18,13 @@ export function addCertificateCommands(define: Define, { stdout, stderr }: Strea
     stdout.write(`${text}\n`)
     return 0
   }
-  const issue = async (requests: readonly Request[], { days, json = false }: CertificateGiven) =>
-    print(await (await loaded()).issue(requests, { days, json }, (warning) => void stderr.write(`${warning}\n`)))
+  const issue = async (requests: readonly Request[], { days, json = false }: CertificateCommandOptions) =>
+    print(await (await loadCertify()).issue(requests, { days, json }, (warning) => void stderr.write(`${warning}\n`)))
 
   define('init', 'creates the CA: ca.pem and ca-key.pem', async ({ json = false }) =>
-    print(await (await loaded()).init(json)),
+    print(await (await loadCertify()).init(json)),
   )
-  define<CertificateGiven>(
+  define<CertificateCommandOptions>(
     'node <addresses...>',
     'issues or renews the certificate of each node: ADDRESS.pem and ADDRESS-key.pem',
     (given, addresses) => issue(requestsFor(addresses, hostNames(given.name ?? [])), given),
@@ -35,7 +35,7 @@ export function addCertificateCommands(define: Define, { stdout, stderr }: Strea
       'additional host names and IP addresses of the nodes; comma-separated, repeatable',
       (text: string, before: readonly string[] = []) => [...before, text],
     )
-  define<CertificateGiven>(
+  define<CertificateCommandOptions>(
     'client <name>',
     'issues or renews the certificate of a client: NAME.pem and NAME-key.pem',
     (given, [text = '']) => {
@@ -46,7 +46,7 @@ export function addCertificateCommands(define: Define, { stdout, stderr }: Strea
 }
 
 /** Loads the certificate library lazily, so that other commands start faster. */
-function loaded() {
+function loadCertify() {
   return import('./certify.ts')
 }
 

@@ -21,7 +21,7 @@ export interface Authority {
  * The subject of a certificate: a client, or a node with the host names and IP addresses at which it is reachable. A
  * node is named after its first host.
  */
-export type Owner =
+export type CertificateSubject =
   | { readonly type: 'node'; readonly hosts: readonly string[] }
   | { readonly type: 'client'; readonly name: string }
 
@@ -61,7 +61,12 @@ export async function authorityOf(certificate: X509Certificate, key: KeyObject):
 }
 
 /** Makes a certificate that is valid for `days`, but not longer than the CA. `nowMs` is the time of its creation. */
-export async function createPair(owner: Owner, authority: Authority, days: number, nowMs: number): Promise<Pair> {
+export async function createPair(
+  owner: CertificateSubject,
+  authority: Authority,
+  days: number,
+  nowMs: number,
+): Promise<Pair> {
   const { certificate, key: signingKey } = authority
   const keyId = certificate.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId
   const extensions = [
@@ -86,7 +91,7 @@ export function expiryOf(days: number, nowMs: number): number {
 }
 
 /** Returns a certificate's subject, or undefined if the text is not a certificate. */
-export function ownerOf(pem: string): Owner | undefined {
+export function ownerOf(pem: string): CertificateSubject | undefined {
   let certificate: x509.X509Certificate
   try {
     certificate = new x509.X509Certificate(pem)
@@ -100,12 +105,12 @@ export function ownerOf(pem: string): Owner | undefined {
   return { type: 'client', name: certificate.subjectName.getField('CN')[0] ?? '' }
 }
 
-function subjectOf(owner: Owner): x509.JsonName {
+function subjectOf(owner: CertificateSubject): x509.JsonName {
   const name = owner.type === 'client' ? owner.name : (owner.hosts[0] ?? '')
   return name.length <= COMMON_NAME_MAX ? [{ CN: [name] }] : []
 }
 
-function extensionsOf(owner: Owner): readonly x509.Extension[] {
+function extensionsOf(owner: CertificateSubject): readonly x509.Extension[] {
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage
   if (owner.type === 'client') return [new x509.ExtendedKeyUsageExtension([clientAuth])]
   const names = [...new Set(owner.hosts)].map((value) => ({

@@ -7,7 +7,7 @@ import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
 import { openLocal } from '../../local.ts'
 import { runClient } from '../../testing/run-client.ts'
 import { compare, copyEntries } from './copy.ts'
-import { type DataEnd, openPlace } from './place.ts'
+import { type CopyTarget, openCopyTarget } from './place.ts'
 
 /** More entries than fit in one request. */
 const COUNT = 2_500
@@ -32,10 +32,10 @@ afterEach(() => {
   rmSync(directory, { recursive: true })
 })
 
-async function withPlaces<T>(act: (source: DataEnd, target: DataEnd) => Promise<T>): Promise<T> {
+async function withPlaces<T>(act: (source: CopyTarget, target: CopyTarget) => Promise<T>): Promise<T> {
   const [source, target] = [
-    await openPlace(from, PLAIN_CREDENTIALS, 1_000),
-    await openPlace(to, PLAIN_CREDENTIALS, 1_000),
+    await openCopyTarget(from, PLAIN_CREDENTIALS, 1_000),
+    await openCopyTarget(to, PLAIN_CREDENTIALS, 1_000),
   ]
   try {
     return await act(source, target)
@@ -74,7 +74,7 @@ describe('client copy', () => {
     const sent: number[] = []
     const begin = () =>
       withPlaces((source, target) => {
-        const write: DataEnd['write'] = (request) => {
+        const write: CopyTarget['write'] = (request) => {
           if (request.from > 0) throw interrupted
           return target.write(request)
         }
@@ -112,7 +112,9 @@ describe('client copy', () => {
     await expect(runClient(['copy', join(directory, 'absent'), to])).rejects.toThrow('there is no directory')
     await expect(runClient(['copy', 'http://127.0.0.1:2379', to])).rejects.toThrow('but not http://')
     const elsewhere = ['--server-ip', from, 'copy', from, to]
-    await expect(runClient(elsewhere)).rejects.toThrow('--server-ip cannot be used with copy; its arguments name the clusters.')
+    await expect(runClient(elsewhere)).rejects.toThrow(
+      '--server-ip cannot be used with copy; its arguments name the clusters.',
+    )
   })
 
   it('takes places from the environment, where no other user sees their passwords', async () => {

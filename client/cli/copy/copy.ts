@@ -1,33 +1,33 @@
 import { createHash } from 'node:crypto'
 import type { BackupEntry, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
 import { MODULE_KEYS } from '../../../proto/wire/entries-format.ts'
-import { pairs, single } from '../../admin/backup/entries.ts'
+import { flattenChunks, mergeJoin } from '../../admin/backup/entries.ts'
 import { formatEntry } from '../../admin/backup/format.ts'
 import {
   checkFitsPostgres,
   type OnEntries,
-  PATIENCE_MS,
+  RESTORE_TIMEOUT_MS,
   restoreBackup,
   undoRestore,
 } from '../../admin/backup/restore.ts'
 import { entriesText } from '../../admin/words.ts'
 import { VARIABLES, variable } from '../../environment.ts'
 import { DecreeError } from '../../errors.ts'
-import { type Done, type Progress, showing, tellDone } from '../done.ts'
-import { clusterOf, type Define, patienceOf, type SharedOptions, type Streams } from '../given.ts'
+import { type CommandResult, entryProgressReporter, type Progress, runAndReport } from '../command-result.ts'
+import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
 import type { DataSource } from './data-source.ts'
-import { type DataEnd, openPlace, openSource } from './place.ts'
+import { type CopyTarget, openCopyTarget, openSource } from './place.ts'
 
-interface CopyGiven extends SharedOptions {
+interface CopyCommandOptions extends SharedOptions {
   readonly undo?: boolean
 }
 
 export function addCopyCommand(define: Define, streams: Streams): void {
   const description = 'copies all entries to an empty target, or resumes a copy, and verifies the result'
-  define<CopyGiven>('copy', description, async (given, places) => {
-    const [from, to] = placesOf(places)
-    return tellDone(given, streams, (progress) => run(given, from, to, progress))
+  define<CopyCommandOptions>('copy', description, async (given, places) => {
+    const [from, to] = resolveSourceAndTarget(places)
+    return runAndReport(given, streams, (progress) => run(given, from, to, progress))
   })
     .argument(
       '[from]',
@@ -41,7 +41,7 @@ export function addCopyCommand(define: Define, streams: Streams): void {
  * A source or target missing from the arguments is read from the environment, because arguments are visible to other
  * users of the machine.
  */
-function placesOf(args: readonly string[]): readonly [from: string, to: string] {
+function resolveSourceAndTarget(args: readonly string[]): readonly [from: string, to: string] {
   const given = [...args]
   const areAll = given.length === 2
   const from = (areAll ? undefined : variable('copyFrom')) ?? given.shift()
@@ -53,11 +53,11 @@ function placesOf(args: readonly string[]): readonly [from: string, to: string] 
   )
 }
 
-async function run(given: CopyGiven, from: string, to: string, progress: Progress): Promise<Done> {
-  const patienceMs = patienceOf(given) ?? PATIENCE_MS
+async function run(given: CopyCommandOptions, from: string, to: string, progress: Progress): Promise<CommandResult> {
+  const patienceMs = explicitTimeoutOf(given) ?? RESTORE_TIMEOUT_MS
   const { credentials } = clusterOf(given)
-  const target = await openPlace(to, credentials, patienceMs)
-  const act = async (): Promise<Done> => {
+  const target = await openCopyTarget(to, credentials, patienceMs)
+  const act = async (): Promise<CommandResult> => {
     if (given.undo) {
       await undoRestore(target.write, (left) => progress.show(`${entriesText(left)} left to delete`))
       return { text: `the copy is undone, and ${target.name} has no entries`, fields: { entries: 0 } }
@@ -68,9 +68,14 @@ async function run(given: CopyGiven, from: string, to: string, progress: Progres
   return act().finally(target.close)
 }
 
-async function copy(source: DataSource, target: DataEnd, progress: Progress): Promise<Done> {
-  const { entries, revision, timeMs } = await copyEntries(source, target, showing(progress, 'copied'))
-  const { changed, wrong } = await compare(source, target, { revision, entries }, showing(progress, 'compared'))
+async function copy(source: DataSource, target: CopyTarget, progress: Progress): Promise<CommandResult> {
+  const { entries, revision, timeMs } = await copyEntries(source, target, entryProgressReporter(progress, 'copied'))
+  const { changed, wrong } = await compare(
+    source,
+    target,
+    { revision, entries },
+    entryProgressReporter(progress, 'compared'),
+  )
   if (wrong !== null) {
     const remedy = `delete the data of ${target.name} and copy again`
     throw new DecreeError('internal', `verification failed: ${JSON.stringify(wrong)} differs; ${remedy}`)
@@ -90,7 +95,7 @@ async function copy(source: DataSource, target: DataEnd, progress: Progress): Pr
 /**
  * Starts reading a snapshot of a store. The entries are in key order and can be iterated once. Throws a DecreeError.
  */
-async function contentOf(place: DataSource) {
+async function openSnapshot(place: DataSource) {
   const pieces = place.read()[Symbol.asyncIterator]()
   const first = await pieces.next()
   const state = first.done ? undefined : first.value.state
@@ -106,9 +111,9 @@ async function* entriesIn(pieces: AsyncIterable<BackupPiece>): AsyncGenerator<re
  * Copies all entries of `from` into `to`, which must be empty, and returns the copied state. Resumes an interrupted
  * copy of the same state. Throws a DecreeError.
  */
-export async function copyEntries(from: DataSource, to: DataEnd, onProgress: OnEntries): Promise<BackupState> {
+export async function copyEntries(from: DataSource, to: CopyTarget, onProgress: OnEntries): Promise<BackupState> {
   if (await to.isPostgres?.()) await checkFitsPostgres(entriesIn(from.read()))
-  const { state, pieces } = await contentOf(from)
+  const { state, pieces } = await openSnapshot(from)
   const read = () => entriesIn(pieces)
   // Fingerprint the state, so that an interrupted copy cannot resume from a different state.
   const hash = createHash('sha256').update(JSON.stringify([state.cluster, state.revision, state.entries]))
@@ -124,16 +129,16 @@ export async function copyEntries(from: DataSource, to: DataEnd, onProgress: OnE
  */
 export async function compare(
   from: DataSource,
-  to: DataEnd,
+  to: CopyTarget,
   copied: { readonly revision: number; readonly entries: number },
   onProgress: OnEntries,
 ): Promise<{ readonly changed: number; readonly wrong: string | null }> {
-  const [source, target] = await Promise.all([contentOf(from), contentOf(to)])
+  const [source, target] = await Promise.all([openSnapshot(from), openSnapshot(to)])
   const hasChanged = source.state.revision > copied.revision
   let [compared, changed] = [0, 0]
   let wrong: string | null = null
-  const entriesOf = ({ pieces }: typeof source) => single(pieces, ({ entries }) => entries)
-  for await (const [a, b] of pairs(entriesOf(source), entriesOf(target))) {
+  const entriesOf = ({ pieces }: typeof source) => flattenChunks(pieces, ({ entries }) => entries)
+  for await (const [a, b] of mergeJoin(entriesOf(source), entriesOf(target))) {
     compared += 1
     if (compared % PROGRESS_ENTRIES === 0) onProgress({ entries: compared, all: copied.entries })
     if (isCopied(a, b, from, copied.revision)) continue
@@ -161,11 +166,15 @@ function isCopied(
   // The target either writes the tokens at a new revision or keeps its existing tokens, so they cannot be compared.
   // Only check that the source's tokens have not changed since the copy.
   if (TOKEN_KEYS.has((entry ?? copy)?.key ?? '')) return (entry?.revision ?? 0) <= revision
-  return entry !== undefined && copy !== undefined && formatEntry(alike(entry, copy, from)) === formatEntry(copy)
+  return (
+    entry !== undefined &&
+    copy !== undefined &&
+    formatEntry(normalizeForComparison(entry, copy, from)) === formatEntry(copy)
+  )
 }
 
 /** Normalizes the source entry to remove insignificant differences from its copy. */
-function alike(entry: BackupEntry, copy: BackupEntry, { renewsSilently }: DataSource): BackupEntry {
+function normalizeForComparison(entry: BackupEntry, copy: BackupEntry, { renewsSilently }: DataSource): BackupEntry {
   const isRenewed = renewsSilently && entry.expiresMs > 0 && copy.expiresMs > 0
   return {
     ...entry,

@@ -1,19 +1,24 @@
 import { existsSync } from 'node:fs'
 import type { ChannelCredentials } from '@grpc/grpc-js'
 import { BackupPiece } from '../../../proto/gen/decree/v1/store.ts'
-import { askStatus, type ClusterAccess } from '../../admin/ask.ts'
-import { PATIENCE_MS, repeatRestore, type SendPiece, sendingTo } from '../../admin/backup/restore.ts'
+import {
+  createRestoreSender,
+  RESTORE_TIMEOUT_MS,
+  retryRestoreRequest,
+  type SendRestoreChunk,
+} from '../../admin/backup/restore.ts'
 import { findSources, receiveBackup } from '../../admin/backup/source.ts'
+import { type ClusterAccess, fetchClusterStatus } from '../../admin/fetch-status.ts'
 import { usesPostgres } from '../../admin/health.ts'
-import { examined, LeaderClient } from '../../admin/leader-client.ts'
+import { checkAdminResponse, LeaderClient } from '../../admin/leader-client.ts'
 import { timeAheadMs } from '../../admin/remarks.ts'
-import { addressesIn } from '../given.ts'
+import { addressesIn } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
 import type { DataSource } from './data-source.ts'
 
 /** A store that `copy` can read from or write to. */
-export interface DataEnd extends DataSource {
-  readonly write: SendPiece
+export interface CopyTarget extends DataSource {
+  readonly write: SendRestoreChunk
   /** How far cluster time, which governs key expiry, is ahead of wall-clock time. Default 0. */
   timeAheadMs?(): Promise<number>
   /** Whether the data is kept in PostgreSQL, which cannot store owners. Default false. */
@@ -29,7 +34,7 @@ export async function openSource(
   const kind = kindOf(text)
   // Opening a missing directory would create it.
   if (kind === 'directory' && !existsSync(text)) throw new UsageError(`copy: there is no directory ${text}.`)
-  if (kind !== 'etcd') return openPlace(text, credentials, patienceMs)
+  if (kind !== 'etcd') return openCopyTarget(text, credentials, patienceMs)
   const { openEtcd } = await import('./etcd/source.ts')
   return openEtcd(text, patienceMs)
 }
@@ -38,7 +43,11 @@ export async function openSource(
  * Opens a store specified as `host:port` node addresses, a PostgreSQL URL, or an `openLocal` data directory.
  * `credentials` apply to nodes. Throws a DecreeError or a UsageError.
  */
-export async function openPlace(text: string, credentials: ChannelCredentials, patienceMs: number): Promise<DataEnd> {
+export async function openCopyTarget(
+  text: string,
+  credentials: ChannelCredentials,
+  patienceMs: number,
+): Promise<CopyTarget> {
   switch (kindOf(text)) {
     case 'etcd':
       throw new UsageError('copy reads from etcd, and does not write to it.')
@@ -63,7 +72,7 @@ function kindOf(text: string): 'etcd' | 'postgres' | 'directory' | 'nodes' {
   return /^\.|[/\\]/.test(text) ? 'directory' : 'nodes'
 }
 
-export async function openDirectory(path: string): Promise<DataEnd> {
+export async function openDirectory(path: string): Promise<CopyTarget> {
   // Imported lazily, because it loads the server's code, which other commands do not need.
   const { openLocalData } = await import('../../local-data.ts')
   const data = await openLocalData(path)
@@ -75,7 +84,7 @@ export async function openDirectory(path: string): Promise<DataEnd> {
   }
 }
 
-async function openPostgres(url: string, patienceMs: number): Promise<DataEnd> {
+async function openPostgres(url: string, patienceMs: number): Promise<CopyTarget> {
   const { openEngine } = await import('../../postgres-engine.ts')
   const engine = await openEngine({ url, connectMs: patienceMs })
   const { protocol, host, pathname } = new URL(url)
@@ -84,22 +93,26 @@ async function openPostgres(url: string, patienceMs: number): Promise<DataEnd> {
     read: async function* () {
       for await (const piece of engine.backup()) yield BackupPiece.decode(piece)
     },
-    write: (request) => repeatRestore(async () => examined(await engine.restore(request)), patienceMs),
+    write: (request) => retryRestoreRequest(async () => checkAdminResponse(await engine.restore(request)), patienceMs),
     isPostgres: async () => true,
     close: () => engine.stop(),
   }
 }
 
-export function openCluster(access: ClusterAccess, patienceMs: number = PATIENCE_MS, name = 'the cluster'): DataEnd {
+export function openCluster(
+  access: ClusterAccess,
+  patienceMs: number = RESTORE_TIMEOUT_MS,
+  name = 'the cluster',
+): CopyTarget {
   const leader = new LeaderClient(access)
   return {
     name,
     read: async function* () {
       yield* receiveBackup(access, await findSources(access, patienceMs))
     },
-    write: sendingTo(leader, patienceMs),
-    timeAheadMs: async () => timeAheadMs(await askStatus(access)),
-    isPostgres: async () => usesPostgres(await askStatus(access)),
+    write: createRestoreSender(leader, patienceMs),
+    timeAheadMs: async () => timeAheadMs(await fetchClusterStatus(access)),
+    isPostgres: async () => usesPostgres(await fetchClusterStatus(access)),
     close: async () => leader.close(),
   }
 }

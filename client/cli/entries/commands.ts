@@ -2,14 +2,14 @@ import { Option } from 'commander'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { withConnection } from '../../admin/diagnosis.ts'
 import { formatValue } from '../../json/value.ts'
-import { asking, programOf, type Request, readKey, stateOf } from '../../program/requests.ts'
+import { createRequester, programOf, type Request, readKey, stateOf } from '../../program/requests.ts'
 import { needingTtl } from '../../program/ttl.ts'
 import { encodeValue } from '../../value.ts'
 import { asBytes, asString, NULL_VALUE } from '../../wire/parts.ts'
-import { connecting } from '../connect-aloud.ts'
-import { type Define, type SharedOptions, type Streams, timeoutOf } from '../given.ts'
-import { tellFailure } from '../output.ts'
+import { createConnector } from '../connect-with-progress.ts'
+import { reportCommandFailure } from '../output.ts'
 import { displayOf, prettyJson } from '../pretty.ts'
+import { type Define, type SharedOptions, type Streams, timeoutOf } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { parseCount, UsageError } from '../usage.ts'
 import { entryJson, printScan, type ScanOptions, TERMINAL_ROWS } from './scan.ts'
@@ -88,14 +88,14 @@ async function withRequests(
   willWrite: boolean,
   act: (request: Request) => Promise<number>,
 ): Promise<number> {
-  const connect = connecting(given, streams)
+  const connect = createConnector(given, streams)
   const timeoutMs = timeoutOf(given)
   try {
     return await withConnection(await connect(willWrite), (session) =>
-      act((program) => asking(session)(program, { timeoutMs })),
+      act((program) => createRequester(session)(program, { timeoutMs })),
     )
   } catch (error) {
-    return tellFailure(error, given.json, streams)
+    return reportCommandFailure(error, given.json, streams)
   }
 }
 

@@ -6,8 +6,8 @@ import { formatValue } from '../../json/value.ts'
 import type { Request } from '../../program/requests.ts'
 import { type Bounds, type FoundEntry, scanPages } from '../../program/scan.ts'
 import { asString } from '../../wire/parts.ts'
-import type { SharedOptions, Streams } from '../given.ts'
 import { displayOf } from '../pretty.ts'
+import type { SharedOptions, Streams } from '../shared-options.ts'
 import { entriesTable, quotedIfNeeded } from '../value-table.ts'
 
 /** The default limit of a scan on a terminal. */

@@ -4,7 +4,7 @@ import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { DecreeError } from '../../errors.ts'
 import { parseValue } from '../../json/value.ts'
 import { encodeValue, type Input } from '../../value.ts'
-import type { InputStream } from '../given.ts'
+import type { InputStream } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
 

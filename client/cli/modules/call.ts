@@ -8,11 +8,11 @@ import { encodeProgram } from '../../program/program.ts'
 import type { CallOptions, ProgramResult } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
 import { encodeValue, type Input } from '../../value.ts'
-import { connecting } from '../connect-aloud.ts'
-import { type Define, type SharedOptions, type Streams, timeoutOf } from '../given.ts'
-import { describeNotes, tellFailure } from '../output.ts'
+import { createConnector } from '../connect-with-progress.ts'
+import { describeNotes, reportCommandFailure } from '../output.ts'
 import { parseParameters, split } from '../parameters.ts'
 import { formatCallAnswer } from '../pretty.ts'
+import { type Define, type SharedOptions, type Streams, timeoutOf } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
 
 /** An argument as the user typed it. */
@@ -29,7 +29,7 @@ export function addCallCommand(define: Define, streams: Streams): void {
   const description = 'calls a stored program'
   define('call <program> [name=value...]', description, async (given, [name = '', ...words]) => {
     const args = parseCallArguments(words, given)
-    const connect = connecting(given, streams)
+    const connect = createConnector(given, streams)
     const timeoutMs = timeoutOf(given)
     try {
       const answer = await withConnection(await connect(false), (session) =>
@@ -39,7 +39,7 @@ export function addCallCommand(define: Define, streams: Streams): void {
       if (!given.json) for (const note of describeNotes(notesIn(answer.value))) streams.stderr.write(`${note}\n`)
       return answer.$case === 'committed' ? 0 : 1
     } catch (error) {
-      return tellFailure(error, given.json, streams)
+      return reportCommandFailure(error, given.json, streams)
     }
   })
 }
@@ -86,14 +86,18 @@ export async function callProgram(
     const parameter = mistypedParameter(error) ?? ''
     const text = args.get(parameter)?.text
     if (text === undefined) throw error
-    return callProgram(session, name, new Map(args).set(parameter, { value: text }), options).catch((second: unknown) => {
-      // If the parameter does not accept a string either, the first error describes what the user entered.
-      throw mistypedParameter(second) === parameter ? error : second
-    })
+    return callProgram(session, name, new Map(args).set(parameter, { value: text }), options).catch(
+      (second: unknown) => {
+        // If the parameter does not accept a string either, the first error describes what the user entered.
+        throw mistypedParameter(second) === parameter ? error : second
+      },
+    )
   }
 }
 
 /** Returns the name of the parameter whose argument the server rejected before running the program. */
 function mistypedParameter(error: unknown): string | undefined {
-  return error instanceof DecreeError && error.code === 'type_error' && error.outcome === 'none' ? error.subject : undefined
+  return error instanceof DecreeError && error.code === 'type_error' && error.outcome === 'none'
+    ? error.subject
+    : undefined
 }

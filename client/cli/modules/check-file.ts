@@ -3,7 +3,7 @@ import type { Module } from '../../../lang/module/module.ts'
 import { isModule } from '../../../lang/parse/header.ts'
 import { excerptAt, offsetAt, type Position } from '../../../lang/source.ts'
 import { visible } from '../../../lang/tools/visible.ts'
-import type { Streams } from '../given.ts'
+import type { Streams } from '../shared-options.ts'
 import { readText } from '../text-input.ts'
 
 /** An error or a note about a file. */

@@ -1,11 +1,12 @@
 import { existsSync } from 'node:fs'
-import type { Define, Streams } from '../given.ts'
+import type { Define, Streams } from '../shared-options.ts'
 import { compileFile, fileError, type Problem, readSource, reportProblems } from './check-file.ts'
 import { GENERATORS } from './types.ts'
 
 /** Adds `client check`. */
 export function addCheckCommand(define: Define, streams: Streams): void {
-  const description = 'checks modules and programs without a cluster, and verifies that their generated files are up to date'
+  const description =
+    'checks modules and programs without a cluster, and verifies that their generated files are up to date'
   define('check <files...>', description, async ({ encoding, json }, files) => {
     const problems = await Promise.all(files.map((file) => checkFile(file, encoding)))
     return reportProblems(problems.flat(), json, streams)

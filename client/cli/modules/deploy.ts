@@ -3,9 +3,9 @@ import type { ModuleSummary } from '../../admin/modules/modules.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
 import { invalid } from '../../arguments.ts'
 import type { DecreeError } from '../../errors.ts'
-import { confirm, tellDone } from '../done.ts'
-import { clusterOf, type Define, patienceOf, type SharedOptions, type Streams } from '../given.ts'
-import { tellFailure } from '../output.ts'
+import { confirm, runAndReport } from '../command-result.ts'
+import { reportCommandFailure } from '../output.ts'
+import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { table, timeText } from '../table.ts'
 import { readInput, readText } from '../text-input.ts'
 
@@ -22,7 +22,7 @@ export function addDeployCommand(define: Define, streams: Streams): void {
     const { encoding, force, ifHash, json } = given
     const source = file === '-' ? await readInput(streams.stdin, encoding) : readText(file, encoding).text
     const modules = modulesOf(clusterOf(given))
-    const options = { force, ifHash: ifHash === 'none' ? null : ifHash, timeoutMs: patienceOf(given) }
+    const options = { force, ifHash: ifHash === 'none' ? null : ifHash, timeoutMs: explicitTimeoutOf(given) }
     try {
       const deployment = await modules.deploy(source, options)
       const { name, hash, previousHash } = deployment
@@ -30,7 +30,7 @@ export function addDeployCommand(define: Define, streams: Streams): void {
       streams.stdout.write(`${json ? JSON.stringify({ status: 'done', ...deployment }) : text}\n`)
       return 0
     } catch (error) {
-      return tellFailure(error, json, streams, source)
+      return reportCommandFailure(error, json, streams, source)
     }
   })
     .option('--if-hash <hash>', 'only if the stored module has this hash; none: only if the module is new')
@@ -40,15 +40,15 @@ export function addDeployCommand(define: Define, streams: Streams): void {
 /** Adds the commands of the group `modules`. */
 export function addModuleCommands(define: Define, streams: Streams): void {
   const list = (given: SharedOptions) =>
-    tellDone(given, streams, async () => {
-      const modules = await modulesOf(clusterOf(given)).list({ timeoutMs: patienceOf(given) })
+    runAndReport(given, streams, async () => {
+      const modules = await modulesOf(clusterOf(given)).list({ timeoutMs: explicitTimeoutOf(given) })
       return { text: formatList(modules), fields: { modules } }
     })
   define('list', 'lists the modules and their programs (the default)', list, { isDefault: true })
 
   define('show <name>', 'prints the source of a module', async (given, [name = '']) => {
     const modules = modulesOf(clusterOf(given))
-    const timeoutMs = patienceOf(given)
+    const timeoutMs = explicitTimeoutOf(given)
     try {
       const module = await modules.get(name, { timeoutMs })
       if (module === null) throw notDeployed(name)
@@ -57,15 +57,15 @@ export function addModuleCommands(define: Define, streams: Streams): void {
       streams.stdout.write(given.json ? `${visible(JSON.stringify({ status: 'done', ...module }))}\n` : source)
       return 0
     } catch (error) {
-      return tellFailure(error, given.json, streams)
+      return reportCommandFailure(error, given.json, streams)
     }
   })
 
   define<ChangeGiven>('remove <name>', 'removes a module', (given, [name = '']) =>
-    tellDone(given, streams, async () => {
+    runAndReport(given, streams, async () => {
       const { ifHash, json = false, yes } = given
       if (!yes) await confirm(`Calls of the programs in ${quoted(name)} will fail.`, 'remove it', json, streams)
-      const existed = await modulesOf(clusterOf(given)).remove(name, { ifHash, timeoutMs: patienceOf(given) })
+      const existed = await modulesOf(clusterOf(given)).remove(name, { ifHash, timeoutMs: explicitTimeoutOf(given) })
       if (!existed) throw notDeployed(name)
       return { text: `${name} is removed`, fields: { name } }
     }),

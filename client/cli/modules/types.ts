@@ -1,7 +1,7 @@
 import type { Module } from '../../../lang/module/module.ts'
 import { systemReason } from '../../admin/words.ts'
-import type { Define, SharedOptions, Streams } from '../given.ts'
 import { replaceFiles } from '../replace-files.ts'
+import type { Define, SharedOptions, Streams } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
 import { compileFile, fileError, type Problem, reportProblems } from './check-file.ts'
 import { openApiOf } from './openapi.ts'

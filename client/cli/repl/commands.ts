@@ -12,7 +12,7 @@ export interface TypedCommand {
  * because new users type `help` or `quit`. This is unambiguous: a program can begin with such a word only in an
  * assignment.
  */
-export function commandIn(line: string): TypedCommand | undefined {
+export function parseReplCommand(line: string): TypedCommand | undefined {
   const [, first = '', rest = ''] = /^(\S+)\s*(.*)$/s.exec(line.trim()) ?? []
   const word = first.replace(/(?:\(\))?;?$/, '')
   const bare = word.replace(/^\./, '').toLowerCase()

@@ -93,11 +93,11 @@ export function signatureOf(name: string): string | undefined {
 }
 
 function wordsOf(form: string): readonly string[] {
-  return (form.match(/[a-z]+/g) ?? []).filter((word) => !PLACES.has(word))
+  return (form.match(/[a-z]+/g) ?? []).filter((word) => !PLACEHOLDERS.has(word))
 }
 
 /** Placeholders in the forms above. */
-const PLACES: ReadonlySet<string> = new Set([
+const PLACEHOLDERS: ReadonlySet<string> = new Set([
   ...['key', 'value', 'name', 'part', 'condition', 'list', 'prefix', 'n', 'time', 'x', 'y'],
 ])
 

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
-import { askStatus } from '../../admin/ask.ts'
+import { fetchClusterStatus } from '../../admin/fetch-status.ts'
 import { changeMembers } from '../../admin/members.ts'
 import { type LocalServer, type LocalServers, START_MS_MAX } from '../local-servers.ts'
 import { parseCount } from '../usage.ts'
@@ -38,9 +38,9 @@ export class NodeCommands {
     const isNew = server.dataDirectory === null
     const deadlineMs = performance.now() + START_MS_MAX
     this.#cluster.start(server, this.#servers)
-    while (!(await askStatus(access)).some((each) => each.address === address && each.reached)) {
+    while (!(await fetchClusterStatus(access)).some((each) => each.address === address && each.reached)) {
       if (!this.#cluster.isRunning(server) || performance.now() > deadlineMs) {
-        throw new Error(`${name} did not start:\n${this.#cluster.lastWords(server)}`)
+        throw new Error(`${name} did not start:\n${this.#cluster.recentOutput(server)}`)
       }
       if (signal?.aborted && !isNew) return `${name} is still starting`
       await pause(POLL_MS)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { openIn } from './open.ts'
+import { findUnclosedConstruct } from './open.ts'
 
 test.each([
   ['put "a', 'the string of line 1'],
@@ -16,7 +16,7 @@ test.each([
   ['if a {\n  put "a" 1;', '{ of line 1'],
   ['x = [1,\n  f(2), (', '( of line 2'],
 ])('%j goes on: %s has no end', (text, what) => {
-  expect(openIn(text)).toBe(what)
+  expect(findUnclosedConstruct(text)).toBe(what)
 })
 
 test.each([
@@ -35,5 +35,5 @@ test.each([
   'f([)',
   `if a { ${'x = 1; '.repeat(3_000)}`,
 ])('%j does not wait for anything', (text) => {
-  expect(openIn(text)).toBeUndefined()
+  expect(findUnclosedConstruct(text)).toBeUndefined()
 })

@@ -5,7 +5,7 @@ import { depthChange, highlight, outlineOf } from '../../../lang/tools/highlight
  * Describes the innermost bracket, string or comment that is still open at the end of the text. Undefined if there is
  * none, or if no continuation could make the text a valid program. A module is open until it has an exported program.
  */
-export function openIn(text: string): string | undefined {
+export function findUnclosedConstruct(text: string): string | undefined {
   const open: { readonly sign: string; readonly start: number }[] = []
   let read = 0
   const spans = highlight(text)
@@ -13,9 +13,9 @@ export function openIn(text: string): string | undefined {
     const written = text.slice(start, end)
     read = end
     if (look === 'wrong') return undefined
-    if (isUnclosed) return said('the string', text, start)
+    if (isUnclosed) return describeConstruct('the string', text, start)
     if (look === 'comment' && written.startsWith('/*') && !COMMENT.test(written))
-      return said('the comment', text, start)
+      return describeConstruct('the comment', text, start)
     if (look === 'string' && depthChange(written) > 0) open.push({ sign: TEMPLATE, start })
     if (look === 'string' && depthChange(written) < 0 && open.pop()?.sign !== TEMPLATE) return undefined
     if (look !== 'sign') continue
@@ -25,12 +25,12 @@ export function openIn(text: string): string | undefined {
   // `highlight` stops early in a text that is too long.
   if (text.slice(read).trim() !== '') return undefined
   const last = open.at(-1)
-  if (last !== undefined) return said(last.sign, text, last.start)
+  if (last !== undefined) return describeConstruct(last.sign, text, last.start)
   const lacksExport = outlineOf(text, spans)?.programs.every(({ isExported }) => !isExported)
   return lacksExport ? 'the module' : undefined
 }
 
-function said(what: string, text: string, start: number): string {
+function describeConstruct(what: string, text: string, start: number): string {
   return `${what} of line ${positionAt(text, start).line}`
 }
 

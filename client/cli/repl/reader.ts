@@ -1,7 +1,7 @@
 import { createInterface, type Interface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
-import { commandIn, type TypedCommand } from './commands.ts'
-import { openIn } from './open.ts'
+import { parseReplCommand, type TypedCommand } from './commands.ts'
+import { findUnclosedConstruct } from './open.ts'
 
 export const PROMPT = '> '
 export const CONTINUATION = '. '
@@ -26,7 +26,7 @@ export async function completedInput(text: string, isTerminal: boolean): Promise
   // The parser is loaded on first use, because other commands start faster without it.
   if (isTerminal && (await import('./expression.ts')).isExpression(text)) return { expression: text }
   const [program, line] = splitLastLine(text)
-  return line.trim() === '' && openIn(program) === undefined ? { program } : undefined
+  return line.trim() === '' && findUnclosedConstruct(program) === undefined ? { program } : undefined
 }
 
 export function splitLastLine(text: string): readonly [above: string, line: string] {
@@ -63,7 +63,7 @@ export class LineReader implements Reader {
       // Piped input may lack the empty line after its last program.
       if (line === undefined) return text === '' || this.#isTerminal ? undefined : { program: text }
       if (text === '' && line.trim() === '') continue
-      const command = text === '' ? commandIn(line) : undefined
+      const command = text === '' ? parseReplCommand(line) : undefined
       if (command !== undefined) return { command }
       text = text === '' ? line : `${text}\n${line}`
       const typed = await completedInput(text, this.#isTerminal)

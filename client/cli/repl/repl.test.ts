@@ -146,7 +146,9 @@ describe('the REPL', () => {
     const b = ['b', { items: [{ kind: { $case: 'int', value: 1n } }] }]
     expect(sent).toEqual([[['a', 'x y'], b], [['a', 'x y']], []])
     expect(shown).toContain('error: the parameter $c is missing\n.param sets one: .param name value\n')
-    expect(await transcript(['.param a 1e999'])).toMatch(/^> error: \.param a: .* use double quotes to pass it as a string\.\n/)
+    expect(await transcript(['.param a 1e999'])).toMatch(
+      /^> error: \.param a: .* use double quotes to pass it as a string\.\n/,
+    )
   })
 
   test('what was typed in another encoding than UTF-8 is not sent', async () => {

@@ -4,8 +4,8 @@ import { keysSpelled } from '../../../lang/tools/completion.ts'
 import { parametersIn } from '../../../lang/tools/parameters.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
-import { accessOf, type Connection, diagnose } from '../../admin/diagnosis.ts'
-import { askForLeader } from '../../admin/leader-client.ts'
+import { accessOf, type ClusterConnection, diagnose } from '../../admin/diagnosis.ts'
+import { fetchStatusAwaitingLeader } from '../../admin/leader-client.ts'
 import { DecreeError } from '../../errors.ts'
 import { formatValue } from '../../json/value.ts'
 import { notesIn } from '../../program/notes.ts'
@@ -17,11 +17,11 @@ import { encodeValue, type Input } from '../../value.ts'
 import { asList, asString } from '../../wire/parts.ts'
 import { statusTable } from '../admin/status-table.ts'
 import { describeExplanation } from '../explain-text.ts'
-import type { OutputStream } from '../given.ts'
 import { callProgram, parseCallArguments } from '../modules/call.ts'
 import { describeError, describeNotes } from '../output.ts'
 import { readValue } from '../parameters.ts'
 import { formatAnswer, formatCallAnswer } from '../pretty.ts'
+import type { OutputStream } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
 import { splitWords, type TypedCommand, unknownCommand } from './commands.ts'
@@ -64,7 +64,7 @@ export function repl(options: ReplOptions): Promise<void> {
 
 class Repl {
   readonly #options: ReplOptions
-  readonly #connection: Connection
+  readonly #connection: ClusterConnection
   readonly #reader: Reader
   /** Whether the next program is explained instead of sent. */
   #explaining = false
@@ -105,10 +105,10 @@ class Repl {
         if (signal?.aborted) break
         if ('command' in typed && typed.command.name === '.quit') break
         try {
-          await this.#take(typed)
+          await this.#handleInput(typed)
         } catch (error) {
           if (!(error instanceof UsageError)) throw error
-          this.#say(`error: ${error.message}`)
+          this.#print(`error: ${error.message}`)
         }
       }
     } finally {
@@ -117,7 +117,7 @@ class Repl {
     }
   }
 
-  async #take(typed: Typed): Promise<void> {
+  async #handleInput(typed: Typed): Promise<void> {
     if ('command' in typed) return this.#command(typed.command)
     // `return` gets a separate line, so that errors quote only what was typed.
     const program = 'program' in typed ? typed.program : `return\n${typed.expression}`
@@ -130,44 +130,46 @@ class Repl {
   async #command({ name, rest }: TypedCommand): Promise<void> {
     switch (name) {
       case '.help':
-        return this.#say(rest === '' ? help() : helpOn(rest))
+        return this.#print(rest === '' ? help() : helpOn(rest))
       case '.status':
-        return this.#say(statusTable(await askForLeader(accessOf(this.#connection)), rest.endsWith('verbose')))
+        return this.#print(
+          statusTable(await fetchStatusAwaitingLeader(accessOf(this.#connection)), rest.endsWith('verbose')),
+        )
       case '.edit':
-        return this.#say('.edit needs a terminal with line editing')
+        return this.#print('.edit needs a terminal with line editing')
       case '.kill':
       case '.start':
         return this.#controlNode(name, rest)
       case '.explain':
         this.#explaining = rest === ''
         if (!this.#explaining) return this.#explain(rest)
-        return this.#say('type the program to explain; an empty line ends it')
+        return this.#print('type the program to explain; an empty line ends it')
       case '.param':
-        return this.#say(setParameter(this.#parameters, rest))
+        return this.#print(setParameter(this.#parameters, rest))
       case '.call':
         return this.#call(splitWords(rest))
       case '.keys':
         return this.#showKeys(rest)
       case '.time':
         this.#timing = !this.#timing
-        return this.#say(this.#timing ? 'timing is on' : 'timing is off')
+        return this.#print(this.#timing ? 'timing is on' : 'timing is off')
       default:
-        return this.#say(unknownCommand(name))
+        return this.#print(unknownCommand(name))
     }
   }
 
   async #explain(text: string): Promise<void> {
-    this.#know(keysSpelled(text))
+    this.#rememberKeys(keysSpelled(text))
     try {
-      this.#say(describeExplanation(await explain(text)))
+      this.#print(describeExplanation(await explain(text)))
     } catch (error) {
-      this.#say(describeError(DecreeError.from(error), text))
+      this.#print(describeError(DecreeError.from(error), text))
     }
   }
 
   async #controlNode(name: '.kill' | '.start', node: string): Promise<void> {
     const { nodes } = this.#options
-    if (nodes === undefined) return this.#say(`${name} works only at the prompt of npm start or decree-start`)
+    if (nodes === undefined) return this.#print(`${name} works only at the prompt of npm start or decree-start`)
     await this.#request(async ({ signal }) => [await (name === '.kill' ? nodes.kill(node) : nodes.start(node, signal))])
   }
 
@@ -175,7 +177,7 @@ class Repl {
     await this.#request(async (options) => {
       const { value } = (await this.#execute(KEYS_PROGRAM, { prefix: unquoted(prefix) }, options)).value
       const keys = (asList(value) ?? []).flatMap((item) => asString(item) ?? [])
-      this.#know(keys)
+      this.#rememberKeys(keys)
       if (keys.length === 0) return ['no matching keys']
       const shown = keys.slice(0, KEYS_SHOWN).map((key) => quoted(key))
       return keys.length > KEYS_SHOWN ? [...shown, '… and more'] : shown
@@ -183,13 +185,13 @@ class Repl {
   }
 
   async #send(text: string, isExpression: boolean): Promise<void> {
-    if (!isExpression) this.#say('sending request...')
-    this.#know(keysSpelled(text))
+    if (!isExpression) this.#print('sending request...')
+    this.#rememberKeys(keysSpelled(text))
     const located = (message: string) => (isExpression ? withoutFirstLine(message) : message)
     await this.#request(
       async (options) => {
         const answer = await this.#execute(text, parametersOf(this.#parameters, text), options)
-        this.#know(answer.value.reads.map(({ key }) => key))
+        this.#rememberKeys(answer.value.reads.map(({ key }) => key))
         const notes = describeNotes(notesIn(answer.value), text).map(located)
         return [formatAnswer(answer, text, this.#options.output), ...notes]
       },
@@ -201,7 +203,7 @@ class Repl {
   }
 
   async #call([name, ...words]: readonly string[]): Promise<void> {
-    if (name === undefined) return this.#say(helpOn('.call'))
+    if (name === undefined) return this.#print(helpOn('.call'))
     const args = parseCallArguments(words)
     await this.#request(async (options) => {
       const answer = await callProgram(this.#options.session, name, args, options)
@@ -219,15 +221,15 @@ class Repl {
     this.#running = new AbortController()
     const startedMs = performance.now()
     try {
-      for (const line of await send({ timeoutMs, signal: this.#running.signal })) this.#say(line)
+      for (const line of await send({ timeoutMs, signal: this.#running.signal })) this.#print(line)
     } catch (thrown) {
-      this.#say(describe(await diagnose(thrown, this.#connection)))
+      this.#print(describe(await diagnose(thrown, this.#connection)))
     }
     this.#running = undefined
-    if (this.#timing) this.#say(`time: ${(performance.now() - startedMs).toFixed(1)} ms`)
+    if (this.#timing) this.#print(`time: ${(performance.now() - startedMs).toFixed(1)} ms`)
   }
 
-  #know(keys: Iterable<string>): void {
+  #rememberKeys(keys: Iterable<string>): void {
     for (const key of keys) {
       this.#keys.delete(key)
       this.#keys.add(key)
@@ -238,7 +240,7 @@ class Repl {
     }
   }
 
-  #say(line: string): void {
+  #print(line: string): void {
     this.#options.output.write(`${line}\n`)
   }
 }

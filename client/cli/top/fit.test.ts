@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { cut, fitting, visible } from './view.ts'
+import { countFittingColumns, cut, visible } from './view.ts'
 
 it('shows characters that would control the terminal', () => {
   expect(visible('a\x1b[31m\n\u202eb — ü')).toBe('a\\u{1b}[31m\\u{a}\\u{202e}b — ü')
@@ -19,5 +19,5 @@ it.each([
 
 it('finds how many columns of a table fit', () => {
   const rows = [{ mark: '*', cells: ['12345', '1'], remark: '' }]
-  expect([1, 7, 10, 11, 80].map((columns) => fitting(['a', 'bc'], rows, columns))).toEqual([1, 1, 1, 2, 2])
+  expect([1, 7, 10, 11, 80].map((columns) => countFittingColumns(['a', 'bc'], rows, columns))).toEqual([1, 1, 1, 2, 2])
 })

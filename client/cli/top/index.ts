@@ -1,4 +1,4 @@
-import { clusterOf, type Define, type SharedOptions, type Streams, timeoutOf } from '../given.ts'
+import { clusterOf, type Define, type SharedOptions, type Streams, timeoutOf } from '../shared-options.ts'
 import { SIGNALS } from '../signals.ts'
 
 export function addTopCommand(define: Define, streams: Streams): void {

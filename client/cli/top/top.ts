@@ -1,11 +1,11 @@
 import { once as happens } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { ClusterAccess } from '../../admin/ask.ts'
+import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { topJson } from '../../admin/top/json.ts'
 import { Poll } from '../../admin/top/poll.ts'
-import type { InputStream, OutputStream, Streams } from '../given.ts'
 import { showsColours } from '../repl/colours.ts'
-import { describe } from './view.ts'
+import type { InputStream, OutputStream, Streams } from '../shared-options.ts'
+import { renderTop } from './view.ts'
 
 interface TopCommand {
   readonly access: ClusterAccess
@@ -25,8 +25,8 @@ export async function top(command: TopCommand, { stdin, stdout }: Streams, stop:
   const poll = new Poll({ ...access, signal }, timeoutMs)
   const isDrawing = stdout.isTTY === true && process.env.TERM !== 'dumb' && !json && !once
   try {
-    if (isDrawing) await drawing(poll, stdin, stdout, stop)
-    else await printing(poll, command, stdout, signal)
+    if (isDrawing) await runFullScreen(poll, stdin, stdout, stop)
+    else await printSamples(poll, command, stdout, signal)
   } catch (error) {
     // Pending waits reject when the signal is aborted.
     if (!signal.aborted) throw error
@@ -38,16 +38,21 @@ export async function top(command: TopCommand, { stdin, stdout }: Streams, stop:
 }
 
 /** Draws full-screen. Each frame overwrites the previous one to avoid flicker. */
-async function drawing(poll: Poll, input: InputStream, output: OutputStream, stop: AbortController): Promise<void> {
+async function runFullScreen(
+  poll: Poll,
+  input: InputStream,
+  output: OutputStream,
+  stop: AbortController,
+): Promise<void> {
   const draw = () => {
     const { columns = 80, rows = 24 } = output
     // Leave the last column empty, because erasing to the end of the line would also erase a character there.
-    const lines = describe(poll.nodes, { columns: columns - 1, rows, hasColours: showsColours(output) })
+    const lines = renderTop(poll.nodes, { columns: columns - 1, rows, hasColours: showsColours(output) })
     output.write(`${HOME}${lines.map((line) => line + REST_OF_LINE).join('\r\n')}${REST_OF_SCREEN}`)
   }
   const onData = (data: Buffer | string) => {
     const keys = data.toString()
-    if (QUITTING.some((key) => keys.includes(key))) stop.abort()
+    if (QUIT_KEYS.some((key) => keys.includes(key))) stop.abort()
   }
   const isTyped = input.isTTY === true
   output.write(ENTER)
@@ -72,14 +77,14 @@ async function drawing(poll: Poll, input: InputStream, output: OutputStream, sto
 }
 
 /** Prints a line or a block each second. Skips the first sample, because rates require two samples. */
-async function printing(poll: Poll, command: TopCommand, output: OutputStream, signal: AbortSignal): Promise<void> {
+async function printSamples(poll: Poll, command: TopCommand, output: OutputStream, signal: AbortSignal): Promise<void> {
   const { json, once } = command
   const { columns = PRINTED.columns } = output
   for await (const round of everySecond(poll, signal)) {
     const { nodes } = poll
     const isUnreachable = once && !nodes.some(({ server }) => server.reached)
     if (round === 1 && !isUnreachable) continue
-    const text = json ? topJson(nodes) : describe(nodes, { ...PRINTED, columns }).join('\n')
+    const text = json ? topJson(nodes) : renderTop(nodes, { ...PRINTED, columns }).join('\n')
     const isFull = !output.write(`${text}\n${json || once ? '' : '\n'}`)
     if (once) return
     if (isFull) await happens(output, 'drain', { signal })
@@ -101,7 +106,7 @@ async function* everySecond(poll: Poll, signal: AbortSignal): AsyncGenerator<num
 }
 
 /** The keys that quit. `\x03` is Ctrl-C. */
-const QUITTING = ['q', 'Q', '\x03']
+const QUIT_KEYS = ['q', 'Q', '\x03']
 
 /** Switches to the alternate screen and hides the cursor. */
 const ENTER = '\x1b[?1049h\x1b[?25l'

@@ -4,8 +4,8 @@ import { DOWN, silent } from '../../admin/doctor/testing/case.ts'
 import { A, B, C, healthy } from '../../admin/doctor/testing/statuses.ts'
 import type { Interval } from '../../admin/top/interval.ts'
 import { topJson } from '../../admin/top/json.ts'
-import type { Seen } from '../../admin/top/poll.ts'
-import { describe as view } from './view.ts'
+import type { NodeSample } from '../../admin/top/poll.ts'
+import { renderTop as view } from './view.ts'
 
 const IDLE: Interval = { committed: 0, aborted: 0, failed: 0, durations: [], programs: [] }
 const BUSY: Interval = {
@@ -23,7 +23,7 @@ const BUSY: Interval = {
 }
 const LOAD = { upMs: 1, committed: 0, aborted: 0, failed: 0, waiting: 3, durations: [], programs: [] }
 
-const NODES: readonly Seen[] = healthy({
+const NODES: readonly NodeSample[] = healthy({
   [A]: { load: LOAD, peers: silent(C) },
   [B]: { load: LOAD, peers: silent(C) },
   [C]: DOWN,

@@ -1,10 +1,10 @@
 import { sizeText } from '../../../proto/util/size.ts'
-import { absenceText } from '../../admin/ask.ts'
-import { highestApplied, judge } from '../../admin/health.ts'
+import { formatAbsentNode } from '../../admin/fetch-status.ts'
+import { assessHealth, highestApplied } from '../../admin/health.ts'
 import { type Interval, type ProgramRate, percentile } from '../../admin/top/interval.ts'
-import { clusterInterval, type Seen } from '../../admin/top/poll.ts'
+import { clusterInterval, type NodeSample } from '../../admin/top/poll.ts'
 import { msText } from '../../admin/words.ts'
-import { coloured } from '../repl/colours.ts'
+import { colourProgram } from '../repl/colours.ts'
 import { type Row, table } from '../table.ts'
 
 interface Space {
@@ -20,17 +20,17 @@ const COLUMNS = ['node', 'role', 'tx/s', 'p50', 'p99', 'waiting', 'lag', 'disk',
 const UNKNOWN = '-'
 
 /** Renders the nodes, their activity and the most expensive programs as lines that fit the available space. */
-export function describe(nodes: readonly Seen[], { columns, rows, hasColours }: Space): readonly string[] {
+export function renderTop(nodes: readonly NodeSample[], { columns, rows, hasColours }: Space): readonly string[] {
   const paint = (text: string, code: string | null) => (hasColours && code ? `\x1b[${code}m${text}\x1b[0m` : text)
   const all = clusterInterval(nodes)
-  const health = judge(nodes.map(({ server }) => server))
+  const health = assessHealth(nodes.map(({ server }) => server))
   const head = [
     paint(cut(visible(health.summary), columns), health.isHealthy ? null : FAULT),
     cut(totalText(all, nodes), columns),
     '',
   ]
   const nodeRows = rowsOf(nodes)
-  const shown = COLUMNS.slice(0, fitting(COLUMNS, nodeRows, columns))
+  const shown = COLUMNS.slice(0, countFittingColumns(COLUMNS, nodeRows, columns))
   const fittingRows = nodeRows.map((row) => ({ ...row, cells: row.cells.slice(0, shown.length) }))
   const [names = '', ...lines] = table(shown, fittingRows)
   const nodeLines = lines.map((line, index) => paint(cut(line, columns), nodes[index]?.server.reached ? null : FAULT))
@@ -40,7 +40,7 @@ export function describe(nodes: readonly Seen[], { columns, rows, hasColours }: 
   return [...above, '', ...programLines(programs, all?.programs ?? [], columns, paint, hasColours)]
 }
 
-function totalText(all: Interval | null, nodes: readonly Seen[]): string {
+function totalText(all: Interval | null, nodes: readonly NodeSample[]): string {
   const loads = nodes.flatMap(({ server }) => (server.reached ? [server.status.load] : []))
   if (loads.length === 0) return ''
   if (all === null) return loads.includes(undefined) ? 'nodes on an older release do not report rates' : 'measuring'
@@ -50,11 +50,11 @@ function totalText(all: Interval | null, nodes: readonly Seen[]): string {
   return `${total}, ${rateText(aborted)} aborted/s, ${rateText(failed)} failed/s`
 }
 
-function rowsOf(nodes: readonly Seen[]): readonly Row[] {
+function rowsOf(nodes: readonly NodeSample[]): readonly Row[] {
   const highest = highestApplied(nodes.map(({ server }) => server))
   return nodes.map(({ server, interval }) => {
     const address = visible(server.address)
-    if (!server.reached) return { cells: [address], remark: visible(absenceText(server)) }
+    if (!server.reached) return { cells: [address], remark: visible(formatAbsentNode(server)) }
     const { role, complete, held, load, process } = server.status
     const rate = interval === null ? UNKNOWN : rateText(interval.committed + interval.aborted + interval.failed)
     const latencies = [0.5, 0.99].map((share) => latencyText(interval && percentile(interval, share)))
@@ -93,7 +93,7 @@ function programLines(
 
 /** The ellipsis after truncated text is not part of the program. */
 function colouredPart(text: string): string {
-  return text.endsWith(CUT) ? coloured(text.slice(0, -CUT.length)) + CUT : coloured(text)
+  return text.endsWith(CUT) ? colourProgram(text.slice(0, -CUT.length)) + CUT : colourProgram(text)
 }
 
 function latencyText(ms: number | null): string {
@@ -133,7 +133,7 @@ export function cut(text: string, columns: number): string {
 }
 
 /** Returns how many table columns fit in a terminal `columns` wide. Always at least one. */
-export function fitting(names: readonly string[], rows: readonly Row[], columns: number): number {
+export function countFittingColumns(names: readonly string[], rows: readonly Row[], columns: number): number {
   // The mark before the first column, and its space.
   let used = 2
   const count = names.findIndex((name, column) => {

@@ -45,12 +45,12 @@ export function parseText(text: string): string {
 export function formatCell(value: WireValue | undefined, isUnsafe: (text: string) => boolean): string {
   const text = asString(value)
   if (text === undefined) return formatValue(value, 'compact')
-  return text === '' || isChanged(text) || isUnsafe(text) || parseCell(text) !== text ? quoted(text) : text
+  return text === '' || breaksRoundTrip(text) || isUnsafe(text) || parseCell(text) !== text ? quoted(text) : text
 }
 
 /** The inverse of `parseText`. Numbers are safe, because they are not formulas. */
 export function formatText(text: string, isUnsafe: (text: string) => boolean): string {
-  const isOther = isChanged(text) || (isUnsafe(text) && typeof parseCell(text) === 'string')
+  const isOther = breaksRoundTrip(text) || (isUnsafe(text) && typeof parseCell(text) === 'string')
   return isOther || parseText(text) !== text ? quoted(text) : text
 }
 
@@ -62,7 +62,7 @@ export function isFormula(text: string): boolean {
  * Whether the text would not survive a round trip through a table. For example, carriage returns are read as line
  * feeds.
  */
-function isChanged(text: string): boolean {
+function breaksRoundTrip(text: string): boolean {
   return text.includes('\r') || hasNullMark(text)
 }
 
@@ -72,7 +72,7 @@ function isChanged(text: string): boolean {
 function unquoted(text: string, isOther: (inner: string) => boolean): string {
   const inner = text.startsWith('"') ? parseJson(text) : undefined
   if (typeof inner !== 'string') return text
-  return isChanged(inner) || isFormula(inner) || visible(inner) !== inner || isOther(inner) ? inner : text
+  return breaksRoundTrip(inner) || isFormula(inner) || visible(inner) !== inner || isOther(inner) ? inner : text
 }
 
 /** Returns undefined if the text is not JSON or cannot be stored. */

@@ -1,4 +1,4 @@
-import { shown } from '../../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../../lang/diagnostics/shown.ts'
 import type { Input } from '../../value.ts'
 import { UsageError } from '../usage.ts'
 import { parseCell, parseText } from './cell.ts'
@@ -31,7 +31,7 @@ const STRANGE_NUMBER =
  * Returns a function that converts a row to an entry or an error message. `names` is the header and `key` names the key
  * column. `place` identifies the header in messages. Throws `UsageError` if column names are ambiguous.
  */
-export function readingRows(
+export function createRowParser(
   names: readonly string[],
   key: string,
   { strings, decimalComma }: CellOptions,
@@ -40,11 +40,13 @@ export function readingRows(
 ): (cells: readonly string[]) => Entry | string {
   const twice = names.find((name, index) => name !== '' && names.indexOf(name) !== index)
   if (twice !== undefined) {
-    throw new UsageError(`${place}: two columns have the name ${JSON.stringify(shown(twice))}; rename one of them.`)
+    throw new UsageError(
+      `${place}: two columns have the name ${JSON.stringify(abbreviate(twice))}; rename one of them.`,
+    )
   }
   const unknown = strings.find((name) => indexOfName(names, name) < 0)
   if (unknown !== undefined) {
-    throw new UsageError(`${place}: there is no column ${JSON.stringify(shown(unknown))}, which --strings names.`)
+    throw new UsageError(`${place}: there is no column ${JSON.stringify(abbreviate(unknown))}, which --strings names.`)
   }
   const asText = new Set(strings.map((name) => indexOfName(names, name)))
   const read = decimalComma ? readWithComma : parseCell

@@ -1,18 +1,18 @@
 import { Option } from 'commander'
-import { connecting } from '../connect-aloud.ts'
-import { type Define, patienceOf, refuse, type Streams, timeoutOf } from '../given.ts'
+import { createConnector } from '../connect-with-progress.ts'
+import { type Define, explicitTimeoutOf, rejectOptions, type Streams, timeoutOf } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
-import { EXPORT_FORMATS, type ExportGiven, IMPORT_FORMATS, type ImportGiven } from './options.ts'
+import { EXPORT_FORMATS, type ExportCommandOptions, IMPORT_FORMATS, type ImportCommandOptions } from './options.ts'
 
 // These commands are loaded lazily, so that other commands start faster.
 
 /** How long a transaction of an import may take by default, in ms. A cluster without a leader may need some time. */
-const PATIENCE_MS = 60_000
+const IMPORT_TIMEOUT_MS = 60_000
 
 export function addTransferCommands(define: Define, streams: Streams): void {
   const names = (text: string) => text.split(',').map((name) => name.trim())
-  define<ImportGiven>(
+  define<ImportCommandOptions>(
     'import <files...>',
     'imports entries from files: JSON, JSON lines, CSV or TSV with a header (-: standard input)',
     async (given, files) => {
@@ -21,27 +21,30 @@ export function addTransferCommands(define: Define, streams: Streams): void {
         ...given,
         reading: { key, format, encoding, strings, decimalComma },
         prefix: checkArgument(given.prefix ?? '', '--prefix'),
-        timeoutMs: patienceOf(given) ?? PATIENCE_MS,
+        timeoutMs: explicitTimeoutOf(given) ?? IMPORT_TIMEOUT_MS,
       }
       const { importFiles } = await import('./import.ts')
-      return importFiles(files, options, connecting(given, streams), streams)
+      return importFiles(files, options, createConnector(given, streams), streams)
     },
   )
     .option('--key <name>', 'the column or field with the key (default: key)')
     .option('--prefix <text>', 'prepend this to each key')
     .addOption(
-      new Option('--format <name>', 'input format (default: detected from the file name and content)').choices(IMPORT_FORMATS),
+      new Option('--format <name>', 'input format (default: detected from the file name and content)').choices(
+        IMPORT_FORMATS,
+      ),
     )
     .option('--strings <names>', 'columns that stay text, even if they look like numbers; separated by commas', names)
     .option('--decimal-comma', 'read 12,5 in a table as a number')
     .option('--rejects <file>', 'save the lines that are not imported')
     .option('--resume', 'continue an import of the same files that was interrupted')
-  define<ExportGiven>(
+  define<ExportCommandOptions>(
     'export [prefix]',
     'prints all entries, or those whose keys start with PREFIX, in a form that import reads',
     async (given, [prefix = '']) => {
-      if (given.json) throw new UsageError('export has no --json: it prints JSON lines, or the format given by --format.')
-      refuse('export', given, ['encoding'])
+      if (given.json)
+        throw new UsageError('export has no --json: it prints JSON lines, or the format given by --format.')
+      rejectOptions('export', given, ['encoding'])
       const { format, from, columns, plain = false } = given
       // A backup is read without a cluster.
       if (from !== undefined && (given.serverIp ?? given.timeout) !== undefined) {
@@ -52,7 +55,8 @@ export function addTransferCommands(define: Define, streams: Streams): void {
       }
       const { exportEntries } = await import('./export.ts')
       const { fromBackup, fromCluster } = await import('./export-source.ts')
-      const source = from === undefined ? fromCluster(connecting(given, streams), timeoutOf(given)) : fromBackup(from)
+      const source =
+        from === undefined ? fromCluster(createConnector(given, streams), timeoutOf(given)) : fromBackup(from)
       return exportEntries(checkArgument(prefix, 'the prefix'), given, source, streams)
     },
   )

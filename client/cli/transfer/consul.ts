@@ -8,7 +8,7 @@ const BASE64 = /^(?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/]{2}==|[A-Za-z\d+/]{3}=)?$/
 
 /** Whether an object in a file is an entry as `consul kv export` and the HTTP API of Consul print it. */
 export function isConsulEntry(record: object): boolean {
-  const fields = lowered(record)
+  const fields = lowerCaseFields(record)
   const isWhole = FIELDS.every((name) => fields.has(name))
   const isKnown = [...fields.keys()].every((name) => FIELDS.includes(name) || OTHER_FIELDS.includes(name))
   return isWhole && isKnown && BASE64.test(String(fields.get('value') ?? ''))
@@ -16,13 +16,13 @@ export function isConsulEntry(record: object): boolean {
 
 /** Returns the entry or an error message. The HTTP API represents an empty value as null. */
 export function consulEntry(record: Input, note: Note): Entry | string {
-  const fields = lowered(Object(record))
+  const fields = lowerCaseFields(Object(record))
   const [key, value] = [fields.get('key'), fields.get('value') ?? '']
   if (typeof key !== 'string' || typeof value !== 'string') return 'not a Consul entry'
   if (Number(fields.get('flags')) !== 0) note('field', 'flags', 'has no counterpart and is left out')
   return entryWith(key, contentOf(value))
 }
 
-function lowered(record: object): ReadonlyMap<string, unknown> {
+function lowerCaseFields(record: object): ReadonlyMap<string, unknown> {
   return new Map(Object.entries(record).map(([name, field]: [string, unknown]) => [name.toLowerCase(), field]))
 }

@@ -6,9 +6,9 @@ import { withConnection } from '../../admin/diagnosis.ts'
 import { type EntryWithOwner, pagesWithOwners } from '../../admin/prefix/owners.ts'
 import { DecreeError } from '../../errors.ts'
 import { hasExpiring } from '../../program/expiry-pages.ts'
-import { asking, type Request } from '../../program/requests.ts'
-import { entriesAtOnce } from '../../watch/moment.ts'
-import type { Connect } from '../connect-aloud.ts'
+import { createRequester, type Request } from '../../program/requests.ts'
+import { snapshotEntries } from '../../watch/moment.ts'
+import type { Connect } from '../connect-with-progress.ts'
 
 /** An entry never expires if `expiresMs` is 0 or absent. */
 export interface ExportedEntry extends Pick<EntryWithOwner, 'key' | 'expiresMs' | 'owner'> {
@@ -30,9 +30,9 @@ export type WithSource = <T>(prefix: string, act: (source: ExportSource) => Prom
 export function fromCluster(connect: Connect, timeoutMs: number | undefined): WithSource {
   return async (prefix, act) =>
     withConnection(await connect(false), async (session) => {
-      const ask = asking(session)
+      const ask = createRequester(session)
       const request: Request = (program) => ask(program, { timeoutMs })
-      const found = await entriesAtOnce(session, request, prefix).catch((error: unknown) => {
+      const found = await snapshotEntries(session, request, prefix).catch((error: unknown) => {
         if (error instanceof DecreeError && IN_PAGES.has(error.code)) return error
         throw error
       })

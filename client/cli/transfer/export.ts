@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { shown } from '../../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../../lang/diagnostics/shown.ts'
 import { quoted, visible } from '../../../lang/tools/visible.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { countText, entriesText } from '../../admin/words.ts'
@@ -7,13 +7,13 @@ import { invalid } from '../../arguments.ts'
 import type { DecreeError } from '../../errors.ts'
 import { formatValue } from '../../json/value.ts'
 import { asPairs } from '../../wire/parts.ts'
-import { progressOn } from '../done.ts'
-import type { Streams } from '../given.ts'
-import { tellFailure } from '../output.ts'
+import { createProgress } from '../command-result.ts'
+import { reportCommandFailure } from '../output.ts'
+import type { Streams } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
 import { formatCell, formatText, isFormula } from './cell.ts'
 import type { ExportedEntry, WithSource } from './export-source.ts'
-import type { ExportFormat, ExportGiven } from './options.ts'
+import type { ExportCommandOptions, ExportFormat } from './options.ts'
 import { Pace } from './pace.ts'
 import { EXPIRES, KEY, PROGRESS_PREFIX, VALUE } from './record.ts'
 
@@ -27,12 +27,12 @@ interface Form {
 /** Prints the entries whose keys start with `prefix`. Returns the exit status. Throws `UsageError`. */
 export async function exportEntries(
   prefix: string,
-  options: ExportGiven,
+  options: ExportCommandOptions,
   withSource: WithSource,
   { stdout, stderr }: Streams,
 ): Promise<0 | 1> {
   if (options.columns !== undefined) checkColumns(options.columns)
-  const progress = progressOn(stderr)
+  const progress = createProgress(stderr)
   const pace = new Pace(null, performance.now())
   const print = async (text: string) => {
     if (!stdout.write(text)) await once(stdout, 'drain')
@@ -55,14 +55,16 @@ export async function exportEntries(
         await print(found.map((entry, index) => textOf(entry, entries + index === 0)).join(''))
         entries += found.length
         owned += found.filter(({ owner = '' }) => owner !== '').length
-        if (isTable(options.format) && !hasExpiry) omittedExpiries += found.filter(({ expiresMs = 0 }) => expiresMs > 0).length
-        const line = pace.tell({ atMs: performance.now(), entries, bytes: 0 })
+        if (isTable(options.format) && !hasExpiry)
+          omittedExpiries += found.filter(({ expiresMs = 0 }) => expiresMs > 0).length
+        const line = pace.report({ atMs: performance.now(), entries, bytes: 0 })
         // On a terminal the entries themselves show the progress.
         if (line !== null && stdout.isTTY !== true) progress.show(line)
       }
       await print(end)
     })
-    if (omittedExpiries > 0) say(`${entriesText(omittedExpiries)} received an expiry time during the export; the output omits these times.`)
+    if (omittedExpiries > 0)
+      say(`${entriesText(omittedExpiries)} received an expiry time during the export; the output omits these times.`)
     if (owned > 0) {
       say(
         `warning: the export contains ${countText(owned, 'owned key')}, but does not record owners. An import makes owned keys ` +
@@ -73,7 +75,7 @@ export async function exportEntries(
     return 0
   } catch (thrown) {
     progress.clear()
-    return tellFailure(thrown, false, { stdout, stderr })
+    return reportCommandFailure(thrown, false, { stdout, stderr })
   }
 }
 
@@ -82,7 +84,7 @@ function isTable(format: ExportFormat): boolean {
 }
 
 /** `hasExpiry` adds a final column with expiry times to tables. */
-function formOf(given: ExportGiven, hasExpiry: boolean, isTerminal: boolean): Form {
+function formOf(given: ExportCommandOptions, hasExpiry: boolean, isTerminal: boolean): Form {
   switch (given.format) {
     case 'jsonl':
       return { begin: '', entry: (entry) => `${recordOf(entry)}\n`, end: '' }
@@ -100,7 +102,7 @@ function recordOf({ key, value, expiresMs = 0 }: ExportedEntry): string {
 }
 
 /** The rows of a table, which `readTable` reads back to the same entries. */
-function tableForm({ format, columns, plain }: ExportGiven, hasExpiry: boolean, isTerminal: boolean): Form {
+function tableForm({ format, columns, plain }: ExportCommandOptions, hasExpiry: boolean, isTerminal: boolean): Form {
   const delimiter = format === 'csv' ? ',' : '\t'
   /** Whether a string must be quoted and escaped even though `readTable` could parse it unquoted. */
   const isUnsafe = (text: string) => (!plain && isFormula(text)) || (isTerminal && visible(text) !== text)
@@ -110,11 +112,15 @@ function tableForm({ format, columns, plain }: ExportGiven, hasExpiry: boolean, 
   }
   const fieldsOf = (key: string, value: WireValue | undefined, names: readonly string[]) => {
     const pairs = asPairs(value)
-    if (pairs === undefined) throw unfit(key, 'is not a map, so it cannot be split into columns; omit --columns')
+    if (pairs === undefined)
+      throw unexportableEntryError(key, 'is not a map, so it cannot be split into columns; omit --columns')
     const fields = new Map(pairs.map((pair) => [pair.key, pair.value]))
     const other = [...fields.keys()].find((name) => !names.includes(name))
     if (other !== undefined) {
-      throw unfit(key, `has the field ${JSON.stringify(shown(other))}, which has no column; add it to --columns`)
+      throw unexportableEntryError(
+        key,
+        `has the field ${JSON.stringify(abbreviate(other))}, which has no column; add it to --columns`,
+      )
     }
     return names.map((name) => (fields.has(name) ? formatCell(fields.get(name), isUnsafe) : ''))
   }
@@ -143,6 +149,6 @@ function checkColumns(columns: readonly string[]): void {
   }
 }
 
-function unfit(key: string, why: string): DecreeError {
-  return invalid(`the entry ${JSON.stringify(shown(key))} ${why}`)
+function unexportableEntryError(key: string, why: string): DecreeError {
+  return invalid(`the entry ${JSON.stringify(abbreviate(key))} ${why}`)
 }

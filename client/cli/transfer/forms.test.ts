@@ -313,7 +313,9 @@ describe('entries that expire', () => {
       /^x\.jsonl:1: \$expires must be a time in ms since 1970, or one like 2030-12-31T23:59:59Z\n/,
     )
     const late = await importFile('x.jsonl', `{"key":"a","value":1,"$expires":${Date.parse('2999-01-01')}}\n`)
-    expect(late.messages).toBe('x.jsonl:1: the entry expires in more than 10 years; omit the expiry to keep it forever\n')
+    expect(late.messages).toBe(
+      'x.jsonl:1: the entry expires in more than 10 years; omit the expiry to keep it forever\n',
+    )
   })
 })
 

@@ -1,23 +1,23 @@
 import { closeSync, openSync, realpathSync, writeFileSync } from 'node:fs'
 import { visible } from '../../../lang/tools/visible.ts'
-import { type Connection, diagnose } from '../../admin/diagnosis.ts'
+import { type ClusterConnection, diagnose } from '../../admin/diagnosis.ts'
 import { systemReason } from '../../admin/words.ts'
 import { Database } from '../../database.ts'
 import { DecreeError } from '../../errors.ts'
 import { load } from '../../load/load.ts'
 import type { LoadProgress } from '../../load/options.ts'
-import { asking } from '../../program/requests.ts'
-import type { Connect } from '../connect-aloud.ts'
-import { NO_PROGRESS, progressOn } from '../done.ts'
-import type { Streams } from '../given.ts'
-import { tellFailure } from '../output.ts'
+import { createRequester } from '../../program/requests.ts'
+import { createProgress, NO_PROGRESS } from '../command-result.ts'
+import type { Connect } from '../connect-with-progress.ts'
+import { reportCommandFailure } from '../output.ts'
+import type { Streams } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
-import type { ImportGiven, ReadOptions } from './options.ts'
+import type { ImportCommandOptions, ReadOptions } from './options.ts'
 import { digits, Pace } from './pace.ts'
 import { PROGRESS_PREFIX } from './record.ts'
 import { type Origin, type Source, sourceOf } from './source.ts'
 
-interface ImportOptions extends Pick<ImportGiven, 'rejects' | 'resume' | 'json'> {
+interface ImportOptions extends Pick<ImportCommandOptions, 'rejects' | 'resume' | 'json'> {
   readonly reading: ReadOptions
   readonly prefix: string
   /** The deadline of each transaction. */
@@ -36,10 +36,10 @@ export async function importFiles(
   if (resume && !source.isRepeatable) {
     throw new UsageError('--resume needs files, because standard input cannot be read a second time.')
   }
-  if (rejects !== undefined && files.some((file) => placeOf(file) === placeOf(rejects))) {
+  if (rejects !== undefined && files.some((file) => resolveSymlinks(file) === resolveSymlinks(rejects))) {
     throw new UsageError(`--rejects would overwrite ${rejects}, which is an input file; specify another file.`)
   }
-  const progress = options.json ? NO_PROGRESS : progressOn(stderr)
+  const progress = options.json ? NO_PROGRESS : createProgress(stderr)
   const say = (line: string) => {
     progress.clear()
     stderr.write(`${visible(line)}\n`)
@@ -48,7 +48,7 @@ export async function importFiles(
     ? await source.check(options.prefix, () => progress.show('checking the files'))
     : undefined
   progress.clear()
-  let connection: Connection | undefined
+  let connection: ClusterConnection | undefined
   try {
     connection = await connect(true)
     const progressKey = known && `${PROGRESS_PREFIX}${known.hash.slice(0, 16)}`
@@ -57,7 +57,7 @@ export async function importFiles(
     const result = await transfer(connection, source, progressKey, options, {
       say,
       onStored: (entries) => {
-        const text = pace.tell({ atMs: performance.now(), entries, bytes: source.bytes })
+        const text = pace.report({ atMs: performance.now(), entries, bytes: source.bytes })
         if (text !== null) progress.show(text)
       },
     })
@@ -71,14 +71,14 @@ export async function importFiles(
     if (thrown instanceof UsageError) throw thrown
     const error = connection === undefined ? DecreeError.from(thrown) : await diagnose(thrown, connection)
     progress.clear()
-    return tellFailure(error, options.json, { stdout, stderr })
+    return reportCommandFailure(error, options.json, { stdout, stderr })
   } finally {
     connection?.session.close()
   }
 }
 
 /** Resolves symbolic links. Returns the path unchanged if the file does not exist. */
-function placeOf(file: string): string {
+function resolveSymlinks(file: string): string {
   try {
     return realpathSync(file)
   } catch {
@@ -108,19 +108,19 @@ async function beginProgress(
  * far.
  */
 async function transfer(
-  connection: Connection,
+  connection: ClusterConnection,
   source: Source,
   progressKey: string | undefined,
   { prefix, timeoutMs, rejects: file }: ImportOptions,
   { say, onStored }: { readonly say: (line: string) => void; readonly onStored: (entries: number) => void },
 ): Promise<ImportResult> {
-  const rejects = rejecting(say, file)
+  const rejects = createRejectLog(say, file)
   const beganMs = performance.now()
   let now: LoadProgress = { stored: 0, resumed: 0, rejected: 0 }
   let expired = 0
   let error: Error | null = null
   try {
-    await load(asking(connection.session), source.entries(prefix, rejects.add, say), {
+    await load(createRequester(connection.session), source.entries(prefix, rejects.add, say), {
       timeoutMs,
       progressKey,
       onProgress: (latest) => {
@@ -173,7 +173,7 @@ const SHOWN_MAX = 20
 const REASONS_MAX = 10
 
 /** Reports rejected lines through `say`, and saves them to `file` in UTF-8. Throws `UsageError`. */
-function rejecting(say: (line: string) => void, file: string | undefined) {
+function createRejectLog(say: (line: string) => void, file: string | undefined) {
   const trying = <T>(act: () => T): T => {
     try {
       return act()

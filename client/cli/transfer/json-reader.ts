@@ -6,10 +6,10 @@ import type { Input } from '../../value.ts'
 import { UsageError } from '../usage.ts'
 import { consulEntry } from './consul.ts'
 import { readNumber } from './number.ts'
-import { contentOf, type Entry, entryOf, entryWith, type Found, type Note, VALUE } from './record.ts'
+import { contentOf, type Entry, entryOf, entryWith, type Note, type ParsedRecord, VALUE } from './record.ts'
 
 /** Anything longer cannot be an entry: the file has a different format, or a quotation mark or bracket is missing. */
-const PIECE_UNITS_MAX = 16 * 2 ** 20
+const RECORD_UNITS_MAX = 16 * 2 ** 20
 
 /** Reads JSON Lines, one record per line. An invalid line does not affect other lines. */
 export async function* readLines(
@@ -17,18 +17,18 @@ export async function* readLines(
   name: string,
   note: Note,
   key?: string,
-): AsyncGenerator<Found[]> {
+): AsyncGenerator<ParsedRecord[]> {
   let rest = ''
   let line = 0
   const foundIn = (lines: readonly string[]) =>
-    lines.flatMap((text): Found[] => {
+    lines.flatMap((text): ParsedRecord[] => {
       line += 1
-      return text.trim() === '' ? [] : [foundAs({ line, text }, note, (record) => entryOf(record, key))]
+      return text.trim() === '' ? [] : [parseRecord({ line, text }, note, (record) => entryOf(record, key))]
     })
   for await (const text of texts) {
     const lines = (rest + text).split('\n')
     rest = lines.pop() ?? ''
-    if (rest.length > PIECE_UNITS_MAX) throw new UsageError(`${name}:${line + 1}: the line is too long for an entry.`)
+    if (rest.length > RECORD_UNITS_MAX) throw new UsageError(`${name}:${line + 1}: the line is too long for an entry.`)
     yield foundIn(lines)
   }
   yield foundIn([rest])
@@ -41,18 +41,22 @@ export async function* readJson(
   { shape, isConsul }: { readonly shape: Shape; readonly isConsul: boolean },
   note: Note,
   key?: string,
-): AsyncGenerator<Found[]> {
+): AsyncGenerator<ParsedRecord[]> {
   const pieces = new JsonPieces(shape)
   const entry = isConsul ? (record: Input) => consulEntry(record, note) : (record: Input) => entryOf(record, key)
-  const read = (piece: JsonPiece) => (shape === 'object' ? member(piece, note) : foundAs(piece, note, entry))
+  const read = (piece: JsonPiece) => (shape === 'object' ? member(piece, note) : parseRecord(piece, note, entry))
   for await (const text of texts) yield push(pieces, text, name).map(read)
   yield pieces.end().map(read)
 }
 
 /** Reads what `etcdctl get -w json` prints: an object whose field `kvs` has the entries, in base64. */
-export async function* readEtcd(texts: AsyncIterable<string>, name: string, note: Note): AsyncGenerator<Found[]> {
+export async function* readEtcd(
+  texts: AsyncIterable<string>,
+  name: string,
+  note: Note,
+): AsyncGenerator<ParsedRecord[]> {
   const pieces = new JsonPieces('array')
-  const read = (piece: JsonPiece) => foundAs(piece, note, etcdEntry)
+  const read = (piece: JsonPiece) => parseRecord(piece, note, etcdEntry)
   let head = ''
   let hasBegun = false
   for await (const text of texts) {
@@ -63,8 +67,7 @@ export async function* readEtcd(texts: AsyncIterable<string>, name: string, note
       if (at >= 0) {
         hasBegun = true
         yield push(pieces, head.slice(at), name).map(read)
-      } else if (head.length > PIECE_UNITS_MAX)
-        throw new UsageError(`${name} is not etcdctl output: it has no "kvs".`)
+      } else if (head.length > RECORD_UNITS_MAX) throw new UsageError(`${name} is not etcdctl output: it has no "kvs".`)
     }
   }
   if (hasBegun && !pieces.isOver) yield pieces.end().map(read)
@@ -79,7 +82,7 @@ export async function* readEtcd(texts: AsyncIterable<string>, name: string, note
 function push(pieces: JsonPieces, text: string, name: string): readonly JsonPiece[] {
   const complete = pieces.push(text)
   const { length, line } = pieces.open
-  if (length <= PIECE_UNITS_MAX) return complete
+  if (length <= RECORD_UNITS_MAX) return complete
   const cause = 'a quotation mark or a bracket may be missing'
   throw new UsageError(`${name}:${line}: the value that begins here does not end; ${cause}.`)
 }
@@ -94,7 +97,11 @@ function etcdFault(text: string): string | undefined {
   }
 }
 
-function foundAs({ line, text, fault }: JsonPiece, note: Note, read: (value: Input) => Entry | string): Found {
+function parseRecord(
+  { line, text, fault }: JsonPiece,
+  note: Note,
+  read: (value: Input) => Entry | string,
+): ParsedRecord {
   const raw = () => text
   if (fault !== undefined) return { line, raw, entry: fault }
   const number = (digits: string, field: string) =>
@@ -109,12 +116,12 @@ function foundAs({ line, text, fault }: JsonPiece, note: Note, read: (value: Inp
 }
 
 /** Parses `"key": value`. A rejected member is saved as `[key, value]`, which can be imported again. */
-function member(piece: JsonPiece, note: Note): Found {
+function member(piece: JsonPiece, note: Note): ParsedRecord {
   const parts = splitMember(piece.text)
   if (parts === undefined)
-    return foundAs({ ...piece, fault: piece.fault ?? 'invalid JSON: a key and a colon are missing' }, note, entryOf)
+    return parseRecord({ ...piece, fault: piece.fault ?? 'invalid JSON: a key and a colon are missing' }, note, entryOf)
   const { key, value } = parts
-  const found = foundAs({ ...piece, text: value }, note, (read) => entryWith(JSON.parse(key), read))
+  const found = parseRecord({ ...piece, text: value }, note, (read) => entryWith(JSON.parse(key), read))
   return { ...found, raw: () => `[${key}, ${value}]` }
 }
 

@@ -1,5 +1,5 @@
 import { extname } from 'node:path'
-import { shown } from '../../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../../lang/diagnostics/shown.ts'
 import { type JsonPiece, JsonPieces, type Shape } from '../../../lang/json/pieces.ts'
 import { UsageError } from '../usage.ts'
 import { isConsulEntry } from './consul.ts'
@@ -38,7 +38,7 @@ export function layoutOf(sample: string, name: string, { format: named, key }: R
   if (!isJson) {
     const [start = ''] = text.split('\n')
     const remedy = 'use --format to specify another format'
-    throw new UsageError(`${name} is not JSON: it begins with ${JSON.stringify(shown(start))}; ${remedy}.`)
+    throw new UsageError(`${name} is not JSON: it begins with ${JSON.stringify(abbreviate(start))}; ${remedy}.`)
   }
   if (format === 'etcd' || ETCD.test(text)) return { type: 'etcd' }
   if (format === 'consul' || (named === undefined && key === undefined && isFromConsul(text))) {

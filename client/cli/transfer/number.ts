@@ -1,4 +1,4 @@
-import { shown } from '../../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../../lang/diagnostics/shown.ts'
 import { Float, type Input } from '../../value.ts'
 
 /** Maximum length of a 64-bit int, in characters. */
@@ -17,20 +17,20 @@ export function readNumber(written: string, onLoss: (what: string) => void, keep
   if (!/[.eE]/.test(written)) {
     const int = written.length > INT_LENGTH_MAX ? undefined : BigInt(written)
     if (int !== undefined && BigInt.asIntN(64, int) === int) return int
-    onLoss(`has ${shown(written)}, which does not fit into 64 bits and is stored as text`)
+    onLoss(`has ${abbreviate(written)}, which does not fit into 64 bits and is stored as text`)
     return written
   }
   const number = Number(written)
   if (!Number.isFinite(number)) {
-    onLoss(`has ${shown(written)}, which is beyond the range of floats and is stored as text`)
+    onLoss(`has ${abbreviate(written)}, which is beyond the range of floats and is stored as text`)
     return written
   }
   const isKept = isExact(written, number)
   if (!isKept && keepsDigits) {
-    onLoss(`has ${shown(written)}, which has more digits than a float and is stored as text`)
+    onLoss(`has ${abbreviate(written)}, which has more digits than a float and is stored as text`)
     return written
   }
-  if (!isKept) onLoss(`has ${shown(written)}, which is stored as ${number}, the nearest float`)
+  if (!isKept) onLoss(`has ${abbreviate(written)}, which is stored as ${number}, the nearest float`)
   return new Float(number)
 }
 

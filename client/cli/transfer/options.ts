@@ -1,4 +1,4 @@
-import type { SharedOptions } from '../given.ts'
+import type { SharedOptions } from '../shared-options.ts'
 import type { CellOptions } from './columns.ts'
 
 export const IMPORT_FORMATS = ['json', 'jsonl', 'csv', 'tsv', 'etcd', 'consul'] as const
@@ -15,13 +15,13 @@ export interface ReadOptions extends CellOptions {
   readonly encoding?: string | undefined
 }
 
-export interface ImportGiven extends SharedOptions, Partial<Omit<ReadOptions, keyof SharedOptions>> {
+export interface ImportCommandOptions extends SharedOptions, Partial<Omit<ReadOptions, keyof SharedOptions>> {
   readonly prefix?: string
   readonly rejects?: string
   readonly resume?: boolean
 }
 
-export interface ExportGiven extends SharedOptions {
+export interface ExportCommandOptions extends SharedOptions {
   readonly from?: string
   readonly format: ExportFormat
   /** The fields to export as separate columns. If undefined, one column holds the whole value. */

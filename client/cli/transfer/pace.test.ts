@@ -3,18 +3,18 @@ import { Pace } from './pace.ts'
 
 test('the rate is that of the last seconds, and the rest of the time follows from the bytes', () => {
   const pace = new Pace(1_000_000, 0)
-  expect(pace.tell({ atMs: 100, entries: 10, bytes: 0 })).toBe(null)
-  expect(pace.tell({ atMs: 1_000, entries: 20_000, bytes: 100_000 })).toBe(
+  expect(pace.report({ atMs: 100, entries: 10, bytes: 0 })).toBe(null)
+  expect(pace.report({ atMs: 1_000, entries: 20_000, bytes: 100_000 })).toBe(
     '20,000 entries, 20,000 a second, 10 %, 9 s left',
   )
-  expect(pace.tell({ atMs: 1_100, entries: 21_000, bytes: 100_000 })).toBe(null)
-  expect(pace.tell({ atMs: 5_000, entries: 24_000, bytes: 120_000 })).toContain('4,800 a second')
-  expect(pace.tell({ atMs: 9_000, entries: 28_000, bytes: 140_000 })).toBe(
+  expect(pace.report({ atMs: 1_100, entries: 21_000, bytes: 100_000 })).toBe(null)
+  expect(pace.report({ atMs: 5_000, entries: 24_000, bytes: 120_000 })).toContain('4,800 a second')
+  expect(pace.report({ atMs: 9_000, entries: 28_000, bytes: 140_000 })).toBe(
     '28,000 entries, 1,000 a second, 14 %, 3 min left',
   )
 })
 
 test('without a size there is only the rate', () => {
   const pace = new Pace(null, 0)
-  expect(pace.tell({ atMs: 500, entries: 1_000, bytes: 9 })).toBe('1,000 entries, 2,000 a second')
+  expect(pace.report({ atMs: 500, entries: 1_000, bytes: 9 })).toBe('1,000 entries, 2,000 a second')
 })

@@ -24,7 +24,7 @@ export class Pace {
    * Returns a progress line such as `12,000 entries, 24,000 a second, 40 %, 2 s left`, or null if it is too soon for
    * another update.
    */
-  tell(now: Point): string | null {
+  report(now: Point): string | null {
     const last = this.#points.at(-1)
     if (last === undefined || now.atMs - last.atMs < STEP_MS) return null
     const recent = this.#points.filter(({ atMs }) => now.atMs - atMs <= WINDOW_MS)

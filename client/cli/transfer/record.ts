@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { shown } from '../../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../../lang/diagnostics/shown.ts'
 import type { Input } from '../../value.ts'
 
 /** The name of the column or field with the key, unless `--key` names another. */
@@ -32,7 +32,7 @@ export function entryOf(record: Input, name = KEY): Entry | string {
   const fields = Object.entries(record)
   const names = fields.map(([each]) => each)
   const at = indexOfName(names, name)
-  if (at < 0) return `there is no field ${JSON.stringify(shown(name))} with the key; name another one with --key`
+  if (at < 0) return `there is no field ${JSON.stringify(abbreviate(name))} with the key; name another one with --key`
   const rest = fields.filter(([each], index) => index !== at && each !== EXPIRES)
   const [only] = rest
   const expires = Object.hasOwn(record, EXPIRES) ? record[EXPIRES] : null
@@ -75,7 +75,7 @@ export interface FilePlace {
 export type Entry = readonly [key: string, value: Input, expiresMs: number | null]
 
 /** An entry parsed from a file, or an error message. */
-export interface Found extends FilePlace {
+export interface ParsedRecord extends FilePlace {
   readonly entry: Entry | string
 }
 
@@ -92,12 +92,12 @@ export const PROGRESS_PREFIX = 'import-progress/'
 export type Note = (kind: 'column' | 'field', name: string | number, what: string) => void
 
 /** Warns at most once per column or field of a file. Unnamed ones are identified by number. */
-export function notingOnce(say: (text: string) => void): Note {
+export function createFieldWarner(say: (text: string) => void): Note {
   const warned = new Set<string | number>()
   return (kind, name, what) => {
     if (warned.has(name)) return
     warned.add(name)
-    const place = typeof name === 'number' ? `${kind} ${name}` : `the ${kind} ${JSON.stringify(shown(name))}`
+    const place = typeof name === 'number' ? `${kind} ${name}` : `the ${kind} ${JSON.stringify(abbreviate(name))}`
     say(`${place} ${what}`)
   }
 }

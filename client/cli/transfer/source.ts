@@ -3,12 +3,12 @@ import { createReadStream } from 'node:fs'
 import type { Readable } from 'node:stream'
 import type { Input } from '../../value.ts'
 import { UsageError } from '../usage.ts'
-import { readingRows } from './columns.ts'
+import { createRowParser } from './columns.ts'
 import { readEtcd, readJson, readLines } from './json-reader.ts'
 import { layoutOf } from './layout.ts'
 import { withoutNullMarks } from './null-marks.ts'
 import type { ReadOptions } from './options.ts'
-import { type Found, notingOnce } from './record.ts'
+import { createFieldWarner, type ParsedRecord } from './record.ts'
 import { readTable } from './table-reader.ts'
 import { decodeStream } from './text-stream.ts'
 
@@ -23,7 +23,7 @@ const STDIN = '-'
 /** An entry that is ready to be loaded, with its place in the files. */
 export interface Origin {
   readonly name: string
-  readonly found: Found
+  readonly found: ParsedRecord
   /** The header of the table; empty in other formats. */
   readonly head: string
 }
@@ -66,12 +66,12 @@ export function sourceOf(files: readonly string[], stdin: Readable, options: Rea
       yield* texts
     })()
     const all = layout.type === 'table' ? withoutNullMarks(whole, name) : whole
-    const note = notingOnce((text) => onNote(`${name}: ${text}`))
-    const reading = (): AsyncIterable<readonly Found[]> => {
+    const note = createFieldWarner((text) => onNote(`${name}: ${text}`))
+    const reading = (): AsyncIterable<readonly ParsedRecord[]> => {
       switch (layout.type) {
         case 'table': {
           const { head } = layout
-          const entryOf = readingRows(head.names, head.key, options, `${name}:${head.line}`, note)
+          const entryOf = createRowParser(head.names, head.key, options, `${name}:${head.line}`, note)
           return readTable(all, name, head, entryOf)
         }
         case 'lines':

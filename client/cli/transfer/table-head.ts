@@ -37,7 +37,7 @@ export function findHead(sample: string, name: string, key = KEY): Head {
     return row === undefined ? [] : [{ delimiter, row }]
   })
   const [first] = heads.sort((a, b) => a.row.start - b.row.start || b.row.cells.length - a.row.cells.length)
-  if (first === undefined) throw new UsageError(`${name} ${missing(text, key)}`)
+  if (first === undefined) throw new UsageError(`${name} ${describeMissingHeader(text, key)}`)
   const { delimiter, row } = first
   const raw = text.toString('utf8', row.start, row.end)
   const blank = /^\s*\n/.exec(raw)?.[0] ?? ''
@@ -56,7 +56,7 @@ function namesIn(cells: readonly string[]): readonly string[] {
   return cells.map((cell) => cell.trim())
 }
 
-function missing(text: Uint8Array, key: string): string {
+function describeMissingHeader(text: Uint8Array, key: string): string {
   const cells = DELIMITERS.map((delimiter): Row | undefined => parseRows(text, delimiter, 1).rows[0])
     .map((row) => row?.cells.filter((cell) => cell !== '') ?? [])
     .sort((a, b) => b.length - a.length)[0]

@@ -1,7 +1,7 @@
 import { countLines } from '../../../lang/text.ts'
 import { UsageError } from '../usage.ts'
-import type { readingRows } from './columns.ts'
-import type { FilePlace, Found } from './record.ts'
+import type { createRowParser } from './columns.ts'
+import type { FilePlace, ParsedRecord } from './record.ts'
 import { type Head, parseRows } from './table-head.ts'
 
 const LINE_FEED = 10
@@ -17,8 +17,8 @@ export async function* readTable(
   texts: AsyncIterable<string>,
   name: string,
   head: Head,
-  entryOf: ReturnType<typeof readingRows>,
-): AsyncGenerator<Found[]> {
+  entryOf: ReturnType<typeof createRowParser>,
+): AsyncGenerator<ParsedRecord[]> {
   /** The line on which the next row begins. */
   let line = head.line + countLines(head.raw) + 1
 
@@ -43,8 +43,8 @@ export async function* readTable(
    * Parses the rows of a chunk that ends at a line boundary. `bytes` is the number of bytes consumed. Any remainder is
    * a row that may continue in the next chunk.
    */
-  const read = (text: Buffer, isLast: boolean): { readonly all: Found[]; readonly bytes: number } => {
-    const all: Found[] = []
+  const read = (text: Buffer, isLast: boolean): { readonly all: ParsedRecord[]; readonly bytes: number } => {
+    const all: ParsedRecord[] = []
     let at = 0
     while (at < text.length) {
       const { rows, fault } = parseRows(text.subarray(at), head.delimiter)

@@ -1,6 +1,6 @@
 import { countLines } from '../../../lang/text.ts'
 import { decodePart, encodingOf } from '../../../proto/util/decode-text.ts'
-import { decoding } from '../text-input.ts'
+import { withDecodeErrors } from '../text-input.ts'
 
 /** Enough bytes to recognize an encoding. */
 const MARK_BYTES = 4
@@ -24,7 +24,7 @@ export async function* decodeStream(
   let lines = 0
   let isAfterReturn = false
   const decode = (bytes: Uint8Array, known: string) => {
-    const text = decoding(name, () => decodePart(bytes, known, lines))
+    const text = withDecodeErrors(name, () => decodePart(bytes, known, lines))
     const whole = isAfterReturn && text.startsWith('\n') ? text.slice(1) : text
     isAfterReturn = text.endsWith('\r')
     const unified = whole.includes('\r') ? whole.replace(/\r\n?/g, '\n') : whole
@@ -35,7 +35,7 @@ export async function* decodeStream(
   const take = (isLast: boolean): string => {
     if (found === undefined) {
       if (rest.length < MARK_BYTES && !isLast) return ''
-      const known = decoding(name, () => encodingOf(rest, encoding))
+      const known = withDecodeErrors(name, () => encodingOf(rest, encoding))
       found = known.name
       rest = rest.subarray(known.mark.length)
     }

@@ -1,5 +1,5 @@
-import { connecting } from '../connect-aloud.ts'
-import type { Define, SharedOptions, Streams } from '../given.ts'
+import { createConnector } from '../connect-with-progress.ts'
+import type { Define, SharedOptions, Streams } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
 
@@ -11,7 +11,7 @@ export function addWatchCommand(define: Define, streams: Streams): void {
     const { watchChanges } = await import('./watch.ts')
     const interrupt = new AbortController()
     const stop = () => interrupt.abort()
-    const connect = connecting(given, streams)
+    const connect = createConnector(given, streams)
     const connectAndListen = async () => {
       const connection = await connect(false)
       process.once('SIGINT', stop)
@@ -20,7 +20,11 @@ export function addWatchCommand(define: Define, streams: Streams): void {
     const status = await watchChanges(watch, connectAndListen, streams, interrupt.signal)
     process.off('SIGINT', stop)
     return status
-  }).option('--after <revision>', 'start with the changes after this revision; 0 starts with all entries', parseRevision)
+  }).option(
+    '--after <revision>',
+    'start with the changes after this revision; 0 starts with all entries',
+    parseRevision,
+  )
 }
 
 function parseRevision(text: string): number {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
-import { judge } from '../../admin/health.ts'
+import { assessHealth } from '../../admin/health.ts'
 import { reportingOutages } from './watch.ts'
 
 beforeEach(() => void vi.useFakeTimers())
@@ -9,7 +9,7 @@ afterEach(() => void vi.useRealTimers())
 function begin() {
   const said: string[] = []
   const outage = reportingOutages(
-    async () => judge([]),
+    async () => assessHealth([]),
     (sentence) => said.push(sentence),
   )
   return { outage, said }

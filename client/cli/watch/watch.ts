@@ -1,17 +1,17 @@
 import { once } from 'node:events'
 import { quoted } from '../../../lang/tools/visible.ts'
 import type { KeyChange } from '../../../proto/gen/decree/v1/store.ts'
-import { askStatus } from '../../admin/ask.ts'
-import { ANSWER_MS, accessOf, type Connection } from '../../admin/diagnosis.ts'
-import { type Health, judge } from '../../admin/health.ts'
+import { accessOf, type ClusterConnection, DIAGNOSIS_TIMEOUT_MS } from '../../admin/diagnosis.ts'
+import { fetchClusterStatus } from '../../admin/fetch-status.ts'
+import { assessHealth, type Health } from '../../admin/health.ts'
 import { countText } from '../../admin/words.ts'
-import { batchJson, inPieces } from '../../json/answer.ts'
+import { batchJson, joinIntoChunks } from '../../json/answer.ts'
 import { formatValue } from '../../json/value.ts'
 import { checkWatch } from '../../watch/options.ts'
 import type { WholeBatch } from '../../watch/parts.ts'
 import { Watches } from '../../watch/watches.ts'
-import type { Streams } from '../given.ts'
-import { tellFailure } from '../output.ts'
+import { reportCommandFailure } from '../output.ts'
+import type { Streams } from '../shared-options.ts'
 
 export interface WatchCommand {
   readonly prefix: string
@@ -24,32 +24,33 @@ export interface WatchCommand {
 /** Prints the changes to the keys with the prefix until `signal` fires. Returns the exit status. */
 export async function watchChanges(
   { prefix, after, json }: WatchCommand,
-  connect: () => Promise<Connection>,
+  connect: () => Promise<ClusterConnection>,
   { stdout, stderr }: Streams,
   signal: AbortSignal,
 ): Promise<0 | 1> {
   const print = async (text: string) => {
     if (!stdout.write(text)) await once(stdout, 'drain', { signal })
   }
-  let connection: Connection | undefined
+  let connection: ClusterConnection | undefined
   let outage: ReturnType<typeof reportingOutages> | undefined
   try {
     checkWatch(prefix, { after })
     const connected = await connect()
     connection = connected
     const { session } = connected
-    const examine = async () => judge(await askStatus(accessOf(connected), { timeoutMs: ANSWER_MS }))
+    const examine = async () =>
+      assessHealth(await fetchClusterStatus(accessOf(connected), { timeoutMs: DIAGNOSIS_TIMEOUT_MS }))
     outage = reportingOutages(examine, (sentence) => void stderr.write(`${sentence}\n`))
     const watches = new Watches(session, outage)
     const start = after === undefined ? watches.now(signal) : Promise.resolve(after)
     const watching = watches.begin(prefix, { after: start, showsFirst: after !== undefined, signal })
     for (let batch = await watching.next(); batch !== undefined; batch = await watching.next()) {
-      for (const piece of inPieces(json ? batchLine(batch) : batchText(batch))) await print(piece)
+      for (const piece of joinIntoChunks(json ? batchLine(batch) : batchText(batch))) await print(piece)
     }
     return 0
   } catch (thrown) {
     if (signal.aborted) return 0
-    return tellFailure(thrown, json, { stdout, stderr })
+    return reportCommandFailure(thrown, json, { stdout, stderr })
   } finally {
     outage?.end()
     connection?.session.close()

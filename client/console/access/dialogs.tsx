@@ -73,7 +73,11 @@ function CopyDialog({ name, secret }: Secret) {
     getSelection()?.selectAllChildren(text.current)
     // `navigator.clipboard` needs HTTPS.
     const isCopied = document.execCommand('copy')
-    setOutcome(isCopied ? 'Copied.' : 'The browser blocked clipboard access. The secret is selected, so you can copy it manually.')
+    setOutcome(
+      isCopied
+        ? 'Copied.'
+        : 'The browser blocked clipboard access. The secret is selected, so you can copy it manually.',
+    )
   }
   return (
     <Dialog title={`The secret of ${name}`}>

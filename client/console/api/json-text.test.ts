@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { bytesIn, indented, isSameValue, itemsOf, membersOf, pretty, typeOf } from './json-text.ts'
+import { bytesIn, indentJson, isSameValue, itemsOf, membersOf, pretty, typeOf } from './json-text.ts'
 
 describe('JSON text', () => {
   it('keeps every number as it is written', () => {
     const json = '{"long":9007199254740993,"whole":1.0,"small":1e-7}'
-    expect(indented(json)).toBe('{\n  "long": 9007199254740993,\n  "whole": 1.0,\n  "small": 1e-7\n}')
+    expect(indentJson(json)).toBe('{\n  "long": 9007199254740993,\n  "whole": 1.0,\n  "small": 1e-7\n}')
     expect([...membersOf(json)]).toEqual([
       ['long', '9007199254740993'],
       ['whole', '1.0'],
@@ -61,7 +61,7 @@ describe('JSON text', () => {
       fc.property(fc.jsonValue({ maxDepth: 4 }), fc.constantFrom(0, 1, 3), (value, space) => {
         const json = JSON.stringify(value, null, space)
         const same = JSON.parse(json)
-        expect(JSON.parse(indented(json))).toEqual(same)
+        expect(JSON.parse(indentJson(json))).toEqual(same)
         if (Array.isArray(same)) expect(itemsOf(json).map((item) => JSON.parse(item))).toEqual(same)
         else if (typeof same === 'object' && same !== null) {
           const members = Array.from(membersOf(json), ([key, item]) => [key, JSON.parse(item)])

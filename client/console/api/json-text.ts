@@ -71,7 +71,7 @@ export function pretty(json: string, columnsMax = 80): string {
 }
 
 /** Puts each item and member on a separate line. */
-export function indented(json: string): string {
+export function indentJson(json: string): string {
   return pretty(json, 0)
 }
 

@@ -7,7 +7,7 @@ let queue: Promise<unknown> = Promise.resolve()
  * Sends one request of a long scan. All scans of the page take turns, and each request is followed by a pause of the same
  * length, which leaves the leader free for other clients.
  */
-export function paced<T>(request: () => Promise<T>): Promise<T> {
+export function sendPaced<T>(request: () => Promise<T>): Promise<T> {
   let startMs = 0
   const response = queue.then(() => {
     startMs = performance.now()

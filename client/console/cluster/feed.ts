@@ -38,14 +38,14 @@ export function followCluster(): void {
     const onLost = (detail: string) => {
       feedProblem.value = new Problem({ code: 'unreachable', detail })
     }
-    follow({ next: async () => 'v1/top', hear, onLost, signal: stop.signal }).catch((error) => {
+    follow({ next: async () => 'v1/top', hear: handleEvent, onLost, signal: stop.signal }).catch((error) => {
       feedProblem.value = error
     })
     return () => stop.abort()
   })
 }
 
-function hear({ data }: ServerEvent): void {
+function handleEvent({ data }: ServerEvent): void {
   const news = JSON.parse(data) as Top
   const timeMs = Date.now()
   const kept = moments.value.filter((moment) => {

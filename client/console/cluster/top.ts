@@ -1,4 +1,4 @@
-import type { AbsentNode } from '../../admin/ask.ts'
+import type { AbsentNode } from '../../admin/fetch-status.ts'
 import type { ClusterStatus, NodeStatus } from '../../admin/status.ts'
 import type { ProgramRate } from '../../admin/top/interval.ts'
 

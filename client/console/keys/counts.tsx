@@ -1,6 +1,6 @@
 import { useEffect } from 'preact/hooks'
 import { isProblem } from '../api/ask.ts'
-import { paced } from '../api/pace.ts'
+import { sendPaced } from '../api/pace.ts'
 import { readValue } from '../api/read.ts'
 import { countText } from '../ui/format.ts'
 import type { KeyChange } from '../watch/batch.ts'
@@ -19,7 +19,7 @@ async function* countKeys(prefix: string): Steps<number> {
   const parameters = { prefix, after: null as string | null, limit: KEYS_MAX }
   for (let total = 0; ; ) {
     try {
-      const [count, last] = await paced(() => readValue<[number, string | null]>(COUNT, parameters))
+      const [count, last] = await sendPaced(() => readValue<[number, string | null]>(COUNT, parameters))
       total += count
       if (last === null) return total
       parameters.after = last

@@ -22,7 +22,7 @@ export interface WholeEntry {
 }
 
 /** How long a key lives. */
-type End = Pick<WholeEntry, 'expiresMs' | 'owner'>
+type Lifetime = Pick<WholeEntry, 'expiresMs' | 'owner'>
 
 /** The value is returned in `reads`, because wrapping it in a map could exceed the nesting limit. */
 const READ = `
@@ -75,8 +75,8 @@ export async function writeEntry(
   key: string,
   json: string,
   revision: string | null,
-  { expiresMs, owner }: End = { expiresMs: null, owner: null },
-  current: End | null = null,
+  { expiresMs, owner }: Lifetime = { expiresMs: null, owner: null },
+  current: Lifetime | null = null,
 ): Promise<Outcome> {
   // The key may have an owner that the access token cannot read. A PUT would make such a key permanent.
   if (revision !== null && expiresMs === null && current?.expiresMs === null && current.owner === owner) {

@@ -82,7 +82,10 @@ export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) 
       }}
     >
       {hasConflict && (
-        <Conflict theirs={stored} mine={{ ...fields, expiry: expiresMs === undefined ? expiry : expiryText(expiresMs) }}>
+        <Conflict
+          theirs={stored}
+          mine={{ ...fields, expiry: expiresMs === undefined ? expiry : expiryText(expiresMs) }}
+        >
           <Button disabled={!canSave} onClick={write}>
             {isDeleted ? 'Create it again' : 'Replace their version'}
           </Button>

@@ -55,7 +55,8 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
   const report = async (isDeleted: boolean, done: string, before: WholeEntry | undefined) => {
     if (isDeleted) remember(name, { done, before, revision: null })
     await load()
-    if (!isDeleted) throw new Error('Another client has just changed this key, so it was not deleted. This is the new value.')
+    if (!isDeleted)
+      throw new Error('Another client has just changed this key, so it was not deleted. This is the new value.')
   }
   const remove = async (old: WholeEntry) => {
     const outcome = await deleteEntry(name, old.revision)

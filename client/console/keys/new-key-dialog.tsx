@@ -5,7 +5,7 @@ import { Field } from '../ui/field.tsx'
 import { writeEntry } from './entries.ts'
 import { remember } from './undo.tsx'
 import { FormatChoice, ValueInput } from './value-input.tsx'
-import { conversionsOf, converted, faultIn, guessed, toJson, type Written } from './value-text.ts'
+import { conversionsOf, convertValue, faultIn, guessFormat, toJson, type Written } from './value-text.ts'
 
 interface NewKeyFields extends Written {
   readonly key: string
@@ -59,13 +59,13 @@ export function NewKeyDialog({ prefix, onDone, onClose }: NewKeyDialogProps) {
         written={fields}
         fault={fields.text === '' ? null : fault}
         isReadOnly={isBusy}
-        onChange={(written) => change(fields.isChosen ? written : guessed(written.text))}
+        onChange={(written) => change(fields.isChosen ? written : guessFormat(written.text))}
       >
         <FormatChoice
           legend="Type"
           formats={conversionsOf(fields)}
           chosen={fields.format}
-          onChoose={(to) => change({ ...converted(fields, to), isChosen: true })}
+          onChoose={(to) => change({ ...convertValue(fields, to), isChosen: true })}
         />
       </ValueInput>
     </FormDialog>

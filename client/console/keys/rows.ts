@@ -1,5 +1,5 @@
 import { isProblem } from '../api/ask.ts'
-import { paced } from '../api/pace.ts'
+import { sendPaced } from '../api/pace.ts'
 import { readValue } from '../api/read.ts'
 import { CELL_LENGTH, COLUMNS_MAX, type TableRow } from './cells.ts'
 import type { Steps } from './live-query.ts'
@@ -54,7 +54,7 @@ export async function* readPage(prefix: string, filter: string, after: string | 
   const request = () => readValue<[TableRow[], number, string | null]>(program, parameters)
   for (let reads = 0; ; ) {
     try {
-      const [found, count, last] = await (reads === 0 ? request() : paced(request))
+      const [found, count, last] = await (reads === 0 ? request() : sendPaced(request))
       rows.push(...found)
       reads += count
       const page = { rows: rows.slice(0, PAGE_ROWS), hasMore: rows.length === wanted, reads }

@@ -1,6 +1,6 @@
 import { computed, type ReadonlySignal, signal } from '@preact/signals'
 import { Problem } from '../api/ask.ts'
-import { paced } from '../api/pace.ts'
+import { sendPaced } from '../api/pace.ts'
 import type { KeyChange } from '../watch/batch.ts'
 import { type Found, find, type Item, learnFrom, type Place, type Search, START } from './find.ts'
 
@@ -88,7 +88,7 @@ export class Tree {
         const [search, ...others] = level.searches
         if (search === undefined) break
         const request = () => find(search, level.place, this.#stop.signal)
-        const found = await (level.place === START ? request() : paced(request))
+        const found = await (level.place === START ? request() : sendPaced(request))
         this.#add(level, found)
         this.#change(level, found.next === null ? { searches: others, place: START } : { place: found.next })
         const news = level.items.size - sizeBefore
@@ -148,7 +148,7 @@ export class Tree {
     let place: Place | null = level.place
     for (let reads = 0; place !== null && reads < FOLDER_READS_MAX; ) {
       const from: Place = place
-      const found = await paced(() => find({ ...search, foldersOnly: true }, from, this.#stop.signal))
+      const found = await sendPaced(() => find({ ...search, foldersOnly: true }, from, this.#stop.signal))
       this.#add(level, found)
       reads += found.reads
       place = found.next

@@ -3,7 +3,7 @@ import { useId, useMemo } from 'preact/hooks'
 import { limits } from '../../../lang/limits.ts'
 import { sizeText } from '../../../proto/util/size.ts'
 import { late } from '../ui/late.tsx'
-import { bytesJson, conversionsOf, converted, type Fault, type Format, viewOf, type Written } from './value-text.ts'
+import { bytesJson, conversionsOf, convertValue, type Fault, type Format, viewOf, type Written } from './value-text.ts'
 
 /**
  * Preloads the editor's code. The editor also loads it on demand, but may not be rendered until the value has arrived.
@@ -126,7 +126,7 @@ export function Conversions({
       aria-label="Convert to"
       value=""
       disabled={disabled}
-      onChange={({ currentTarget }) => onChange(converted(written, currentTarget.value as Format))}
+      onChange={({ currentTarget }) => onChange(convertValue(written, currentTarget.value as Format))}
     >
       <option value="" disabled>
         Convert to…

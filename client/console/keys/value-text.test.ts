@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { conversionsOf, converted, faultIn, guessed, toEdit, toJson, viewOf, viewsOf } from './value-text.ts'
+import { conversionsOf, convertValue, faultIn, guessFormat, toEdit, toJson, viewOf, viewsOf } from './value-text.ts'
 
 describe('the text of a value that is edited', () => {
   it.each(['"a\\nb"', '"a\\r\\nb"', '9007199254740993', '1.0', '{"a":[1,1.0],"b":{"$bytes":"AQI="}}'])(
@@ -25,29 +25,29 @@ describe('the text of a value that is edited', () => {
 
   it('is converted between strings and bytes only without loss', () => {
     const string = toEdit('"\\ufeffé"')
-    const bytes = converted(string, 'bytes')
+    const bytes = convertValue(string, 'bytes')
     expect(conversionsOf(bytes)).toContain('text')
-    expect(converted(bytes, 'text')).toEqual(string)
-    expect(converted(converted(bytes, 'json'), 'bytes')).toEqual(bytes)
+    expect(convertValue(bytes, 'text')).toEqual(string)
+    expect(convertValue(convertValue(bytes, 'json'), 'bytes')).toEqual(bytes)
     expect(conversionsOf(toEdit('{"$bytes":"/w=="}'))).not.toContain('text')
   })
 
   it('is converted between strings and JSON', () => {
-    expect(converted({ format: 'text', text: '12' }, 'json')).toEqual({ format: 'json', text: '12' })
-    expect(converted({ format: 'json', text: ' "a" ' }, 'text')).toEqual({ format: 'text', text: 'a' })
+    expect(convertValue({ format: 'text', text: '12' }, 'json')).toEqual({ format: 'json', text: '12' })
+    expect(convertValue({ format: 'json', text: ' "a" ' }, 'text')).toEqual({ format: 'text', text: 'a' })
     const withReturn = { format: 'json', text: '"a\\rb"' } as const
-    expect(converted(withReturn, 'text')).toEqual(withReturn)
+    expect(convertValue(withReturn, 'text')).toEqual(withReturn)
   })
 
   it.each(['hello', '12', '"a', '{"a":1}'])('is a string as it stands if the user wants %s to be text', (text) => {
-    expect(converted({ format: 'json', text }, 'text')).toEqual({ format: 'text', text })
+    expect(convertValue({ format: 'json', text }, 'text')).toEqual({ format: 'text', text })
   })
 
   it.each([
     ['text', ['hello', 'hello world', '007', '2027-06-30', 'nullable', 'true or false']],
     ['json', ['12', '1.0', 'true', '{"a":', '[1, 2]', '"a', 'null', '', ' ']],
   ])('is taken for %s if nobody has chosen', (format, texts) => {
-    for (const text of texts) expect(guessed(text)).toEqual({ format, text })
+    for (const text of texts) expect(guessFormat(text)).toEqual({ format, text })
   })
 
   it('says what is wrong', () => {

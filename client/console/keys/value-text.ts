@@ -1,5 +1,5 @@
 import { readJson } from '../../../lang/json/read.ts'
-import { bytesIn, indented, typeOf } from '../api/json-text.ts'
+import { bytesIn, indentJson, typeOf } from '../api/json-text.ts'
 
 /**
  * How an input represents a value: a string as plain text, or any value as JSON. Bytes are held as JSON text but shown
@@ -22,7 +22,7 @@ export function toEdit(json: string): Written {
   if (typeOf(json) === 'bytes') return { format: 'bytes', text: json }
   const string: string | null = typeOf(json) === 'string' ? JSON.parse(json) : null
   return string === null || string.includes('\r')
-    ? { format: 'json', text: indented(json) }
+    ? { format: 'json', text: indentJson(json) }
     : { format: 'text', text: string }
 }
 
@@ -44,7 +44,7 @@ export function conversionsOf(written: Written): readonly Format[] {
 }
 
 /** Changes the type of a value: the string `12` becomes the JSON `12`, which is an int, or the bytes of its UTF-8. */
-export function converted(written: Written, to: Format): Written {
+export function convertValue(written: Written, to: Format): Written {
   if (to === 'json') return { format: to, text: written.text }
   return toEdit(to === 'text' ? JSON.stringify(textOf(written)) : bytesJson(bytesOf(written)))
 }
@@ -85,7 +85,7 @@ function hexText(bytes: Uint8Array): string {
 }
 
 /** Guesses the format of a new value: JSON if the text is valid JSON or starts like JSON, otherwise a string. */
-export function guessed(text: string): Written {
+export function guessFormat(text: string): Written {
   const isJson = /^\s*([[{"]|null\s*$|$)/.test(text) || faultIn({ format: 'json', text }) === null
   return { format: isJson ? 'json' : 'text', text }
 }

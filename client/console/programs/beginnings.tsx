@@ -84,9 +84,7 @@ function History({ onOpen }: BeginningsProps) {
           Clear the history
         </Button>
       )}
-      {all.length === 0 && cleared.length > 0 && (
-        <Button onClick={() => store(cleared)}>Restore the history</Button>
-      )}
+      {all.length === 0 && cleared.length > 0 && <Button onClick={() => store(cleared)}>Restore the history</Button>}
     </details>
   )
 }

@@ -58,7 +58,9 @@ async function send(program: string, body: string, key: string): Promise<void> {
     const result = resultIn(await response.text())
     run.value = { is: 'done', program, result, startedMs, tookMs: performance.now() - startedMs }
   } catch (error) {
-    const shown = stopping.signal.aborted ? new Error('You stopped waiting for the result. The program may have run.') : error
+    const shown = stopping.signal.aborted
+      ? new Error('You stopped waiting for the result. The program may have run.')
+      : error
     // With the same key, the program takes effect once, even if the first request did arrive.
     run.value = { is: 'failed', program, error: shown, repeat: () => void send(program, body, key) }
   }

@@ -27,7 +27,7 @@ interface Watch {
 /**
  * Watches the keys with a prefix until `signal` fires, resuming after interruptions. Throws if retrying would not help.
  */
-export async function followKeys({ prefix, after, hear, onOpen, onLost, onGap, signal }: Watch): Promise<void> {
+export async function followKeys({ prefix, after, hear: onData, onOpen, onLost, onGap, signal }: Watch): Promise<void> {
   let at = after
   let heardMs = performance.now()
   await follow({
@@ -46,7 +46,7 @@ export async function followKeys({ prefix, after, hear, onOpen, onLost, onGap, s
       // An id without data reports the watch's progress when nothing has changed.
       at = Number(id)
       heardMs = performance.now()
-      if (data !== '') hear(data)
+      if (data !== '') onData(data)
     },
     onOpen: () => onOpen?.(at ?? 0),
     onLost: (why) => onLost?.(why),

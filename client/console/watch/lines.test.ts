@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { batchIn } from './batch.ts'
-import { filtered, jsonLines, LINES_MAX, type Line, withBatch, withRemark } from './lines.ts'
+import { filterLines, jsonLines, LINES_MAX, type Line, withBatch, withRemark } from './lines.ts'
 
 const AT = new Date(0)
 
@@ -52,9 +52,9 @@ test('changes are filtered by key and value, and saved with all their digits, th
     '{"revision":5,"changes":[{"key":"a/Ann","value":9223372036854775807,"version":0,"revision":5}],"merged":false,"reset":false}',
     event(6, [{ key: 'b', value: null, version: 0, revision: 6 }]),
   )
-  expect(filtered(lines, 'ann')).toMatchObject([{ key: 'a/Ann' }])
-  expect(filtered(lines, '5807')).toHaveLength(1)
-  expect(filtered(lines, '')).toHaveLength(2)
+  expect(filterLines(lines, 'ann')).toMatchObject([{ key: 'a/Ann' }])
+  expect(filterLines(lines, '5807')).toHaveLength(1)
+  expect(filterLines(lines, '')).toHaveLength(2)
   const time = '"time":"1970-01-01T00:00:00.000Z"'
   expect(jsonLines(lines).split('\n')).toEqual([
     `{${time},"change":"created","key":"a/Ann","value":9223372036854775807,"revision":5}`,

@@ -30,7 +30,7 @@ export function withRemark(lines: readonly Line[], text: string, at: Date): read
 }
 
 /** Returns the changes whose key or value contains `text`, ignoring case. */
-export function filtered(lines: readonly Line[], text: string): readonly Line[] {
+export function filterLines(lines: readonly Line[], text: string): readonly Line[] {
   const wanted = text.toLowerCase()
   if (wanted === '') return lines
   return lines.filter((line) => line.is !== 'remark' && `${line.key} ${line.value}`.toLowerCase().includes(wanted))

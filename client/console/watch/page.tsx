@@ -6,7 +6,7 @@ import { Field } from '../ui/field.tsx'
 import { Empty, ProblemMessage } from '../ui/message.tsx'
 import { saveFile } from '../ui/save-file.ts'
 import { ChangeList } from './change-list.tsx'
-import { filtered, jsonLines, LINES_MAX } from './lines.ts'
+import { filterLines, jsonLines, LINES_MAX } from './lines.ts'
 import { begin, clear, lines, pause, resume, state, watched } from './watching.ts'
 import './watch.css'
 
@@ -26,7 +26,7 @@ export function WatchPage() {
     }
   }, [])
   const [filter, setFilter] = useState('')
-  const shown = filtered(lines.value, filter)
+  const shown = filterLines(lines.value, filter)
   const { is } = state.value
   const isActive = is === 'connecting' || is === 'following' || is === 'waiting'
   return (

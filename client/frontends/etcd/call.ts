@@ -7,7 +7,7 @@ import { compacted } from './errors.ts'
 import { noteRevision, seenRevision } from './seen-revision.ts'
 
 /** The context of a call. */
-export interface Call {
+export interface EtcdCall {
   /** The access token; empty if there is none. */
   readonly token: string
   readonly timeoutMs: number
@@ -44,8 +44,8 @@ type Serve<Method> = Method extends {
   readonly responseStream: infer IsStream
 }
   ? IsStream extends true
-    ? (call: Call, requests: AsyncIterable<Request>, send: Send<Response>) => Promise<void>
-    : (call: Call, request: Request) => Promise<Response>
+    ? (call: EtcdCall, requests: AsyncIterable<Request>, send: Send<Response>) => Promise<void>
+    : (call: EtcdCall, request: Request) => Promise<Response>
   : never
 
 /**
@@ -55,7 +55,7 @@ type Serve<Method> = Method extends {
  * program that writes a key which the client has named.
  */
 export async function run(
-  call: Call,
+  call: EtcdCall,
   text: string,
   parameters: Parameters = {},
   { reads = false, managesLeases = false } = {},
@@ -72,7 +72,7 @@ export async function run(
 }
 
 export function withSession<T>(
-  { sessions, token, timeoutMs, signal }: Call,
+  { sessions, token, timeoutMs, signal }: EtcdCall,
   act: (pooled: PooledSession) => Promise<T>,
 ): Promise<T> {
   if (seenRevision(sessions) > 0) return sessions.run(token, timeoutMs, act)
@@ -90,7 +90,7 @@ const NEEDS_SESSION = { text: 'if false { delete "k"; }', parameters: [] }
  * interpret 0 as "now".
  */
 async function leaveRevisionZero(
-  { sessions, timeoutMs, signal }: Omit<Call, 'token'>,
+  { sessions, timeoutMs, signal }: Omit<EtcdCall, 'token'>,
   { session }: PooledSession,
 ): Promise<void> {
   const options = { timeoutMs, signal }

@@ -7,8 +7,8 @@ import {
   type ResponseHeader,
 } from '../../../proto/gen/etcd.ts'
 import { DecreeError } from '../../errors.ts'
-import { type Call, headerAt, headerOf, run, type Serving } from './call.ts'
-import { authenticationFailed, EtcdError, unserved } from './errors.ts'
+import { type EtcdCall, headerAt, headerOf, run, type Serving } from './call.ts'
+import { authenticationFailed, EtcdError, unsupportedFeature } from './errors.ts'
 
 /**
  * The etcd version whose API is implemented. Some clients choose their paths by version, and Kubernetes requests watch
@@ -66,7 +66,7 @@ export const maintenance: Serving<typeof MaintenanceDefinition> = {
   /** No alarm is ever active. The console and the metrics show Decree's warnings. */
   async alarm(call, { action }) {
     if (action !== AlarmAction.GET && action !== AlarmAction.DEACTIVATE) {
-      throw unserved('activation of alarms', 'To stop writes, use access tokens that may only read.')
+      throw unsupportedFeature('activation of alarms', 'To stop writes, use access tokens that may only read.')
     }
     return { header: await headerNow(call) }
   },
@@ -83,7 +83,7 @@ export const authentication = {
   },
 } satisfies Serving<typeof AuthDefinition>
 
-async function isValid({ sessions }: Call, token: string): Promise<boolean> {
+async function isValid({ sessions }: EtcdCall, token: string): Promise<boolean> {
   try {
     await sessions.accessOf(token)
     return true
@@ -93,7 +93,7 @@ async function isValid({ sessions }: Call, token: string): Promise<boolean> {
   }
 }
 
-async function headerNow(call: Call): Promise<ResponseHeader> {
+async function headerNow(call: EtcdCall): Promise<ResponseHeader> {
   return headerOf(await run(call, ''))
 }
 

@@ -7,7 +7,7 @@ import {
   type TxnResponse,
 } from '../../../proto/gen/etcd.ts'
 import { asBool, isNull } from '../../wire/parts.ts'
-import { type Call, headerAt, run } from './call.ts'
+import { type EtcdCall, headerAt, run } from './call.ts'
 import { numberIn } from './comparisons.ts'
 import { foundEntry } from './entries.ts'
 import { isTooLarge, leaseNotFound, resultLost } from './errors.ts'
@@ -25,7 +25,7 @@ if lease != null && !exists lease { abort null; }
 put $key $value ttl lease;`
 
 /** Runs a validated transaction if it is a compare-and-swap. Otherwise returns undefined without writing. */
-export async function compareAndSwap(call: Call, request: TxnRequest): Promise<TxnResponse | undefined> {
+export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promise<TxnResponse | undefined> {
   const swap = swapIn(request)
   if (swap === undefined) return undefined
   const { read, ...parameters } = swap

@@ -4,7 +4,7 @@ import { Http2Connection, type ServerProfile } from '../../../proto/transport/ht
 import { FIRST_TABLE_BYTES, PREFACE, PUBLIC_OPENING } from '../../../proto/transport/http2/frames.ts'
 import type { Headers } from '../../../proto/transport/http2/hpack.ts'
 import type { Stream, StreamEvents } from '../../../proto/transport/http2/stream.ts'
-import { EtcdError, tooLarge, tooManyRequests, unserved } from './errors.ts'
+import { EtcdError, tooLarge, tooManyRequests, unsupportedFeature } from './errors.ts'
 import { LIMITS } from './limits.ts'
 
 // `node:http2` cannot serve this port. It resets calls whose `:authority` is not a host name, and some of etcd's Go clients send
@@ -95,7 +95,9 @@ export class GrpcCall {
       },
       finished: () => this.#finish('finished'),
       misread: ({ code }) =>
-        this.#finish(code === status.INTERNAL ? unserved('compression', 'Send uncompressed messages.') : tooLarge()),
+        this.#finish(
+          code === status.INTERNAL ? unsupportedFeature('compression', 'Send uncompressed messages.') : tooLarge(),
+        ),
       closed: () => {
         this.#isClosed = true
         this.#closing?.abort()

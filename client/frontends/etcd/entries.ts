@@ -1,6 +1,6 @@
 import type { KeyValue } from '../../../proto/gen/etcd.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
-import { type Reads, unexpected } from '../../program/requests.ts'
+import { type Reads, unexpectedResponse } from '../../program/requests.ts'
 import { asInt, asPairs, asString, isNull } from '../../wire/parts.ts'
 import { bytesOf, leaseId, valueBytes } from './keys.ts'
 
@@ -34,7 +34,7 @@ export function keyValue(key: string, { value, version, revision, created, owner
 export function foundEntry(key: string, entry: WireValue | undefined, reads?: Reads): KeyValue | undefined {
   if (isNull(entry)) return undefined
   const pairs = asPairs(entry)
-  if (pairs === undefined) throw unexpected('entry()')
+  if (pairs === undefined) throw unexpectedResponse('entry()')
   const properties = new Map(pairs.map((pair) => [pair.key, pair.value]))
   const count = (name: string): number => Number(asInt(properties.get(name)) ?? 0)
   return keyValue(key, {
@@ -48,12 +48,12 @@ export function foundEntry(key: string, entry: WireValue | undefined, reads?: Re
 
 export function intOf(value: WireValue | undefined): bigint {
   const int = asInt(value)
-  if (int === undefined) throw unexpected('a number')
+  if (int === undefined) throw unexpectedResponse('a number')
   return int
 }
 
 export function textIn(value: WireValue | undefined): string {
   const text = asString(value)
-  if (text === undefined) throw unexpected('a text')
+  if (text === undefined) throw unexpectedResponse('a text')
   return text
 }

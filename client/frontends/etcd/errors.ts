@@ -50,7 +50,7 @@ export function isTooLarge(error: unknown): boolean {
 }
 
 /** The error for an unsupported etcd feature. `instead` is a sentence that describes Decree's alternative. */
-export function unserved(what: string, instead: string): EtcdError {
+export function unsupportedFeature(what: string, instead: string): EtcdError {
   return new EtcdError(status.UNIMPLEMENTED, `Decree does not support ${what}. ${instead}`)
 }
 

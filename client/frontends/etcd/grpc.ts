@@ -1,7 +1,7 @@
 import { status } from '@grpc/grpc-js'
 import type { Codec } from './call.ts'
 import type { GrpcCall } from './connection.ts'
-import { EtcdError, etcdError, unserved } from './errors.ts'
+import { EtcdError, etcdError, unsupportedFeature } from './errors.ts'
 import { LIMITS } from './limits.ts'
 import { converse, type Method, type Port, unknownMethod } from './methods.ts'
 
@@ -28,7 +28,7 @@ export async function serveGrpc(grpc: GrpcCall, port: Port, disconnected: AbortS
       await converse(method, call, requestsOf(grpc, method), send, needsLeader ? leadership : null)
     } else {
       const request = await grpc.receive()
-      if (request === null) throw unserved('calls without a complete request', 'Send one message.')
+      if (request === null) throw unsupportedFeature('calls without a complete request', 'Send one message.')
       void send(await method.answer(call, decode(method.requestType, request)))
     }
     grpc.end()

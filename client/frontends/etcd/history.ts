@@ -5,7 +5,7 @@ import type { KeyValue, RangeRequest } from '../../../proto/gen/etcd.ts'
 import { DecreeError, type ErrorCode } from '../../errors.ts'
 import { type RowsPage, readRows } from '../../history/read.ts'
 import { encodeValue } from '../../value.ts'
-import { type Call, withSession } from './call.ts'
+import { type EtcdCall, withSession } from './call.ts'
 import { keyValue } from './entries.ts'
 import { compacted, futureRevision, tooLarge } from './errors.ts'
 import { LIMITS } from './limits.ts'
@@ -37,7 +37,7 @@ const ENTRY_BYTES = 200
  * Caches the number of keys after a page, by revision and range. Without it, each page of a list would recount all
  * remaining keys. The counts are kept per session pool, which serves one cluster.
  */
-const remainingCounts = new WeakMap<Call['sessions'], Lru<number>>()
+const remainingCounts = new WeakMap<EtcdCall['sessions'], Lru<number>>()
 const REMAINING_COUNTS_BYTES = 1024 * 1024
 
 const ZERO = Buffer.of(0)
@@ -50,12 +50,12 @@ export function lacksHistory(error: unknown): boolean {
 
 /** Reads ranges from a node's recent history for one request, and limits their total size. */
 export class History {
-  readonly #call: Call
+  readonly #call: EtcdCall
   readonly #isLocal: boolean
   #bytes = 0
 
   /** With `isLocal`, reads need no majority and may be stale. */
-  constructor(call: Call, isLocal = false) {
+  constructor(call: EtcdCall, isLocal = false) {
     this.#call = call
     this.#isLocal = isLocal
   }
@@ -156,13 +156,13 @@ export class History {
 
 type Query = Parameters<typeof readRows>[1]
 
-function readConfirmed(call: Call, query: Query): Promise<RowsPage> {
+function readConfirmed(call: EtcdCall, query: Query): Promise<RowsPage> {
   const { timeoutMs, signal } = call
   return withSession(call, ({ session }) => readRows(session, query, { timeoutMs, signal }))
 }
 
 /** Asks the leader only if the node is behind a revision that it has reported, and answers even if no leader responds. */
-async function readLocally(call: Call, query: Query): Promise<RowsPage> {
+async function readLocally(call: EtcdCall, query: Query): Promise<RowsPage> {
   const { sessions, token, timeoutMs, signal } = call
   const seen = seenRevision(sessions)
   // `withSession` fails immediately while the cluster has no leader.

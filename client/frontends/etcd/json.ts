@@ -1,7 +1,7 @@
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http'
 import { status } from '@grpc/grpc-js'
 import { DecreeError } from '../../errors.ts'
-import { type Call, run } from './call.ts'
+import { type EtcdCall, run } from './call.ts'
 import { VERSION } from './cluster.ts'
 import { etcdError } from './errors.ts'
 import { requestsIn } from './json-requests.ts'
@@ -109,7 +109,7 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
 const CONTENT = { 'content-type': 'application/json' } as const
 
 /** Whether the cluster responds to a read. Load balancers have no access token, so a rejection counts as a response. */
-function responds(call: Call): Promise<boolean> {
+function responds(call: EtcdCall): Promise<boolean> {
   return run(call, '').then(
     () => true,
     (error) => error instanceof DecreeError && error.code === 'not_allowed',

@@ -7,9 +7,9 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../../proto/gen/etcd.ts'
-import { readsOf, unexpected } from '../../program/requests.ts'
-import { entriesAtOnce } from '../../watch/moment.ts'
-import { type Call, headerAt, headerOf, run, type Serving, withSession } from './call.ts'
+import { readsOf, unexpectedResponse } from '../../program/requests.ts'
+import { snapshotEntries } from '../../watch/moment.ts'
+import { type EtcdCall, headerAt, headerOf, run, type Serving, withSession } from './call.ts'
 import { compareAndSwap } from './compare-and-swap.ts'
 import { foundEntry, keyValue } from './entries.ts'
 import { compacted, EtcdError, futureRevision, TooLargeError } from './errors.ts'
@@ -53,7 +53,7 @@ export const keyValues = {
     const { key, value, lease, prevKv, ignoreValue, ignoreLease } = request
     if (lease !== 0n || prevKv || ignoreValue || ignoreLease) {
       const { header, response } = await only(call, { $case: 'requestPut', value: request })
-      if (response?.$case !== 'responsePut') throw unexpected('a put')
+      if (response?.$case !== 'responsePut') throw unexpectedResponse('a put')
       return { ...response.value, header }
     }
     const answer = await run(call, PUT, { key: keyOf(key), value: storedValue(value) })
@@ -63,7 +63,7 @@ export const keyValues = {
   async deleteRange(call, request) {
     checkKey(request)
     const { header, response } = await only(call, { $case: 'requestDeleteRange', value: request })
-    if (response?.$case !== 'responseDeleteRange') throw unexpected('a delete')
+    if (response?.$case !== 'responseDeleteRange') throw unexpectedResponse('a delete')
     return { ...response.value, header }
   },
 
@@ -88,7 +88,7 @@ export const keyValues = {
   },
 } satisfies Serving<typeof KVDefinition>
 
-function runTransaction(call: Call, request: TxnRequest): Promise<TxnResponse> {
+function runTransaction(call: EtcdCall, request: TxnRequest): Promise<TxnResponse> {
   const history = new History(call)
   return transact(call, request, history, async (range): Promise<Found> => {
     try {
@@ -102,12 +102,12 @@ function runTransaction(call: Call, request: TxnRequest): Promise<TxnResponse> {
 }
 
 /** Runs a transaction of one operation. */
-async function only(call: Call, request: Operation): Promise<Pick<TxnResponse, 'header'> & ResponseOp> {
+async function only(call: EtcdCall, request: Operation): Promise<Pick<TxnResponse, 'header'> & ResponseOp> {
   const { header, responses } = await runTransaction(call, { compare: [], success: [{ request }], failure: [] })
   return { header, response: responses[0]?.response }
 }
 
-async function readKey(call: Call, request: RangeRequest): Promise<RangeResponse> {
+async function readKey(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {
   const key = keyOf(request.key)
   const answer = await run(call, GET, { key }, { reads: true })
   const entry = foundEntry(key, answer.value.value, readsOf(answer))
@@ -115,33 +115,34 @@ async function readKey(call: Call, request: RangeRequest): Promise<RangeResponse
   return { header: headerOf(answer), ...chosen(request, found, BigInt(found.length)) }
 }
 
-async function rangeWithoutHistory(call: Call, request: RangeRequest): Promise<RangeResponse> {
+async function rangeWithoutHistory(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {
   if (request.revision > 0n) return rangeOfNow(call, request)
   if (request.rangeEnd.length === 0) return readKey(call, request)
   try {
     const { header, response } = await only(call, { $case: 'requestRange', value: request })
-    if (response?.$case !== 'responseRange') throw unexpected('a range')
+    if (response?.$case !== 'responseRange') throw unexpectedResponse('a range')
     return { ...response.value, header }
   } catch (error) {
     if (!(error instanceof TooLargeError)) throw error
-    return rangeAtOnce(call, request)
+    return readLargeRange(call, request)
   }
 }
 
 /** Reads a range that is too large for a program. */
-function rangeAtOnce(call: Call, request: RangeRequest): Promise<RangeResponse> {
+function readLargeRange(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {
   const keys = rangeOf(request.key, request.rangeEnd)
   const { timeoutMs, signal } = call
   return withSession(call, async ({ session }) => {
-    const ask: Parameters<typeof entriesAtOnce>[1] = (program) => session.execute(program, false, { timeoutMs, signal })
-    const { revision, entries } = await entriesAtOnce(session, ask, prefixOf(keys))
+    const ask: Parameters<typeof snapshotEntries>[1] = (program) =>
+      session.execute(program, false, { timeoutMs, signal })
+    const { revision, entries } = await snapshotEntries(session, ask, prefixOf(keys))
     const found = entries.filter(({ key }) => isIn(keys, key)).map((entry) => keyValue(entry.key, entry))
     return { header: headerAt(revision), ...chosen(request, found, BigInt(found.length)) }
   })
 }
 
 /** Without a history, only the current revision can be read. */
-async function rangeOfNow(call: Call, request: RangeRequest): Promise<RangeResponse> {
+async function rangeOfNow(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {
   const response = await rangeWithoutHistory({ ...call, needsExactState: true }, { ...request, revision: 0n })
   const now = response.header?.revision ?? 0n
   if (request.revision === now) return response

@@ -6,7 +6,7 @@ import { DecreeError } from '../../errors.ts'
 import type { Parameters } from '../../program/program.ts'
 import { listOf } from '../../program/requests.ts'
 import { isNull } from '../../wire/parts.ts'
-import { type Call, headerAt, headerOf, run, type Serving } from './call.ts'
+import { type EtcdCall, headerAt, headerOf, run, type Serving } from './call.ts'
 import { intOf, textIn } from './entries.ts'
 import { leaseExists, leaseNotFound, leaseTooLong } from './errors.ts'
 import { bytesOf, LEASES, leaseId, leaseKey } from './keys.ts'
@@ -27,11 +27,11 @@ found = [];
 for lease, seconds in scan $leases after $after limit $limit { found = append(found, [lease, (expires (lease)) ?? 0]); }
 return found;`
 
-const looking = (keys: string) =>
+const leaseQuery = (keys: string) =>
   `if !exists $lease { return null; } return [(expires $lease) - now(), get $lease, ${keys}];`
-const LOOK = looking('[]')
-const LOOK_AT_KEYS = looking('owned($lease)')
-const LOOK_AT_PAGE = looking('owned($lease, $after, $limit)')
+const READ_LEASE = leaseQuery('[]')
+const READ_LEASE_WITH_KEYS = leaseQuery('owned($lease)')
+const READ_LEASE_PAGE = leaseQuery('owned($lease, $after, $limit)')
 
 /** A page of leases stays within the limits of ordinary programs, which older leaders apply. */
 const LEASES_PER_PAGE = 2_000
@@ -66,7 +66,7 @@ export const leases = {
 
   async leaseTimeToLive(call, { ID, keys }) {
     const lease = leaseKey(ID)
-    const { answer, owned } = keys ? await lookWithKeys(call, lease) : await look(call, lease)
+    const { answer, owned } = keys ? await readLeaseWithKeys(call, lease) : await readLease(call, lease)
     const header = headerOf(answer)
     const { value } = answer.value
     if (isNull(value)) return { header, ID, TTL: -1n, grantedTTL: 0n, keys: [] }
@@ -100,24 +100,24 @@ function secondsLeft(leftMs: bigint, grantedSeconds: bigint): bigint {
   return ms > 0n ? (ms - 1n) / 1_000n : 0n
 }
 
-/** Runs a program that was made by `looking`. */
-async function look(call: Call, lease: string, text = LOOK, parameters: Parameters = {}) {
+/** Runs a program that was made by `leaseQuery`. */
+async function readLease(call: EtcdCall, lease: string, text = READ_LEASE, parameters: Parameters = {}) {
   const answer = await run(call, text, { lease, ...parameters })
   const { value } = answer.value
   return { answer, owned: isNull(value) ? [] : listOf(listOf(value)[2]).map(textIn) }
 }
 
 /** Reads the keys of a lease in one transaction if possible, and otherwise in pages. */
-async function lookWithKeys(call: Call, lease: string): ReturnType<typeof look> {
+async function readLeaseWithKeys(call: EtcdCall, lease: string): ReturnType<typeof readLease> {
   try {
-    return await look(call, lease, LOOK_AT_KEYS)
+    return await readLease(call, lease, READ_LEASE_WITH_KEYS)
   } catch (error) {
     if (!isTooLarge(error)) throw error
   }
   const all: string[] = []
   for (let limit = KEYS_PER_PAGE; ; ) {
     try {
-      const { answer, owned } = await look(call, lease, LOOK_AT_PAGE, { after: all.at(-1) ?? '', limit })
+      const { answer, owned } = await readLease(call, lease, READ_LEASE_PAGE, { after: all.at(-1) ?? '', limit })
       for (const key of owned) all.push(key)
       if (owned.length < limit) return { answer, owned: all }
     } catch (error) {

@@ -9,9 +9,9 @@ import {
 import { ElectionDefinition } from '../../../proto/gen/etcd-election.ts'
 import { LockDefinition } from '../../../proto/gen/etcd-lock.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
-import type { Call, Codec, Send } from './call.ts'
+import type { Codec, EtcdCall, Send } from './call.ts'
 import { authentication, cluster, maintenance, type Place } from './cluster.ts'
-import { clusterHasNoLeader, type EtcdError, unserved } from './errors.ts'
+import { clusterHasNoLeader, type EtcdError, unsupportedFeature } from './errors.ts'
 import { keyValues } from './kv.ts'
 import type { Leadership } from './leadership.ts'
 import { leases } from './leases.ts'
@@ -22,8 +22,8 @@ import { watches } from './watches.ts'
 export interface Method {
   readonly requestType: Codec<unknown>
   readonly responseType: Codec<unknown>
-  readonly answer?: (call: Call, request: unknown) => Promise<unknown>
-  readonly converse?: (call: Call, requests: AsyncIterable<unknown>, send: Send<unknown>) => Promise<void>
+  readonly answer?: (call: EtcdCall, request: unknown) => Promise<unknown>
+  readonly converse?: (call: EtcdCall, requests: AsyncIterable<unknown>, send: Send<unknown>) => Promise<void>
   /** Whether the method may block on other clients for as long as the caller is willing to wait. */
   readonly waits: boolean
 }
@@ -71,7 +71,7 @@ export function methodsOf(place: Place, hasHistory: boolean): ReadonlyMap<string
  */
 export function converse(
   method: Method,
-  call: Call,
+  call: EtcdCall,
   requests: AsyncIterable<unknown>,
   send: Send<unknown>,
   leadership: Leadership | null,
@@ -93,5 +93,5 @@ const OTHERS: readonly (readonly [path: RegExp, what: string, instead: string])[
 
 export function unknownMethod(path: string): EtcdError {
   const [, what, instead] = OTHERS.find(([pattern]) => pattern.test(path)) ?? ['', path, 'See docs/etcd.md.']
-  return unserved(what, instead)
+  return unsupportedFeature(what, instead)
 }

@@ -6,7 +6,7 @@ import type { Parameters } from '../../program/program.ts'
 import { listOf, readsOf } from '../../program/requests.ts'
 import type { Watching } from '../../watch/watching.ts'
 import { isNull } from '../../wire/parts.ts'
-import { type Call, headerAt, headerOf, run, type Send, type Serving, withSession } from './call.ts'
+import { type EtcdCall, headerAt, headerOf, run, type Send, type Serving, withSession } from './call.ts'
 import { foundEntry, intOf, keyValue, textIn } from './entries.ts'
 import { type EtcdError, leaseNotFound, noLeader, noLeaderKey, notLeader, sessionExpired } from './errors.ts'
 import { bytesOf, keyOf, leaseKey, storedValue, textOf } from './keys.ts'
@@ -120,7 +120,7 @@ export const election = {
 /**
  * Joins a queue and resolves on reaching the head. Rejects with `lost()` if the caller's key is deleted while waiting.
  */
-async function lead(call: Call, name: Buffer, given: bigint, value: Buffer, lost: () => EtcdError) {
+async function lead(call: EtcdCall, name: Buffer, given: bigint, value: Buffer, lost: () => EtcdError) {
   const lease = given || (await leases.leaseGrant(call, { ID: 0n, TTL: SECONDS })).ID
   const queue = queueOf(name)
   const key = `${queue}${lease.toString(16)}`
@@ -143,7 +143,7 @@ async function lead(call: Call, name: Buffer, given: bigint, value: Buffer, lost
 }
 
 /** The head of a queue. `first` is undefined if the queue is empty. */
-async function firstIn(call: Call, queue: string) {
+async function firstIn(call: EtcdCall, queue: string) {
   for (;;) {
     const { header, found, since } = await search(call, FIRST, { queue }, noLeader)
     const [first] = found
@@ -158,7 +158,7 @@ async function firstIn(call: Call, queue: string) {
  * Runs a program for each page of a queue, and rejects with `aborted()` if it aborts. `found`: the best key of each page, oldest
  * first. `since`: the revision of the first page. `header`: that of the last page.
  */
-async function search(call: Call, program: string, parameters: Parameters, aborted: () => EtcdError) {
+async function search(call: EtcdCall, program: string, parameters: Parameters, aborted: () => EtcdError) {
   const found: KeyValue[] = []
   let since: bigint | undefined
   for (let after: string | null = null; ; ) {
@@ -176,12 +176,12 @@ async function search(call: Call, program: string, parameters: Parameters, abort
 }
 
 /** Resolves when a key with the prefix has changed after the revision. */
-function changed(call: Call, prefix: string, revision: bigint): Promise<void> {
+function changed(call: EtcdCall, prefix: string, revision: bigint): Promise<void> {
   return withWatch(call, prefix, revision, (watching) => watching.next())
 }
 
 /** Reports each later value of the leader's key. Resolves when the key may have been deleted. */
-function followLeader(call: Call, leader: KeyValue, since: bigint, report: Send<KeyValue>): Promise<void> {
+function followLeader(call: EtcdCall, leader: KeyValue, since: bigint, report: Send<KeyValue>): Promise<void> {
   const key = textOf(leader.key)
   return withWatch(call, key, since, async (watching) => {
     for (let batch = await watching.next(); batch?.reset === false; batch = await watching.next()) {
@@ -195,7 +195,7 @@ function followLeader(call: Call, leader: KeyValue, since: bigint, report: Send<
 }
 
 function withWatch(
-  call: Call,
+  call: EtcdCall,
   prefix: string,
   revision: bigint,
   use: (watching: Watching) => Promise<unknown>,

@@ -1,10 +1,10 @@
 import type { RangeRequest, TxnRequest, TxnResponse } from '../../../proto/gen/etcd.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { DecreeError } from '../../errors.ts'
-import { listOf, type Reads, readsOf, unexpected } from '../../program/requests.ts'
+import { listOf, type Reads, readsOf, unexpectedResponse } from '../../program/requests.ts'
 import type { ProgramResult } from '../../session/call.ts'
 import { asBool, asInt, asString } from '../../wire/parts.ts'
-import { type Call, run } from './call.ts'
+import { type EtcdCall, run } from './call.ts'
 import { foundEntry, intOf, textIn } from './entries.ts'
 import { EtcdError, isTooLarge, keyNotFound, leaseNotFound, permissionDenied, resultLost, tooLarge } from './errors.ts'
 import type { History } from './history.ts'
@@ -21,7 +21,7 @@ type Earlier = ReadonlyMap<Step, Found | EtcdError>
 
 /** Runs a valid transaction. */
 export async function transact(
-  call: Call,
+  call: EtcdCall,
   request: TxnRequest,
   history: History,
   readAtRevision: ReadAtRevision,
@@ -67,7 +67,7 @@ const ABORT_ERRORS = new Map<string, () => EtcdError>([
 
 /** Runs the program. Returns undefined without writing if the transaction is too large to run this way. */
 async function execute(
-  call: Call,
+  call: EtcdCall,
   { conditions, steps }: Plan,
   earlier: Earlier,
   returned: Returned,
@@ -95,7 +95,9 @@ async function execute(
     const reason = answer.value.value
     if (asString(reason) === ABORTS.large) return undefined
     const failing = steps[Number(asInt(reason))]
-    throw (failing && earlier.get(failing)) ?? ABORT_ERRORS.get(textIn(reason))?.() ?? unexpected('a transaction')
+    throw (
+      (failing && earlier.get(failing)) ?? ABORT_ERRORS.get(textIn(reason))?.() ?? unexpectedResponse('a transaction')
+    )
   }
   if (!answer.value.complete) throw resultLost()
   const [branches, results] = listOf(answer.value.value).map(listOf)
@@ -105,7 +107,7 @@ async function execute(
     .filter(({ branch }) => taken[branch])
     .map((step, index) => {
       const result = earlier.get(step) ?? decodeFound(results?.[index], reads)
-      if (result instanceof EtcdError) throw unexpected('a transaction')
+      if (result instanceof EtcdError) throw unexpectedResponse('a transaction')
       return [step, result] as const
     })
   return { revision: answer.value.revision, taken, found: new Map(found) }

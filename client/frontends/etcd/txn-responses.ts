@@ -6,7 +6,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../../proto/gen/etcd.ts'
-import { unexpected } from '../../program/requests.ts'
+import { unexpectedResponse } from '../../program/requests.ts'
 import { headerAt } from './call.ts'
 import { chosen } from './order.ts'
 import type { Operation, Plan, Step } from './txn-plan.ts'
@@ -60,7 +60,7 @@ export function responseTo(request: TxnRequest, plan: Plan, outcome: Outcome): T
         return { response: { $case: 'responseTxn', value: nest(request.value, innerHeader(0)) } }
       }
       const response = remaining.next().value
-      if (response === undefined) throw unexpected('a transaction')
+      if (response === undefined) throw unexpectedResponse('a transaction')
       return response
     })
     return { header, succeeded, responses }

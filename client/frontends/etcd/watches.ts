@@ -1,6 +1,6 @@
 import type { WatchCreateRequest, WatchDefinition, WatchRequest, WatchResponse } from '../../../proto/gen/etcd.ts'
 import type { Watches } from '../../watch/watches.ts'
-import { type Call, type Send, type Serving, withSession } from './call.ts'
+import { type EtcdCall, type Send, type Serving, withSession } from './call.ts'
 import { EtcdWatch } from './watch.ts'
 import { ALL_WATCHES, Outbox, rejection, watchResponse } from './watch-responses.ts'
 
@@ -18,7 +18,7 @@ export const watches = (hasHistory: boolean): Serving<typeof WatchDefinition> =>
 
 /** The watches of one call. */
 class WatchStream {
-  readonly #call: Call
+  readonly #call: EtcdCall
   readonly #watches: Watches
   readonly #outbox: Outbox
   readonly #hasHistory: boolean
@@ -30,7 +30,7 @@ class WatchStream {
   #hasHadWatches = false
   #onEmpty = (): void => {}
 
-  constructor(call: Call, watches: Watches, send: Send<WatchResponse>, hasHistory: boolean) {
+  constructor(call: EtcdCall, watches: Watches, send: Send<WatchResponse>, hasHistory: boolean) {
     this.#call = call
     this.#watches = watches
     this.#outbox = new Outbox(send)

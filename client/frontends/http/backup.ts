@@ -4,7 +4,7 @@ import { backUp } from '../../admin/backup/backup.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { tokenOf } from './calls.ts'
 import type { Api, HttpContext } from './schema-types.ts'
-import { responses, some, TIMEOUT } from './schemas.ts'
+import { optionalFields, responses, TIMEOUT } from './schemas.ts'
 
 /** Adds the route that downloads a backup. */
 export function addBackupRoute(app: Api, sessions: SessionPool, { log }: HttpContext): void {
@@ -12,7 +12,7 @@ export function addBackupRoute(app: Api, sessions: SessionPool, { log }: HttpCon
     operationId: 'backUp',
     summary: 'Download a consistent backup of all entries',
     description: 'Restore the file with `client restore`, which rejects incomplete downloads.',
-    querystring: some(TIMEOUT),
+    querystring: optionalFields(TIMEOUT),
     response: responses({
       200: {
         description: 'The file.',

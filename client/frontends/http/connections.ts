@@ -29,7 +29,7 @@ export function closeInTime(app: FastifyInstance): void {
   })
   app.addHook('preClose', async () => {
     const open = [...latest.values()].filter((response) => !response.closed && !isEventStream(response))
-    await within(ENDING_MS_MAX, Promise.all(open.map(closed)))
+    await within(ENDING_MS_MAX, Promise.all(open.map(untilClosed)))
   })
 }
 
@@ -38,7 +38,7 @@ function isEventStream(response: ServerResponse): boolean {
 }
 
 /** Resolves when the response is complete or the client has disconnected. */
-export function closed(response: ServerResponse): Promise<void> {
+export function untilClosed(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     if (response.closed) resolve()
     else response.once('close', resolve)

@@ -2,12 +2,17 @@ import { countKeys } from '../../history/entries.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { runRead } from './calls.ts'
 import type { Api } from './schema-types.ts'
-import { AT, INTEGER, jsonResponse, object, PREFIX, responses, some, TIMEOUT, text } from './schemas.ts'
+import { AT, INTEGER, jsonResponse, object, optionalFields, PREFIX, responses, TIMEOUT, text } from './schemas.ts'
 
 const SCHEMA = {
   operationId: 'countKeys',
   summary: 'Count keys',
-  querystring: some({ ...PREFIX, after: text('Only keys after this one, which need not exist.'), ...AT, ...TIMEOUT }),
+  querystring: optionalFields({
+    ...PREFIX,
+    after: text('Only keys after this one, which need not exist.'),
+    ...AT,
+    ...TIMEOUT,
+  }),
   response: responses({ 200: jsonResponse('The number of keys.', object({ count: INTEGER })) }, ['410']),
 } as const
 

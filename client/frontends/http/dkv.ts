@@ -9,7 +9,7 @@ import { type Asked, runCall } from './calls.ts'
 import { fieldsOf, parseBody } from './json-body.ts'
 import { HttpError, invalid, type Problem } from './problem.ts'
 import type { Api } from './schema-types.ts'
-import { jsonResponse, KEY, object, REST, some, TEXT, TIMEOUT } from './schemas.ts'
+import { jsonResponse, KEY, object, optionalFields, REST, TEXT, TIMEOUT } from './schemas.ts'
 
 /** Adds DKV's REST API, for applications written for DKV. See docs/reference/compatibility.md. */
 export function addDkvRoutes(app: Api, sessions: SessionPool): void {
@@ -31,7 +31,7 @@ export function addDkvRoutes(app: Api, sessions: SessionPool): void {
 function addRoutes(app: Api, sessions: SessionPool): void {
   const schema = {
     description: 'For applications written for DKV. See docs/reference/compatibility.md.',
-    querystring: some(TIMEOUT),
+    querystring: optionalFields(TIMEOUT),
   } as const
   const done = (description: string, ...names: string[]) => {
     return { 200: jsonResponse(description, object(Object.fromEntries(names.map((name) => [name, TEXT])))) }

@@ -4,7 +4,7 @@ import { TTL_MS_MAX } from '../../../lang/runtime/ttl.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { readEntryAt } from '../../history/entries.ts'
 import { formatValue, type Parsed } from '../../json/value.ts'
-import { listOf, unexpected } from '../../program/requests.ts'
+import { listOf, unexpectedResponse } from '../../program/requests.ts'
 import { needingTtl, ttlFor } from '../../program/ttl.ts'
 import type { ProgramResult } from '../../session/call.ts'
 import { asBool, asBytes, asInt, asString } from '../../wire/parts.ts'
@@ -24,9 +24,9 @@ import {
   json,
   jsonResponse,
   KEY,
+  optionalFields,
   REST,
   responses,
-  some,
   TIMEOUT,
   text,
   VALUE,
@@ -205,7 +205,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
     return reply.type('application/json').send(`{"revision":${revision},"existed":${existed}}`)
   }
 
-  const timeout = some(TIMEOUT)
+  const timeout = optionalFields(TIMEOUT)
   const ttl = {
     ttlMs: {
       type: 'integer',
@@ -219,7 +219,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
     'if-match': text('Only if the key has this `ETag`; `*`: only if it exists.'),
     'if-none-match': text('Only if the key has a different `ETag`; `*`: only if it does not exist.'),
   }
-  const headers = some({ ...conditions, ...IDEMPOTENCY })
+  const headers = optionalFields({ ...conditions, ...IDEMPOTENCY })
   const written = (description: string, more = {}) => ({ description, ...more, content: json(WRITTEN) })
   const failed = ['412', '422'] as const
   const routes = [
@@ -229,8 +229,8 @@ function addRoutes(app: Api, sessions: SessionPool): void {
       schema: {
         operationId: 'getEntry',
         summary: 'Read a key',
-        querystring: some({ ...TIMEOUT, ...RAW, ...AT }),
-        headers: some({
+        querystring: optionalFields({ ...TIMEOUT, ...RAW, ...AT }),
+        headers: optionalFields({
           'if-match': text('Only if the key still has this `ETag`, otherwise 412.'),
           'if-none-match': text('Responds with 304 if the key still has this `ETag`.'),
         }),
@@ -249,7 +249,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
       schema: {
         operationId: 'putEntry',
         summary: 'Write a key',
-        querystring: some({ ...TIMEOUT, ...ttl, ...RAW }),
+        querystring: optionalFields({ ...TIMEOUT, ...ttl, ...RAW }),
         headers,
         consumes: ['application/json', 'text/plain', 'application/octet-stream'],
         body: VALUE,
@@ -305,7 +305,7 @@ function writtenBy(answer: ProgramResult): { readonly revision: number; readonly
   const { value } = answer.value
   if (answer.$case === 'committed') return { revision: answer.value.revision, existed: asBool(value) === true }
   const revision = asInt(value)
-  if (revision === undefined) throw unexpected('a write')
+  if (revision === undefined) throw unexpectedResponse('a write')
   throw clash(Number(revision), 'nothing was changed')
 }
 

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream'
 import type { FastifyReply } from 'fastify'
 import { DecreeError } from '../../errors.ts'
-import { batchJson, inPieces } from '../../json/answer.ts'
+import { batchJson, joinIntoChunks } from '../../json/answer.ts'
 import { LATE, repeatedlyWithin } from '../../session/deadline.ts'
 import type { WholeBatch } from '../../watch/parts.ts'
 import { problemOf } from './problem.ts'
@@ -47,7 +47,7 @@ export async function* eventsOf(
       // A bare id gives the client its start revision without firing an event. The client resumes there after a
       // disconnect.
       if (isFirst && batch.changes.length === 0 && !batch.reset) yield `id: ${batch.revision}\n\n`
-      else yield* inPieces(eventOf(batch))
+      else yield* joinIntoChunks(eventOf(batch))
     }
   } catch (error) {
     if (error instanceof DecreeError && error.code === 'cancelled') return

@@ -3,7 +3,7 @@ import { handOff } from '../../admin/hand-off.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { tokenOf } from './calls.ts'
 import type { Api } from './schema-types.ts'
-import { jsonResponse, object, responses, some, TIMEOUT, text } from './schemas.ts'
+import { jsonResponse, object, optionalFields, responses, TIMEOUT, text } from './schemas.ts'
 
 /** Null if the request has no body. */
 const BODY = {
@@ -19,7 +19,7 @@ export function addHandOffRoute(app: Api, sessions: SessionPool): void {
   const schema = {
     operationId: 'handOff',
     summary: 'Transfer the leadership',
-    querystring: some(TIMEOUT),
+    querystring: optionalFields(TIMEOUT),
     body: BODY,
     response: responses({ 200: jsonResponse('The requested member is the leader.', RESULT) }),
   }

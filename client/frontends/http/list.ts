@@ -14,7 +14,7 @@ import { KEY_PARAMETER, RAW, readEntry } from './entries.ts'
 import { LIMITS } from './limits.ts'
 import { HttpError, invalid } from './problem.ts'
 import type { Api } from './schema-types.ts'
-import { AT, jsonResponse, PREFIX, responses, some, TIMEOUT, text } from './schemas.ts'
+import { AT, jsonResponse, optionalFields, PREFIX, responses, TIMEOUT, text } from './schemas.ts'
 
 /** Returns up to `$limit` items: `[key, version, revision]` of an entry. The values are in the result's `reads`. */
 const FLAT = `
@@ -69,9 +69,7 @@ interface Query {
 
 const QUERY = {
   ...PREFIX,
-  after: text(
-    'Starts after this key, which need not exist. An element of `prefixes` skips all keys with that prefix.',
-  ),
+  after: text('Starts after this key, which need not exist. An element of `prefixes` skips all keys with that prefix.'),
   limit: {
     type: 'integer',
     minimum: 1,
@@ -93,7 +91,7 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
     operationId: 'listEntries',
     summary: 'List keys with their values',
     description: 'With `key`, returns that key as an `Entry`, like `/v1/kv/{key}`.',
-    querystring: some({ ...KEY_PARAMETER, ...RAW, ...QUERY, ...AT, ...TIMEOUT }),
+    querystring: optionalFields({ ...KEY_PARAMETER, ...RAW, ...QUERY, ...AT, ...TIMEOUT }),
     response: responses(
       {
         200: jsonResponse('A page of the list, from one state of the store.', { $ref: 'List#' }),

@@ -4,7 +4,7 @@ import { Server as TlsServer } from 'node:https'
 import { createServer, isIPv6, type Server, type Socket } from 'node:net'
 import type { FastifyInstance } from 'fastify'
 import { hostOf, portOf } from '../../../proto/transport/address.ts'
-import { whyDeaf } from '../../../proto/util/deaf.ts'
+import { describeListenError } from '../../../proto/util/listen-error.ts'
 import type { ServingLog } from '../shared/options.ts'
 
 /** Errors for an address that is in the hosts file but not available, as in containers without IPv6. */
@@ -48,7 +48,7 @@ export async function listenAt(
       await once(server, 'listening')
     } catch (error) {
       if (ABSENT.has((error as NodeJS.ErrnoException).code)) continue
-      log.warn({ why: whyDeaf(address, error) }, 'HTTP is served on only one of the addresses of localhost')
+      log.warn({ why: describeListenError(address, error) }, 'HTTP is served on only one of the addresses of localhost')
     }
   }
 }

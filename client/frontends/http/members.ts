@@ -1,12 +1,12 @@
 import { nodeAddress } from '../../admin/administer.ts'
-import type { Wish } from '../../admin/member-plan.ts'
+import type { RequestedChange } from '../../admin/member-plan.ts'
 import { changeMembers } from '../../admin/members.ts'
 import { DecreeError } from '../../errors.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { type Asked, tokenOf } from './calls.ts'
 import { HttpError } from './problem.ts'
 import type { Api } from './schema-types.ts'
-import { INTEGER, jsonResponse, object, responses, some, text } from './schemas.ts'
+import { INTEGER, jsonResponse, object, optionalFields, responses, text } from './schemas.ts'
 
 const ADDRESS = text('The address of the node, as `host:port` or `host`. The default port is 50051.')
 
@@ -14,9 +14,7 @@ const BODY = {
   ...object(
     { address: ADDRESS },
     {
-      replaces: text(
-        'The member to replace. Use the same address to replace a member that has lost its data.',
-      ),
+      replaces: text('The member to replace. Use the same address to replace a member that has lost its data.'),
     },
   ),
   additionalProperties: false,
@@ -48,7 +46,7 @@ const OUTCOME = object(
 
 /** Adds the routes for membership changes. */
 export function addMemberRoutes(app: Api, sessions: SessionPool): void {
-  const change = async (request: Asked, wish: Wish, isConfirmed: boolean) => {
+  const change = async (request: Asked, wish: RequestedChange, isConfirmed: boolean) => {
     let progress = ''
     const options = {
       // The client's deadline applies even if the change is making progress.
@@ -77,14 +75,14 @@ export function addMemberRoutes(app: Api, sessions: SessionPool): void {
   const adding = {
     operationId: 'addMember',
     summary: 'Add a running node as a member, optionally replacing another member',
-    querystring: some(TIMEOUT),
+    querystring: optionalFields(TIMEOUT),
     body: BODY,
     response,
   }
   app.post('/v1/members', { schema: adding }, (request) => {
     const { address, replaces } = request.body
     const node = nodeAddress(address)
-    const wish: Wish =
+    const wish: RequestedChange =
       replaces === undefined
         ? { type: 'add', address: node }
         : { type: 'replace', old: nodeAddress(replaces), address: node }
@@ -101,7 +99,7 @@ export function addMemberRoutes(app: Api, sessions: SessionPool): void {
     operationId: 'removeMember',
     summary: 'Remove a member, or cancel its addition',
     params: object({ address: ADDRESS }),
-    querystring: some({ ...TIMEOUT, confirmed }),
+    querystring: optionalFields({ ...TIMEOUT, confirmed }),
     response,
   }
   app.delete('/v1/members/:address', { schema: removing }, (request) =>

@@ -3,7 +3,7 @@ import type { SessionPool } from '../shared/session-pool.ts'
 import { tokenOf } from './calls.ts'
 import { HttpError } from './problem.ts'
 import type { Api } from './schema-types.ts'
-import { BOOLEAN, jsonResponse, object, responses, some, TEXT, TIMEOUT, text } from './schemas.ts'
+import { BOOLEAN, jsonResponse, object, optionalFields, responses, TEXT, TIMEOUT, text } from './schemas.ts'
 
 const NAME = text('The name of the module.')
 const VERSION = { name: NAME, hash: text('The SHA-256 of the source.'), deployed: { ...TEXT, format: 'date-time' } }
@@ -17,7 +17,7 @@ const MODULE = object({
 
 /** Lets administrators read the stored modules. There is no route to deploy one, because compiling would block the HTTP thread. */
 export function addModuleRoutes(app: Api, sessions: SessionPool): void {
-  const querystring = some(TIMEOUT)
+  const querystring = optionalFields(TIMEOUT)
 
   const listing = {
     operationId: 'listModules',

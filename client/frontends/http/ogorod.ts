@@ -1,7 +1,7 @@
 import type { FastifyReply } from 'fastify'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { formatValue, type Parsed } from '../../json/value.ts'
-import { unexpected } from '../../program/requests.ts'
+import { unexpectedResponse } from '../../program/requests.ts'
 import type { ProgramResult } from '../../session/call.ts'
 import { encodeValue } from '../../value.ts'
 import { asInt, isNull, NULL_VALUE } from '../../wire/parts.ts'
@@ -10,7 +10,7 @@ import { type Asked, type HttpProgram, runCall } from './calls.ts'
 import { fieldsOf } from './json-body.ts'
 import { HttpError, invalid } from './problem.ts'
 import type { Api } from './schema-types.ts'
-import { jsonResponse, KEY, object, responses, some, TIMEOUT, VALUE } from './schemas.ts'
+import { jsonResponse, KEY, object, optionalFields, responses, TIMEOUT, VALUE } from './schemas.ts'
 
 const READ = 'get $key; return version $key;'
 const PUT = 'put $key $value; return version $key;'
@@ -49,20 +49,27 @@ export function addOgorodRoutes(app: Api, sessions: SessionPool): void {
     summary,
     description: DESCRIPTION,
     params: KEY,
-    querystring: some(TIMEOUT),
+    querystring: optionalFields(TIMEOUT),
     response: responses({ 200: jsonResponse('The key.', ENTRY) }),
   })
 
-  app.get('/api/:key', { schema: schemaOf('getOgorodKey', 'Read a key through the Ogorod API') }, async (request, reply) => {
-    const answer = await run(request, reply, READ, {})
-    const version = versionIn(answer)
-    if (version === null) throw new HttpError('not_found', 404, 'There is no such key.')
-    return reply.type('application/json').send(entryJson(version, valueIn(answer)))
-  })
+  app.get(
+    '/api/:key',
+    { schema: schemaOf('getOgorodKey', 'Read a key through the Ogorod API') },
+    async (request, reply) => {
+      const answer = await run(request, reply, READ, {})
+      const version = versionIn(answer)
+      if (version === null) throw new HttpError('not_found', 404, 'There is no such key.')
+      return reply.type('application/json').send(entryJson(version, valueIn(answer)))
+    },
+  )
 
   app.put(
     '/api/:key',
-    { schema: { ...schemaOf('putOgorodKey', 'Write a key through the Ogorod API'), body: VALUE }, config: { valueDepth: 0 } },
+    {
+      schema: { ...schemaOf('putOgorodKey', 'Write a key through the Ogorod API'), body: VALUE },
+      config: { valueDepth: 0 },
+    },
     async (request, reply) => {
       const value = storable(request.body)
       const version = versionIn(await run(request, reply, PUT, { value }))
@@ -105,7 +112,7 @@ function entryJson(version: bigint | null, value: WireValue): string {
 /** The version that the program returned or aborted with, or null if the key does not exist. */
 function versionIn({ value: { value } }: ProgramResult): bigint | null {
   const version = isNull(value) ? null : asInt(value)
-  if (version === undefined) throw unexpected('the version of a key')
+  if (version === undefined) throw unexpectedResponse('the version of a key')
   return version
 }
 

@@ -5,7 +5,7 @@ import { listen } from '../../../proto/testing/addresses.ts'
 import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
 import { encodeProgram } from '../../program/program.ts'
 import type { PooledSession } from '../shared/session-pool.ts'
-import { repeating } from './once.ts'
+import { retryingExecutor } from './once.ts'
 
 test.each([
   [['syntax_error'], 'none', 'call bank.transfer'],
@@ -25,7 +25,7 @@ test.each([
   })
   const routes = { leader: { address: await listen(server) }, all: [] }
   const pooled = { session: { routes }, credentials: PLAIN_CREDENTIALS } as unknown as PooledSession
-  const execute = repeating(pooled, { timeoutMs: 30_000, signal: new AbortController().signal })
+  const execute = retryingExecutor(pooled, { timeoutMs: 30_000, signal: new AbortController().signal })
   await expect(execute(encodeProgram(text), 'id')).rejects.toMatchObject({
     code: codes.at(-1),
     outcome,

@@ -1,4 +1,3 @@
-import { legacySubject } from '../../session/legacy-errors.ts'
 import { createHash } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ServiceError } from '@grpc/grpc-js'
@@ -12,9 +11,10 @@ import {
 } from '../../../proto/gen/decree/v1/store.ts'
 import { DecreeError, type ErrorCode, errorCode, isCompileError } from '../../errors.ts'
 import { CHANNEL_OPTIONS } from '../../limits.ts'
-import { programOf, unexpected } from '../../program/requests.ts'
+import { programOf, unexpectedResponse } from '../../program/requests.ts'
 import { checkStart, type ProgramResult, programBytes } from '../../session/call.ts'
 import { explain } from '../../session/grpc.ts'
+import { legacySubject } from '../../session/legacy-errors.ts'
 import { unary } from '../../session/unary.ts'
 import { encodeValue } from '../../value.ts'
 import { asString } from '../../wire/parts.ts'
@@ -58,12 +58,12 @@ export async function executeOnce(
 ): Promise<ProgramResult> {
   checkStart(programBytes(program), waiting.signal)
   const request = digestOf(name, program)
-  const execute = repeating(pooled, waiting)
+  const execute = retryingExecutor(pooled, waiting)
   // Callers with different tokens never share a result, even if they use the same key.
   const id = digest(JSON.stringify([pooled.token, key]))
   const claim = await execute(programOf(CLAIM, { request: encodeValue(request, 'request') }), id)
   const owner = asString(claim.value.value)
-  if (owner === undefined) throw unexpected('a claim')
+  if (owner === undefined) throw unexpectedResponse('a claim')
   if (owner !== request) {
     const detail =
       'Another request has used this Idempotency-Key within the last ten minutes. Each request needs a new one.'
@@ -86,7 +86,7 @@ function digest(data: string | Uint8Array): string {
  * Returns a function that executes a program under a request id. The function retries with the same id, on any node,
  * until it gets a result or the deadline passes. It throws a `DecreeError`.
  */
-export function repeating({ session, credentials }: PooledSession, { timeoutMs, signal }: Waiting) {
+export function retryingExecutor({ session, credentials }: PooledSession, { timeoutMs, signal }: Waiting) {
   const untilMs = performance.now() + timeoutMs
   /** The presumed leader. */
   let address = session.routes.leader.address

@@ -46,7 +46,11 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
     const isOwn = origin === `${request.protocol}://${host}`
     if (origin === undefined ? isEmbedded(request) : !isOwn && !allowed.has(origin)) {
       const from = origin === undefined ? 'other origins' : origin
-      throw new HttpError('not_allowed', 403, `Pages from ${from} may not use this node; --http-origin allows an origin.`)
+      throw new HttpError(
+        'not_allowed',
+        403,
+        `Pages from ${from} may not use this node; --http-origin allows an origin.`,
+      )
     }
     done()
   })

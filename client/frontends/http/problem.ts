@@ -1,5 +1,5 @@
 import { STATUS_CODES } from 'node:http'
-import { Refusal } from '../../admin/leader-client.ts'
+import { AdminRejection } from '../../admin/leader-client.ts'
 import { DecreeError, type ErrorCode, type Note, type Position } from '../../errors.ts'
 import { isAboutTheToken } from '../shared/refusal.ts'
 
@@ -81,7 +81,7 @@ export const STATUSES: Readonly<Record<ErrorCode, number>> = {
 /** Describes any error that a handler can throw. */
 export function problemOf(thrown: unknown): Problem {
   if (thrown instanceof HttpError) return thrown.problem
-  if (thrown instanceof Refusal) return new HttpError('refused', 409, thrown.message).problem
+  if (thrown instanceof AdminRejection) return new HttpError('refused', 409, thrown.message).problem
   const error = DecreeError.from(thrown)
   const { code, message: detail, outcome, retryable, retryAfterMs, position, notes, readable } = error
   const httpStatus = code === 'not_allowed' && isAboutTheToken(error) ? 401 : STATUSES[code]

@@ -4,7 +4,7 @@ import { withoutReads } from '../../program/result.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { runCall } from './calls.ts'
 import type { Api } from './schema-types.ts'
-import { IDEMPOTENCY, jsonResponse, object, responses, some, TIMEOUT, text } from './schemas.ts'
+import { IDEMPOTENCY, jsonResponse, object, optionalFields, responses, TIMEOUT, text } from './schemas.ts'
 
 const PROGRAM = text('See docs/reference/language.md.')
 const PARAMETERS = {
@@ -27,8 +27,8 @@ export function addProgramRoutes(app: Api, sessions: SessionPool): void {
   const schema = {
     operationId: 'run',
     summary: 'Run a program as one transaction',
-    querystring: some(TIMEOUT),
-    headers: some(IDEMPOTENCY),
+    querystring: optionalFields(TIMEOUT),
+    headers: optionalFields(IDEMPOTENCY),
     body: BODY,
     response: responses({ 200: result }, ['422']),
   }

@@ -31,9 +31,7 @@ export function violationError([first]: readonly FastifySchemaValidationError[],
   const { keyword = '', instancePath = '', params = {}, message = 'is not valid' } = first ?? {}
   const name = instancePath.slice(1).replaceAll('/', '.')
   if (keyword === 'additionalProperties') {
-    return new Error(
-      `The body has an unknown field ${JSON.stringify(params.additionalProperty)}.`,
-    )
+    return new Error(`The body has an unknown field ${JSON.stringify(params.additionalProperty)}.`)
   }
   if (keyword === 'required' && part === 'querystring')
     return new Error(`The parameter ${params.missingProperty} is missing.`)

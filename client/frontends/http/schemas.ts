@@ -16,7 +16,7 @@ export function object<const R extends object, const O extends object = Record<n
 }
 
 /** A schema for a request's optional query parameters or headers. */
-export function some<const P extends object>(properties: P) {
+export function optionalFields<const P extends object>(properties: P) {
   return { type: 'object', properties } as const
 }
 
@@ -50,7 +50,8 @@ export const LIST = {
     next: { type: ['string', 'null'], description: 'Pass it as `after` for the next page. Null on the last page.' },
     revision: {
       ...REVISION,
-      description: 'The revision of the state that the page shows. If the nodes keep a history, pass it as `at` for the next page.',
+      description:
+        'The revision of the state that the page shows. If the nodes keep a history, pass it as `at` for the next page.',
     },
   }),
 } as const

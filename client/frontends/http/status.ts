@@ -1,13 +1,13 @@
-import { askStatus } from '../../admin/ask.ts'
 import { mergeEvents } from '../../admin/events.ts'
-import { askForLeader } from '../../admin/leader-client.ts'
+import { fetchClusterStatus } from '../../admin/fetch-status.ts'
+import { fetchStatusAwaitingLeader } from '../../admin/leader-client.ts'
 import { statusOf } from '../../admin/status.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { tokenOf } from './calls.ts'
 import type { Api } from './schema-types.ts'
-import { BOOLEAN, INTEGER, jsonResponse, object, responses, some, TEXT, text } from './schemas.ts'
+import { BOOLEAN, INTEGER, jsonResponse, object, optionalFields, responses, TEXT, text } from './schemas.ts'
 
-const QUERY = some({
+const QUERY = optionalFields({
   timeoutMs: {
     ...INTEGER,
     minimum: 1,
@@ -27,7 +27,7 @@ export function addStatusRoute(app: Api, sessions: SessionPool): void {
   }
   app.get('/v1/status', { schema }, async (request) => {
     const { timeoutMs } = request.query
-    return statusOf(await askForLeader(await sessions.accessOf(tokenOf(request)), { timeoutMs }))
+    return statusOf(await fetchStatusAwaitingLeader(await sessions.accessOf(tokenOf(request)), { timeoutMs }))
   })
 
   const eventsSchema = {
@@ -40,7 +40,7 @@ export function addStatusRoute(app: Api, sessions: SessionPool): void {
   }
   app.get('/v1/events', { schema: eventsSchema }, async (request) => {
     const access = await sessions.accessOf(tokenOf(request))
-    return { events: mergeEvents(await askStatus(access, { load: true, timeoutMs: request.query.timeoutMs })) }
+    return { events: mergeEvents(await fetchClusterStatus(access, { load: true, timeoutMs: request.query.timeoutMs })) }
   })
 }
 

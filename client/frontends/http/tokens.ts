@@ -3,7 +3,7 @@ import type { SessionPool } from '../shared/session-pool.ts'
 import { tokenOf } from './calls.ts'
 import { invalid } from './problem.ts'
 import type { Api } from './schema-types.ts'
-import { BOOLEAN, jsonResponse, object, responses, some, TEXT, TIMEOUT, text } from './schemas.ts'
+import { BOOLEAN, jsonResponse, object, optionalFields, responses, TEXT, TIMEOUT, text } from './schemas.ts'
 
 const NAME = text('1 to 64 letters, digits and characters of `.@:+-_`.')
 const PREFIXES = { type: 'array', items: TEXT } as const
@@ -27,7 +27,8 @@ const TOKEN = object({
 
 const EXPIRES = {
   type: ['string', 'null'],
-  description: 'An expiry time such as `2027-06-30T12:00:00Z`, or a duration such as `12h` or `90d`. Null if the token never expires.',
+  description:
+    'An expiry time such as `2027-06-30T12:00:00Z`, or a duration such as `12h` or `90d`. Null if the token never expires.',
 } as const
 const BODY = { ...object({ name: NAME }, { ...RIGHTS, expires: EXPIRES }), additionalProperties: false } as const
 
@@ -35,7 +36,7 @@ const ONE = object({ name: NAME })
 
 /** Adds the routes that manage access tokens. */
 export function addTokenRoutes(app: Api, sessions: SessionPool): void {
-  const querystring = some(TIMEOUT)
+  const querystring = optionalFields(TIMEOUT)
 
   const listing = {
     operationId: 'listTokens',

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { ClusterAccess } from '../../admin/ask.ts'
+import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { topJson } from '../../admin/top/json.ts'
 import { Poll } from '../../admin/top/poll.ts'
 import { onAbort } from '../../session/cancellation.ts'

@@ -2,16 +2,16 @@ import { within } from '../../session/deadline.ts'
 import { checkWatch } from '../../watch/options.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { tokenOf } from './calls.ts'
-import { closed, goneSignal } from './connections.ts'
+import { goneSignal, untilClosed } from './connections.ts'
 import { eventsOf, sendEvents } from './events.ts'
 import { invalid } from './problem.ts'
 import type { Api, HttpContext } from './schema-types.ts'
-import { PREFIX, responses, some, TEXT, text } from './schemas.ts'
+import { optionalFields, PREFIX, responses, TEXT, text } from './schemas.ts'
 
 const SCHEMA = {
   operationId: 'watch',
   summary: 'Follow changes, as server-sent events',
-  querystring: some({
+  querystring: optionalFields({
     ...PREFIX,
     after: {
       type: 'integer',
@@ -27,7 +27,7 @@ const SCHEMA = {
     },
     lastEventId: text('The same as the header `Last-Event-ID`, for clients that cannot send it.'),
   }),
-  headers: some({
+  headers: optionalFields({
     'last-event-id': text(
       'The `id` of the last event, after which a browser resumes. It takes precedence over `after`.',
     ),
@@ -63,7 +63,7 @@ export function addWatchRoute(app: Api, sessions: SessionPool, { limits }: HttpC
           reply,
           eventsOf(first, () => watching.next(), limits.heartbeatMs),
         )
-        await closed(reply.raw)
+        await untilClosed(reply.raw)
       } finally {
         watching.end()
       }

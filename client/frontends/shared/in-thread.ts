@@ -1,7 +1,7 @@
 import { parentPort, workerData } from 'node:worker_threads'
-import { whyDeaf } from '../../../proto/util/deaf.ts'
+import { describeListenError } from '../../../proto/util/listen-error.ts'
 import type { CallNode } from './node-channel.ts'
-import type { ServingLog, ServingNews, ServingOptions } from './options.ts'
+import type { FrontendMessage, ServingLog, ServingOptions } from './options.ts'
 
 /**
  * Serves a node's clients in a dedicated thread, so that a large request or an error cannot delay or crash the node.
@@ -12,7 +12,7 @@ export async function serveInThread(
 ): Promise<void> {
   const port = parentPort
   if (port === null) throw new Error('this script must run as a worker thread of a node')
-  const tell = (news: ServingNews) => port.postMessage(news)
+  const tell = (news: FrontendMessage) => port.postMessage(news)
   const logAt = (level: keyof ServingLog) => (fields: object, message: string) =>
     tell({ type: 'log', level, fields: readable(fields), message })
   const options = workerData as ServingOptions
@@ -25,7 +25,7 @@ export async function serveInThread(
     })
     tell({ type: 'listening' })
   } catch (error) {
-    tell({ type: 'refused', why: whyDeaf(options.address, error) })
+    tell({ type: 'refused', why: describeListenError(options.address, error) })
     port.close()
   }
 }

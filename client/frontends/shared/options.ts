@@ -27,7 +27,7 @@ export interface ServingOptions {
 }
 
 /** Messages from the serving thread to its node. */
-export type ServingNews =
+export type FrontendMessage =
   | { readonly type: 'listening' }
   /** The thread cannot listen, or an option is invalid. `why` is a sentence fragment. */
   | { readonly type: 'refused'; readonly why: string }

@@ -1,5 +1,5 @@
-import { TOKEN_SUBJECT } from '../../../proto/wire/error-codes.ts'
 import { status } from '@grpc/grpc-js'
+import { TOKEN_SUBJECT } from '../../../proto/wire/error-codes.ts'
 import type { DecreeError } from '../../errors.ts'
 
 /**

@@ -11,7 +11,7 @@ import { distrustOf, isTrusted, type Trust, trustOf } from '../../../proto/trans
 import type { ServingLog } from './options.ts'
 
 /** Interval at which the files are read again, in ms. */
-const LOOK_MS = 2_000
+const RELOAD_MS = 2_000
 
 /**
  * Loads the server's certificates, and reloads the files until the server closes, so that a renewal needs no restart.
@@ -53,6 +53,6 @@ export function renewIdentity(
       trusts.delete(socket)
       dismiss(socket)
     }
-  }, LOOK_MS).unref()
+  }, RELOAD_MS).unref()
   server.once('close', () => clearInterval(timer))
 }

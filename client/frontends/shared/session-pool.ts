@@ -1,7 +1,7 @@
 import type { ChannelCredentials } from '@grpc/grpc-js'
 import { credentialsFor } from '../../../proto/transport/channel.ts'
 import { contextOf, readIdentity, SERVER_NAMES } from '../../../proto/transport/tls/credentials.ts'
-import type { ClusterAccess } from '../../admin/ask.ts'
+import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { connectSession } from '../../connect.ts'
 import { DecreeError } from '../../errors.ts'
 import type { Dial } from '../../session/channel.ts'

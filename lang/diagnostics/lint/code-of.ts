@@ -1,7 +1,7 @@
 import type { Expression } from '../../ast.ts'
 import { formatFloat } from '../../builtins/number-text.ts'
 import type { Value } from '../../value.ts'
-import { shown } from '../shown.ts'
+import { abbreviate } from '../shown.ts'
 
 /** Formats an expression as source code for a message. Returns `...` if it is too long. */
 export function codeOf(expression: Expression, literals: readonly Value[]): string {
@@ -22,14 +22,14 @@ function written(expression: Expression, literals: readonly Value[]): string {
     case 'literal': {
       const value = literals[expression.slot] ?? null
       if (typeof value === 'number') return formatFloat(value)
-      return typeof value === 'string' ? JSON.stringify(shown(value)) : String(value)
+      return typeof value === 'string' ? JSON.stringify(abbreviate(value)) : String(value)
     }
     case 'constant':
       return String(expression.value)
     case 'variable':
-      return shown(expression.name)
+      return abbreviate(expression.name)
     case 'parameter':
-      return `$${shown(expression.name)}`
+      return `$${abbreviate(expression.name)}`
     case 'list':
       return expression.items.length === 0 ? '[]' : '[...]'
     case 'map':
@@ -48,7 +48,7 @@ function written(expression: Expression, literals: readonly Value[]): string {
       const target = codeOf(expression.target, literals)
       const steps = expression.steps.map((step) =>
         step.type === 'member'
-          ? `${step.isOptional ? '?' : ''}.${shown(step.name)}`
+          ? `${step.isOptional ? '?' : ''}.${abbreviate(step.name)}`
           : `${step.isOptional ? '?.' : ''}[${codeOf(step.index, literals)}]`,
       )
       return ('key' in expression.target ? `(${target})` : target) + steps.join('')

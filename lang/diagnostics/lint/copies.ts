@@ -1,7 +1,7 @@
 import type { Block, Declaration, Expression, Step } from '../../ast.ts'
 import type { Value } from '../../value.ts'
 import { flatten } from '../../walk.ts'
-import { shown } from '../shown.ts'
+import { abbreviate } from '../shown.ts'
 import { keyCodeOf } from './code-of.ts'
 import { type Change, DataFlow, type Use } from './data-flow.ts'
 import type { Context, ModuleScope } from './rule.ts'
@@ -26,7 +26,7 @@ export function lostChanges(body: Block, { scope, variables, suspect }: Context)
       suspect(
         at,
         (literals) =>
-          `this change is returned but not stored, because ${explainLoss(change, scope, literals)}, or return merge(${shown(name)}, {...}) to change only the result`,
+          `this change is returned but not stored, because ${explainLoss(change, scope, literals)}, or return merge(${abbreviate(name)}, {...}) to change only the result`,
       )
       reported.add(name)
     }
@@ -35,12 +35,12 @@ export function lostChanges(body: Block, { scope, variables, suspect }: Context)
 
 function explainLoss(change: Change, scope: ModuleScope | undefined, literals: readonly Value[]): string {
   const { origin, assignment } = change
-  const name = shown(assignment.name)
+  const name = abbreviate(assignment.name)
   const source = sourceOf(change)
   if (origin?.type === 'for') {
     const isEntry = origin.each.type === 'scan' && origin.names[1] === assignment.name
     const advice = isEntry
-      ? `add put ${shown(origin.names[0])} ${name} after it`
+      ? `add put ${abbreviate(origin.names[0])} ${name} after it`
       : 'collect the changed elements in a new list or map'
     return `the loop variable ${name} is a copy; ${advice}`
   }

@@ -1,7 +1,7 @@
 import type { Expression, Literal, Put, Scan, Sum } from '../../ast.ts'
 import { builtins } from '../../builtins/index.ts'
 import type { TreeNode } from '../../walk.ts'
-import { shown } from '../shown.ts'
+import { abbreviate } from '../shown.ts'
 import { codeOf } from './code-of.ts'
 import type { Context } from './rule.ts'
 
@@ -26,7 +26,7 @@ function partialKey({ first: read, terms: [next] }: Sum, context: Context): void
     const name = String(literals[key.slot])
     if (!ENDS_WITH_SEPARATOR.test(name)) return undefined
     const [prefix, rest] = [codeOf(read.key, literals), codeOf(next.operand, literals)]
-    return `this reads the key "${shown(name)}" and adds ${rest} to its value; write ${read.type} (${prefix} + ${rest})`
+    return `this reads the key "${abbreviate(name)}" and adds ${rest} to its value; write ${read.type} (${prefix} + ${rest})`
   })
 }
 
@@ -39,7 +39,7 @@ function ambiguousCall({ key, value }: Put, context: Context): void {
   context.suspect(at, (_, source) => {
     if (!source.text.includes(call) || source.token(at) !== name || !source.token(at + 1).startsWith('('))
       return undefined
-    return `this writes to the key in the variable ${shown(name)}; to call the function, write put (${shown(name)}(...)) value, or else add a space before "("`
+    return `this writes to the key in the variable ${abbreviate(name)}; to call the function, write put (${abbreviate(name)}(...)) value, or else add a space before "("`
   })
 }
 
@@ -60,7 +60,7 @@ function repeatedPrefix(prefix: Literal, bound: Expression | null, context: Cont
   context.suspect(first.at, (literals) => {
     const start = String(literals[prefix.slot])
     if (!ENDS_WITH_SEPARATOR.test(start) || !String(literals[first.slot]).startsWith(start)) return undefined
-    return `from and to take what comes after the prefix; leave out "${shown(start)}" here`
+    return `from and to take what comes after the prefix; leave out "${abbreviate(start)}" here`
   })
 }
 

@@ -1,6 +1,6 @@
 import type { Comparison, Expression, Logic, Product } from '../../ast.ts'
 import type { TreeNode } from '../../walk.ts'
-import { shown } from '../shown.ts'
+import { abbreviate } from '../shown.ts'
 import { codeOf } from './code-of.ts'
 import { type Kind, kindOf } from './kinds.ts'
 import type { Context } from './rule.ts'
@@ -73,7 +73,7 @@ function truthiness(condition: Expression | null, operator: '==' | '!=', context
   if (value?.type !== 'variable' || fallback?.type !== 'constant') return
   // A name that is assigned twice can be a bool here and a map elsewhere.
   if (!context.containers.has(value.name) || context.variables.get(value.name)?.length !== 1) return
-  const name = shown(value.name)
+  const name = abbreviate(value.name)
   context.suspect(
     value.at,
     () => `a condition must be a bool, but ${name} is used as a map or list; write ${name} ${operator} null`,

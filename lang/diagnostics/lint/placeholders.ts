@@ -1,6 +1,6 @@
 import type { Template } from '../../ast.ts'
 import type { TreeNode } from '../../walk.ts'
-import { shown } from '../shown.ts'
+import { abbreviate } from '../shown.ts'
 import type { Check, Context } from './rule.ts'
 
 /** Finds strings that were meant as templates, and templates with JavaScript's `${…}`. */
@@ -25,7 +25,7 @@ export function placeholders(nodes: readonly TreeNode[], { variables, scope }: C
       if (typeof text !== 'string' || !(text.includes('{') || text.includes('$'))) continue
       const template = intendedTemplate(text, names, keys.has(literal), scope === undefined ? '$' : '')
       if (template === undefined || source.token(literal.at).startsWith('$')) continue
-      const code = `$${JSON.stringify(shown(template, TEMPLATE_SHOWN_MAX))}`
+      const code = `$${JSON.stringify(abbreviate(template, TEMPLATE_SHOWN_MAX))}`
       source.report(
         literal.at,
         `only templates insert values; write ${code} (in a template, {{ and }} are literal braces)`,

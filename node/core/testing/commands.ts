@@ -3,7 +3,7 @@ import type { Message } from '../messages.ts'
 import type { CoreOptions } from '../options.ts'
 import type { Rules } from '../rules.ts'
 import type { Member, MemberChange, NodeId } from '../types.ts'
-import { apart, pass, settle, stand } from './courses.ts'
+import { apart, deliverUntilQuiet, pass, stand } from './courses.ts'
 import { messagesOf, nodeOf, pairsOf, upNodeOf } from './names.ts'
 import { idOf, nameOf } from './telling.ts'
 import { World } from './world.ts'
@@ -71,7 +71,7 @@ const COMMANDS: readonly Command[] = [
     (world, howLong) =>
       pass(world, howLong, (count) => {
         for (const node of world.nodes) world.tick(node, count)
-        settle(world)
+        deliverUntilQuiet(world)
       }),
   ],
 
@@ -98,7 +98,7 @@ const COMMANDS: readonly Command[] = [
       tellMessages(world, 'twice', doubles)
     },
   ],
-  [/^settle$/, settle],
+  [/^settle$/, deliverUntilQuiet],
   [/^network$/, (world) => tellMessages(world, 'under way', world.network)],
   [
     /^cut (\S+)$/,
@@ -175,7 +175,7 @@ const COMMANDS: readonly Command[] = [
       const node = upNodeOf(world, name)
       apart(world, () => {
         stand(world, node)
-        settle(world)
+        deliverUntilQuiet(world)
       })
       if (node.core?.role !== 'leader') throw new Error(`${name} was not elected`)
       onlyStandings(world)
@@ -187,7 +187,7 @@ const COMMANDS: readonly Command[] = [
       apart(world, () => {
         for (const decree of decrees.split(' ')) {
           propose(world, name, decree)
-          settle(world)
+          deliverUntilQuiet(world)
         }
       })
       onlyStandings(world)

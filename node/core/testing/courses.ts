@@ -28,7 +28,7 @@ export function pass(world: World, howLong: string, tick: (count: number) => voi
 }
 
 /** Delivers all messages in transit and those that follow from them, in order. No time passes. */
-export function settle(world: World): void {
+export function deliverUntilQuiet(world: World): void {
   for (let count = 1; count <= DELIVERIES_MAX; count += 1) {
     const message = world.network.find(({ to }) => nodeOf(world, nameOf(to)).core !== null)
     if (message === undefined) return

@@ -8,9 +8,9 @@ import { openLmdbStore } from '../index.ts'
 import { encodeEntry, encodeSession } from '../rows.ts'
 import { TABLES } from '../tables.ts'
 import { hashOf, marks, merge } from '../testing/conformance.ts'
+import { verifyOrThrow } from './checksum.ts'
 import { COPY_DIRECTORY } from './compaction.ts'
 import { refuseNarrow } from './conversion.ts'
-import { unsealed } from './seal.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
 
@@ -57,7 +57,7 @@ describe('a data directory of an older format', () => {
     const table: Table = (name) => root.openDB(name, BINARY)
     for (const name of TABLES) {
       for (const { key, value } of [...table(name).getRange()] as { key: Uint8Array; value: Uint8Array }[]) {
-        const bytes = unsealed(directory, name, key, value)
+        const bytes = verifyOrThrow(directory, name, key, value)
         const isState = name === 'state'
         await table(name).put(key, isState ? State.encode({ ...State.decode(bytes), format: 2 }).finish() : bytes)
       }

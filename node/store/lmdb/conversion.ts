@@ -4,8 +4,8 @@ import { StoreError } from '../errors.ts'
 import { isDeadRow } from '../rows.ts'
 import { STATE_KEY, STORE_FORMAT } from '../state.ts'
 import { TABLES, type Table } from '../tables.ts'
+import { appendChecksum, verifyChecksum, verifyOrThrow } from './checksum.ts'
 import type { OnConversion } from './progress.ts'
-import { seal, unseal, unsealed } from './seal.ts'
 import type { Convert, LmdbTables } from './tables.ts'
 
 /** The older format that can be converted. It has no checksums, and keeps tombstones among the entries and sessions. */
@@ -19,11 +19,11 @@ const OLDER_FORMAT = 2
  */
 export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Convert | null {
   const stored = tables.stored('state', STATE_KEY)
-  if (stored === undefined || unseal('state', STATE_KEY, stored) !== null) return null
+  if (stored === undefined || verifyChecksum('state', STATE_KEY, stored) !== null) return null
   const state = decoded(stored)
   if (state?.format !== OLDER_FORMAT) {
     // Every later format has a checksum here, so the row is damaged.
-    unsealed(tables.place, 'state', STATE_KEY, stored)
+    verifyOrThrow(tables.place, 'state', STATE_KEY, stored)
     return null
   }
   const all = TABLES.reduce((sum, table) => sum + tables.count(table), 0)
@@ -34,7 +34,7 @@ export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Co
     return rows.map(({ key, value }) => {
       const table = tableOf(from, value)
       const converted = from === 'state' ? WireState.encode({ ...state, format: STORE_FORMAT }).finish() : value
-      return { table, key, value: seal(table, key, converted) }
+      return { table, key, value: appendChecksum(table, key, converted) }
     })
   }
 }

@@ -20,9 +20,9 @@ import { ACCESS_KEY } from '../../access/index.ts'
 import { encodePatch, hashState, openLmdbStore, StoreError } from '../index.ts'
 import type { Table } from '../tables.ts'
 import { decodeHead, encodeHead } from '../wal/frame.ts'
+import { appendChecksum } from './checksum.ts'
 import { COPY_DIRECTORY } from './compaction.ts'
 import { refuseTruncated } from './probe.ts'
-import { seal } from './seal.ts'
 
 const CONFIG = { cluster: 'c0ffee', version: 1, members: [{ id: '0123456789abcdef', address: '127.0.0.1:1' }] }
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
@@ -64,7 +64,7 @@ describe('a data directory', () => {
   }
 
   /** Changes a row while the store is closed. */
-  async function tamper(table: Table, key: Uint8Array, value: Uint8Array, sealed = seal(table, key, value)) {
+  async function tamper(table: Table, key: Uint8Array, value: Uint8Array, sealed = appendChecksum(table, key, value)) {
     const root = open({ path: directory, noSubdir: false, overlappingSync: false, ...BINARY })
     await root.openDB<Uint8Array, Uint8Array>(table, BINARY).put(key, sealed)
     await root.close()

@@ -15,7 +15,7 @@ import {
   type Tables,
   walk,
 } from '../tables.ts'
-import { SealedRow, seal, unsealed } from './seal.ts'
+import { appendChecksum, ChecksummedRow, verifyOrThrow } from './checksum.ts'
 
 /** The rows of a table as stored in lmdb, with their seals. */
 export type StoredRows = Database<Uint8Array, Uint8Array>
@@ -52,7 +52,7 @@ export class LmdbTables implements Tables {
 
   get(table: Table, key: Uint8Array): Uint8Array | undefined {
     const sealed = this.#tables[table].getBinaryFast(key)
-    return sealed === undefined ? undefined : unsealed(this.place, table, key, sealed)
+    return sealed === undefined ? undefined : verifyOrThrow(this.place, table, key, sealed)
   }
 
   /** A committed row as it is stored, including any checksum. */
@@ -106,7 +106,7 @@ export class LmdbTables implements Tables {
     for (const { key, value } of rows.getRange(range)) {
       // V8 keeps small arrays on its heap. Moving one off the heap to create a view is slower than copying it into
       // Node's pool.
-      yield new SealedRow(this.place, table, key, () =>
+      yield new ChecksummedRow(this.place, table, key, () =>
         value.length <= ON_HEAP_BYTES_MAX ? Buffer.from(value) : value,
       )
       if (value.length < LARGE_ROW_BYTES) continue
@@ -115,13 +115,13 @@ export class LmdbTables implements Tables {
     }
     if (large === undefined) return
     for (const key of rows.getKeys({ ...range, start: large, exclusiveStart: true })) {
-      yield new SealedRow(this.place, table, key, () => rows.getBinary(key) ?? NO_ROW)
+      yield new ChecksummedRow(this.place, table, key, () => rows.getBinary(key) ?? NO_ROW)
     }
   }
 
   *#rows(table: Table, range: Range): Iterable<Row> {
     for (const { key, value } of this.#tables[table].getRange(range)) {
-      yield new SealedRow(this.place, table, key, () => value)
+      yield new ChecksummedRow(this.place, table, key, () => value)
     }
   }
 
@@ -139,7 +139,7 @@ export class LmdbTables implements Tables {
       await this.#root.batch(() => {
         for (const { table, key, value } of changes) {
           if (value === null) this.#tables[table].remove(key)
-          else this.#tables[table].put(key, seal(table, key, value))
+          else this.#tables[table].put(key, appendChecksum(table, key, value))
         }
       })
     } catch (thrown) {
@@ -153,7 +153,7 @@ export class LmdbTables implements Tables {
     return {
       get: (table, key) => {
         const sealed = this.#tables[table].get(key, { transaction })
-        return sealed === undefined ? undefined : unsealed(this.place, table, key, sealed)
+        return sealed === undefined ? undefined : verifyOrThrow(this.place, table, key, sealed)
       },
       rows: (table, after) => this.#rows(table, rangeBehind(after, transaction)),
       sealed: { rows: (table, after) => this.#tables[table].getRange(rangeBehind(after, transaction)) },

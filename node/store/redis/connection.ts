@@ -34,7 +34,7 @@ export class Refused extends Error {
  * Transient errors: Redis is loading its files, is out of memory or disk space, is running a long script, or has too
  * many clients.
  */
-const PASSING = /^(LOADING|OOM|MISCONF|BUSY|ERR max number of clients)\b/
+const TRANSIENT_ERRORS = /^(LOADING|OOM|MISCONF|BUSY|ERR max number of clients)\b/
 
 /** Converts a Redis error to a StoreError. Other errors are returned unchanged. */
 export function unusable(place: string, thrown: unknown): unknown {
@@ -115,7 +115,7 @@ export async function connect(url: string, token: string, password = process.env
     client.destroy()
     const message = whyOf(thrown)
     if (!(thrown instanceof ErrorReply)) throw new Unavailable(`no connection (${message})`, true)
-    if (PASSING.test(message)) throw new Unavailable(message, true)
+    if (TRANSIENT_ERRORS.test(message)) throw new Unavailable(message, true)
     // REDISCLI_AUTH is meant for a different Redis instance.
     if (password && /without any password configured/.test(message)) return connect(url, token, '')
     throw new StoreError('unusable', `${place} refuses the connection: ${message}.`, thrown)
@@ -133,7 +133,7 @@ export async function connect(url: string, token: string, password = process.env
       } catch (thrown) {
         const message = whyOf(thrown)
         if (!(thrown instanceof ErrorReply)) throw new Unavailable(message, true)
-        throw PASSING.test(message) ? new Unavailable(message, false) : new Refused(message)
+        throw TRANSIENT_ERRORS.test(message) ? new Unavailable(message, false) : new Refused(message)
       }
     },
     close: () => client.destroy(),

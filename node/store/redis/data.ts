@@ -7,11 +7,11 @@ import { LOG, tableKey } from './scripts.ts'
 
 /** The initial and maximum number of rows per call. The maximum keeps Redis busy for less than a millisecond. */
 const ROWS_AT_FIRST = 10
-const ROWS_AT_ONCE = 1_000
+const ROWS_PER_CALL = 1_000
 /** Target reply size when rows are large. A thousand rows of 2 MiB would exceed the call timeout. */
 const ANSWER_BYTES = 4 * 2 ** 20
 /** Log records fetched per call. The whole log can be up to 64 MiB. */
-const RECORDS_AT_ONCE = 50
+const RECORDS_PER_CALL = 50
 
 /**
  * Reads a store's tables and log records from Redis. There must be no concurrent writes. Rejects with a StoreError
@@ -27,7 +27,9 @@ export async function readData(connection: Connection, head: ReadonlyMap<string,
   tables.sort()
   const records: Uint8Array[] = []
   for (let some: readonly Reply[] = [null]; some.length > 0; ) {
-    some = arrayOf(await connection.call('LRANGE', LOG, `${records.length}`, `${records.length + RECORDS_AT_ONCE - 1}`))
+    some = arrayOf(
+      await connection.call('LRANGE', LOG, `${records.length}`, `${records.length + RECORDS_PER_CALL - 1}`),
+    )
     records.push(...some.map(bytesOf))
   }
   refuseIncomplete(place, `records in ${LOG}`, records.length, log.next - log.first)
@@ -46,7 +48,7 @@ async function* rowsOf(connection: Connection, table: Table): AsyncGenerator<rea
     }
     yield rows
     const bytes = rows.reduce((sum, { value }) => sum + (value?.length ?? 0), 1)
-    if (rows.length > 0) count = Math.max(1, Math.min(ROWS_AT_ONCE, Math.floor((ANSWER_BYTES * rows.length) / bytes)))
+    if (rows.length > 0) count = Math.max(1, Math.min(ROWS_PER_CALL, Math.floor((ANSWER_BYTES * rows.length) / bytes)))
     cursor = String(next)
   } while (cursor !== '0')
 }

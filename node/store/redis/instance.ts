@@ -48,7 +48,8 @@ export async function examine(connection: Connection): Promise<Instance> {
  */
 export function refuseUnsafe({ place, info, settings }: Instance): void {
   // Valkey and Redis use different names for the server mode, but this field is the same in both.
-  if (info.get('cluster_enabled') === '1') throw unusable(`${place} is part of a Redis cluster; use a standalone server`)
+  if (info.get('cluster_enabled') === '1')
+    throw unusable(`${place} is part of a Redis cluster; use a standalone server`)
   if (info.get('role') !== 'master') {
     throw unusable(`${place} is a replica, which does not accept writes; use a dedicated Redis for each node`)
   }

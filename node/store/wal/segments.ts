@@ -200,7 +200,10 @@ export class SegmentReading implements LogReading {
     if (head === null) this.#refuse(`is damaged at the beginning of segment ${segment}`)
     if (head.format > LOG_FORMAT) {
       const formats = `in format ${head.format}; this node reads formats up to ${LOG_FORMAT}`
-      throw new StoreError('newer_format', `The write-ahead log in ${files.place} was written by a newer release, ${formats}.`)
+      throw new StoreError(
+        'newer_format',
+        `The write-ahead log in ${files.place} was written by a newer release, ${formats}.`,
+      )
     }
     if (Buffer.compare(head.storeId, storeId) !== 0) this.#refuse(`holds a segment of another store, ${segment}`)
     if (head.segment !== segment) this.#refuse(`holds segment ${head.segment} under the number ${segment}`)

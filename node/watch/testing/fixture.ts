@@ -116,7 +116,7 @@ export class TestNode {
     for (let tick = 0; tick < ticks; tick += 1) this.watches.tick(null)
   }
 
-  settle(): void {
+  runPendingWork(): void {
     while (this.turn());
   }
 }
@@ -172,7 +172,7 @@ export class TestClient {
   /** Consumes the received batches and formats each as `revision flags: key=value …`. */
   told(): readonly string[] {
     do {
-      this.#node.settle()
+      this.#node.runPendingWork()
       if (!this.reads) break
       this.readOnce()
     } while (this.#node.turn())

@@ -81,7 +81,7 @@ const HEADERS_BYTES_MAX = 64 * 1024
 /** The maximum number of replies to pings, settings and calls that are queued for a peer that is not reading. */
 const REPLIES_MAX = 1_000
 /** After this many frames and messages in one read, yield to the event loop before reading again. */
-const AT_ONCE_MAX = 256
+const FRAMES_PER_TURN_MAX = 256
 
 const DROPPED = 'Connection dropped'
 
@@ -154,7 +154,7 @@ export class Http2Connection implements Carrier {
     for (const event of ['end', 'close']) {
       socket.on(event, () => this.close(this.isReady ? DROPPED : 'Failed to connect'))
     }
-    socket.on('drain', () => this.#widenAll(0))
+    socket.on('drain', () => this.#adjustWindows(0))
     socket.resume()
     socket.write(numbersFrame(WINDOW_UPDATE, 0, WINDOW_BYTES))
   }
@@ -173,7 +173,7 @@ export class Http2Connection implements Carrier {
   }
 
   /** Sends a keepalive frame that needs no reply. */
-  showLife(): void {
+  sendKeepalive(): void {
     this.#owed -= 1
     this.write(numbersFrame(WINDOW_UPDATE, 0, 1))
   }
@@ -249,7 +249,7 @@ export class Http2Connection implements Carrier {
       if (!(error instanceof Violation)) throw error
       return this.close(error.message)
     }
-    if (count <= AT_ONCE_MAX) return
+    if (count <= FRAMES_PER_TURN_MAX) return
     socket.pause()
     setImmediate(() => socket.resume())
   }
@@ -312,9 +312,9 @@ export class Http2Connection implements Carrier {
         return this.goAway()
       }
       case WINDOW_UPDATE:
-        if (id !== 0) return this.#streams.get(id)?.widen(numberIn(payload))
+        if (id !== 0) return this.#streams.get(id)?.adjustWindow(numberIn(payload))
         this.#window += numberIn(payload)
-        return this.#widenAll(0)
+        return this.#adjustWindows(0)
       case PUSH_PROMISE:
         throw new Violation('a push, which is disabled')
       // HTTP/2 requires all other frames to be ignored.
@@ -333,12 +333,12 @@ export class Http2Connection implements Carrier {
     const wasReady = this.isReady
     if (!wasReady) this.isDirect = payload.equals(OPENINGS.server.subarray(HEAD_BYTES))
     this.isReady = true
-    this.#widenAll(this.#streamWindow - before)
+    this.#adjustWindows(this.#streamWindow - before)
     if (!wasReady) this.#events.ready?.()
   }
 
-  #widenAll(bytes: number): void {
-    for (const stream of this.#streams.values()) stream.widen(bytes)
+  #adjustWindows(bytes: number): void {
+    for (const stream of this.#streams.values()) stream.adjustWindow(bytes)
   }
 
   #headers(flags: number, id: number, payload: Buffer): void {
@@ -356,7 +356,8 @@ export class Http2Connection implements Carrier {
   }
 
   #called(id: number, headers: Headers): void {
-    if (this.#events.called === undefined || id % 2 === 0) throw new Violation('headers of a stream that was never opened')
+    if (this.#events.called === undefined || id % 2 === 0)
+      throw new Violation('headers of a stream that was never opened')
     if ((this.#socket?.writableLength ?? 0) > UNWRITTEN_HEADERS_BYTES_MAX)
       throw new Violation('calls whose responses are not read')
     this.#lastId = id

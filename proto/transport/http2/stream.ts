@@ -176,7 +176,7 @@ export class Stream {
   }
 
   /** Adjusts the send window by `bytes`, and sends any queued data that now fits. */
-  widen(bytes: number): void {
+  adjustWindow(bytes: number): void {
     this.#window += bytes
     for (let next = this.#unsent[0]; next !== undefined && this.#carrier.isReady; next = this.#unsent[0]) {
       if (next.kind === 'data') {
@@ -210,7 +210,7 @@ export class Stream {
   #add(unsent: Unsent): void {
     if (this.#own !== 'open') return
     this.#unsent.push(unsent)
-    this.widen(0)
+    this.adjustWindow(0)
   }
 
   #deliver(): number {

@@ -66,8 +66,7 @@ export function readIdentity(options: TlsOptions, names: TlsNames): TlsIdentity 
   const expiresMs = Date.parse(own.validTo)
   if (expiresMs <= Date.now()) throw new TlsError(`the certificate in ${cert.name} expired on ${dayOf(expiresMs)}`)
   const beginsMs = Date.parse(own.validFrom)
-  if (beginsMs > Date.now())
-    throw new TlsError(`the certificate in ${cert.name} is not valid until ${own.validFrom}`)
+  if (beginsMs > Date.now()) throw new TlsError(`the certificate in ${cert.name} is not valid until ${own.validFrom}`)
   return { ca: ca.pem, cert: cert.pem, key: key.pem, authorities, expiresMs }
 }
 

@@ -5,23 +5,23 @@ const REPORTS_MAX = 1_000
 
 /** Throttles reports of recurring connection failures to one per hour for each address and reason. */
 export class Reports {
-  readonly #tell: (address: string, why: string) => void
+  readonly #report: (address: string, why: string) => void
   /** When each report was last emitted. */
-  readonly #told = new Map<string, number>()
+  readonly #reportedAt = new Map<string, number>()
 
   constructor(tell: (address: string, why: string) => void) {
-    this.#tell = tell
+    this.#report = tell
   }
 
   add(address: string, reason: string, nowMs: number = performance.now()): void {
     // The reason may contain names from an untrusted certificate.
     const why = loggable(reason)
     const report = `${address} ${why}`
-    const toldMs = this.#told.get(report)
+    const toldMs = this.#reportedAt.get(report)
     if (toldMs !== undefined && nowMs - toldMs < AGAIN_MS) return
     // Bound the map, because any number of unknown hosts may try to connect.
-    if (toldMs === undefined && this.#told.size >= REPORTS_MAX) this.#told.clear()
-    this.#told.set(report, nowMs)
-    this.#tell(address, why)
+    if (toldMs === undefined && this.#reportedAt.size >= REPORTS_MAX) this.#reportedAt.clear()
+    this.#reportedAt.set(report, nowMs)
+    this.#report(address, why)
   }
 }

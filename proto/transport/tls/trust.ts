@@ -1,6 +1,6 @@
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
 import type { TlsIdentity } from './credentials.ts'
-import { tlsTrouble } from './trouble.ts'
+import { describeTlsError } from './errors.ts'
 
 /** The conditions under which a peer's certificate was accepted. */
 export interface Trust {
@@ -14,7 +14,7 @@ export interface Trust {
 export function distrustOf(socket: TLSSocket): string {
   if (socket.getPeerCertificate().raw === undefined) return 'it has no certificate'
   const trouble = String(socket.authorizationError)
-  return tlsTrouble(trouble) ?? trouble
+  return describeTlsError(trouble) ?? trouble
 }
 
 /** Call this right after the handshake has verified the chain. */

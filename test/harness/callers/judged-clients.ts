@@ -5,7 +5,7 @@ import { historyOf, type Operation } from '../../check/history.ts'
 import type { Json } from '../../check/json.ts'
 import { type JudgeOptions, judge } from '../../check/judge.ts'
 import type { Random } from '../../support/random.ts'
-import type { Call, Seen, Workload } from '../../workload/index.ts'
+import type { Seen, Workload, WorkloadCall } from '../../workload/index.ts'
 import { closedLoop } from './closed-loop.ts'
 import { Recorder, unmarked } from './recorder.ts'
 
@@ -26,7 +26,13 @@ const PATIENT_MS = 30_000
 /** Deadline of one attempt to connect, in ms. Further attempts follow. */
 const CONNECT_MS_MAX = 3_000
 /** Runs first, because the cluster is ready only after a commit and the workloads may have no setup calls. */
-const FIRST: Call = { workload: 'first', program: 'put "first" true;', parameters: {}, ops: null, done: () => null }
+const FIRST: WorkloadCall = {
+  workload: 'first',
+  program: 'put "first" true;',
+  parameters: {},
+  ops: null,
+  done: () => null,
+}
 
 /** Clients that run workloads. Their responses are recorded and checked at the end. */
 export class JudgedClients {
@@ -69,7 +75,7 @@ export class JudgedClients {
     for (const call of [FIRST, ...this.#workloads.flatMap(({ setup }) => setup)]) await this.#patiently(call)
   }
 
-  /** Makes calls until `settle` is called. */
+  /** Makes calls until `drain` is called. */
   begin(isPatient: boolean): void {
     this.#isStopping = false
     const timeoutMs = isPatient ? PATIENT_MS : this.#manners.timeoutMs
@@ -90,7 +96,7 @@ export class JudgedClients {
   }
 
   /** Stops making calls, and resolves when all have ended. */
-  async settle(): Promise<void> {
+  async drain(): Promise<void> {
     this.#isStopping = true
     await this.#calling
   }
@@ -113,7 +119,7 @@ export class JudgedClients {
 
   /** Makes the final reads of the workloads, and closes the clients, so that they repeat no requests. */
   async finish(): Promise<void> {
-    await this.settle()
+    await this.drain()
     for (const workload of this.#workloads) {
       const all: Seen[] = []
       for (const call of workload.final) {
@@ -148,7 +154,7 @@ export class JudgedClients {
   }
 
   /** Makes a single call with a long deadline. Throws an Error if it is not committed. */
-  async #patiently(call: Call): Promise<Seen | null> {
+  async #patiently(call: WorkloadCall): Promise<Seen | null> {
     const [client] = this.#clients
     if (client === undefined) throw new Error('no client is connected')
     const ended = await this.record.run(client.db, this.#newProcess(), call, PATIENT_MS)

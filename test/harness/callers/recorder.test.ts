@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { type Database, DecreeError, type Result } from '../../../client/index.ts'
 import { historyOf, parseHistory } from '../../check/history.ts'
-import type { Call } from '../../workload/index.ts'
+import type { WorkloadCall } from '../../workload/index.ts'
 import { Recorder, unmarked } from './recorder.ts'
 
-const WRITE: Call = { workload: 'w', program: 'put "k" 1;', parameters: {}, ops: null, done: () => null }
-const READ: Call = { workload: 'w', program: 'get "k";', parameters: {}, ops: null, done: () => null }
+const WRITE: WorkloadCall = { workload: 'w', program: 'put "k" 1;', parameters: {}, ops: null, done: () => null }
+const READ: WorkloadCall = { workload: 'w', program: 'get "k";', parameters: {}, ops: null, done: () => null }
 
 /** A connection on which every call has the given outcome. */
 function ending(how: Result | DecreeError): Database {
@@ -49,7 +49,7 @@ describe('what is recorded', () => {
     for (const process of ['a', 'b']) await recorder.run(UNKNOWN, process, WRITE, 1_000)
     expect(outcomes()).toEqual(['unknown', 'unknown'])
     const [first] = historyOf(recorder.events).operations
-    recorder.settle((key) => (key === first?.program?.parameters.mark ? 12 : undefined))
+    recorder.resolveOutcomes((key) => (key === first?.program?.parameters.mark ? 12 : undefined))
     recorder.close()
     expect(outcomes()).toEqual(['committed', 'refused'])
     expect(historyOf(recorder.events).operations[0]?.answer.revision).toBe(12)

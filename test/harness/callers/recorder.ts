@@ -4,7 +4,7 @@ import { type Database, DecreeError, type ErrorCode, type Result, type Value } f
 import type { EndEvent, Event, Replica } from '../../check/event.ts'
 import { isObject, type Json } from '../../check/json.ts'
 import { clockMs } from '../../support/clock.ts'
-import type { Call, Seen } from '../../workload/index.ts'
+import type { Seen, WorkloadCall } from '../../workload/index.ts'
 
 /** The outcome of a call, as its client knows it. */
 export type Ended =
@@ -51,7 +51,7 @@ export class Recorder {
   }
 
   /** Runs a call as an operation of `process`, and records its beginning and end. Never throws. */
-  async run(db: Database, process: string, call: Call, timeoutMs: number): Promise<Ended> {
+  async run(db: Database, process: string, call: WorkloadCall, timeoutMs: number): Promise<Ended> {
     const { workload, ops } = call
     const mark = /\bput\b/.test(call.program) ? `mark ${++this.#marks}` : null
     const program = mark === null ? call.program : `${MARK}${call.program}`
@@ -79,7 +79,7 @@ export class Recorder {
    * Resolves unknown outcomes from a node's disk at the end of a run. `revisionOf` returns the revision at which a key
    * was written, or undefined if it never was.
    */
-  settle(revisionOf: (key: string) => number | undefined): void {
+  resolveOutcomes(revisionOf: (key: string) => number | undefined): void {
     for (const [process, { mark, code }] of this.#unknown) {
       if (mark === null) continue
       this.#unknown.delete(process)
@@ -101,7 +101,7 @@ export class Recorder {
     closeSync(this.#file)
   }
 
-  #answered(process: string, call: Call, result: Result): Ended {
+  #answered(process: string, call: WorkloadCall, result: Result): Ended {
     const value = simple(result.value)
     const reads = new Map([...result.reads].map(([key, read]) => [key, simple(read)]))
     if (result.status === 'aborted') {
@@ -134,7 +134,12 @@ export class Recorder {
     return { type: 'committed', seen }
   }
 
-  #failed(process: string, { program }: Call, mark: string | null, { code, outcome, message }: DecreeError): Ended {
+  #failed(
+    process: string,
+    { program }: WorkloadCall,
+    mark: string | null,
+    { code, outcome, message }: DecreeError,
+  ): Ended {
     if (NEVER.includes(code)) this.problems.push(`a call failed with ${code}: ${message} (${program})`)
     if (outcome === 'unknown') return this.#leave(process, mark, code)
     this.#add({ process, type: 'fail', code })

@@ -34,7 +34,7 @@ export class GrpcFailure extends Error {
   override readonly name = 'GrpcFailure'
 }
 
-interface Call {
+interface GrpcCall {
   readonly resolve: (message: Uint8Array) => void
   readonly reject: (error: Error) => void
   /** For a streaming call: invoked with each response. */
@@ -52,7 +52,7 @@ const WINDOW_STEP = 2 ** 20
 export class GrpcConnection {
   readonly #socket: Socket
   readonly #authority: string
-  readonly #calls = new Map<number, Call>()
+  readonly #calls = new Map<number, GrpcCall>()
   readonly #headers = new Map<string, Buffer>()
   #nextStream = 1
   #received: Buffer = Buffer.alloc(0)
@@ -193,7 +193,7 @@ export class GrpcConnection {
   }
 
   /** Delivers each complete response of a stream. */
-  #pass(stream: number, call: Call, received: (message: Uint8Array) => void, taken: number): void {
+  #pass(stream: number, call: GrpcCall, received: (message: Uint8Array) => void, taken: number): void {
     for (let message = call.messages.next(); message instanceof Buffer; message = call.messages.next())
       received(message)
     call.taken += taken
@@ -206,7 +206,7 @@ export class GrpcConnection {
    * Trailers without a message mean that the call failed. The error message is not decoded, because it is compressed
    * with HPACK.
    */
-  #end(stream: number, { resolve, reject, received, messages }: Call): void {
+  #end(stream: number, { resolve, reject, received, messages }: GrpcCall): void {
     const message = messages.next()
     this.#calls.delete(stream)
     if (received !== undefined) reject(new GrpcFailure('The server has ended the call.'))

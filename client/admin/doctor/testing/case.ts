@@ -1,6 +1,6 @@
 import type { HeldStatus } from '../../../../proto/gen/decree/v1/store.ts'
-import type { ServerStatus } from '../../ask.ts'
 import type { Series } from '../../backup/series.ts'
+import type { ServerStatus } from '../../fetch-status.ts'
 import type { FindingCode } from '../finding.ts'
 import { HELD_BY_ALL, idOf } from './statuses.ts'
 

@@ -36,7 +36,10 @@ export const CLUSTER_CASES = {
     {
       // An empty node has no tokens, so it responds. The finding must not suggest starting the other nodes.
       servers: healthy({ [A]: EMPTY, [B]: REFUSED, [C]: REFUSED }),
-      says: [`${A} is running without data`, `${B} and ${C} are running, but their status is not accessible to this command,`],
+      says: [
+        `${A} is running without data`,
+        `${B} and ${C} are running, but their status is not accessible to this command,`,
+      ],
       nodes: [B, C],
     },
   ],
@@ -177,7 +180,10 @@ export const CLUSTER_CASES = {
   'change-stuck': [
     {
       servers: healthy({ [A]: added(180_000), [D]: DOWN }),
-      says: [`${D} is being added, but the change is not making progress (unreachable: connection refused)`, '3 minutes ago'],
+      says: [
+        `${D} is being added, but the change is not making progress (unreachable: connection refused)`,
+        '3 minutes ago',
+      ],
       nodes: [D],
       commands: [/member remove 10.0.0.4:50051$/],
     },

@@ -1,5 +1,5 @@
 import type { HeldStatus, ProcessStatus, StatusResponse } from '../../../../proto/gen/decree/v1/store.ts'
-import type { ServerStatus } from '../../ask.ts'
+import type { ServerStatus } from '../../fetch-status.ts'
 
 /** Addresses of the members of `healthy`. The first one leads. */
 export const [A, B, C] = ['10.0.0.1:50051', '10.0.0.2:50051', '10.0.0.3:50051'] as const

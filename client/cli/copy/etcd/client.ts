@@ -1,9 +1,9 @@
 import { Client, status as codes, type ServiceError } from '@grpc/grpc-js'
 import { AuthDefinition } from '../../../../proto/gen/etcd.ts'
-import { type Failure, persist } from '../../../admin/leader-client.ts'
+import { type Failure, retryTemporaryFailures } from '../../../admin/leader-client.ts'
 import { DecreeError } from '../../../errors.ts'
 import { OWN_CONNECTION_OPTIONS } from '../../../limits.ts'
-import { plainTrouble } from '../../../session/network-trouble.ts'
+import { describeConnectError } from '../../../session/connect-errors.ts'
 import { unary } from '../../../session/unary.ts'
 import type { EtcdUrl } from './url.ts'
 
@@ -16,7 +16,7 @@ const OPTIONS = {
 } as const
 
 /** Response timeout per member, in ms. */
-const ANSWER_MS = 10_000
+const REQUEST_TIMEOUT_MS = 10_000
 
 /** A method, as ts-proto describes it. */
 interface Method<Request, Response> {
@@ -43,12 +43,12 @@ export class EtcdClient {
   }
 
   /** Throws a DecreeError. */
-  async ask<Request, Response>(
+  async request<Request, Response>(
     service: { readonly fullName: string },
     method: Method<Request, Response>,
     request: Request,
   ): Promise<Response> {
-    const { response } = await persist(this.#patienceMs, async () => {
+    const { response } = await retryTemporaryFailures(this.#patienceMs, async () => {
       try {
         if (this.#url.user !== null && this.#token === '') {
           const { methods } = AuthDefinition
@@ -82,7 +82,7 @@ export class EtcdClient {
         const decode = (bytes: Buffer) => responseType.decode(bytes)
         return client.makeUnaryRequest(`/${fullName}/${name}`, encode, decode, request, metadata, options, done)
       },
-      { timeoutMs: ANSWER_MS },
+      { timeoutMs: REQUEST_TIMEOUT_MS },
     )
     this.#hasAnswered = true
     return response as Response
@@ -108,7 +108,7 @@ export class EtcdClient {
 }
 
 function explain(code: codes, details: string, isSecure: boolean): string {
-  if (code === codes.DEADLINE_EXCEEDED) return `no answer within ${ANSWER_MS} ms`
+  if (code === codes.DEADLINE_EXCEEDED) return `no answer within ${REQUEST_TIMEOUT_MS} ms`
   if (code === codes.UNIMPLEMENTED) return 'the server at this address is not etcd 3.3 or later'
   if (/compacted/.test(details)) {
     return 'etcd has compacted the revision that was being read. Pause compaction and run the command again'
@@ -116,5 +116,5 @@ function explain(code: codes, details: string, isSecure: boolean): string {
   if (/alert bad certificate|certificate required/.test(details)) {
     return 'it requires a client certificate: add &cert=FILE&key=FILE'
   }
-  return plainTrouble(details).replace('Decree node', isSecure ? 'etcd with TLS' : 'etcd without TLS')
+  return describeConnectError(details).replace('Decree node', isSecure ? 'etcd with TLS' : 'etcd without TLS')
 }

@@ -2,7 +2,7 @@ import { compareKeys } from '../../../../lang/values.ts'
 import type { BackupEntry } from '../../../../proto/gen/decree/v1/store.ts'
 
 /** An etcd entry. `isPlain` means that its key is text and sorts the same way in Decree and etcd. */
-export interface Placed {
+export interface SortableEntry {
   readonly entry: BackupEntry
   readonly isPlain: boolean
 }
@@ -13,7 +13,7 @@ export interface Placed {
  */
 export async function* inKeyOrder(
   others: readonly BackupEntry[],
-  pages: AsyncIterable<readonly Placed[]>,
+  pages: AsyncIterable<readonly SortableEntry[]>,
 ): AsyncGenerator<BackupEntry[]> {
   const waiting = [...others].sort(byKey)
   let first = waiting[0]?.key

@@ -14,7 +14,7 @@ import { encodeValue } from '../../../value.ts'
 import { countedBytes } from '../../../wire/size.ts'
 import type { DataSource } from '../data-source.ts'
 import { EtcdClient } from './client.ts'
-import { inKeyOrder, type Placed } from './key-order.ts'
+import { inKeyOrder, type SortableEntry } from './key-order.ts'
 import { parseEtcdUrl } from './url.ts'
 
 /** Number of entries in the first page. */
@@ -39,12 +39,12 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
   return {
     name: url.name,
     read: async function* (): AsyncGenerator<BackupPiece> {
-      const { header } = await client.ask(KVDefinition, KVDefinition.methods.range, { ...DEFAULTS, key: ZERO })
+      const { header } = await client.request(KVDefinition, KVDefinition.methods.range, { ...DEFAULTS, key: ZERO })
       const revision = header?.revision ?? 0n
       // Leases are granted and expire without a new revision. The comparison after a copy ignores such changes.
       if (examined?.state.revision !== Number(revision)) examined = await examine(client, revision)
       yield { state: examined.state, entries: [] }
-      const pages = placed(pagesOf(client, revision))
+      const pages = toSortableEntries(pagesOf(client, revision))
       for await (const entries of inKeyOrder(examined.leases, pages)) yield { state: undefined, entries }
     },
     renewsSilently: true,
@@ -56,7 +56,7 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
 async function examine(client: EtcdClient, revision: bigint) {
   const timeMs = Date.now()
   const { methods } = LeaseDefinition
-  const { header, leases: granted } = await client.ask(LeaseDefinition, methods.leaseLeases, {})
+  const { header, leases: granted } = await client.request(LeaseDefinition, methods.leaseLeases, {})
   const ids = new Set(granted.map(({ ID }) => ID))
   let count = 0
   for await (const page of pagesOf(client, revision)) {
@@ -72,7 +72,7 @@ async function examine(client: EtcdClient, revision: bigint) {
   while (left.length > 0) {
     const asked = left
       .splice(0, LEASES_AT_ONCE)
-      .map((ID) => client.ask(LeaseDefinition, methods.leaseTimeToLive, { ID, keys: false }))
+      .map((ID) => client.request(LeaseDefinition, methods.leaseTimeToLive, { ID, keys: false }))
     for (const lease of await Promise.all(asked)) leases.push(leaseEntry(lease, Date.now()))
   }
   const state: BackupState = {
@@ -93,7 +93,7 @@ async function* pagesOf(client: EtcdClient, revision: bigint): AsyncGenerator<re
   let [key, limit] = [ZERO, PAGE_ENTRIES]
   for (;;) {
     const request = { ...DEFAULTS, key, rangeEnd: ZERO, revision, limit: BigInt(limit) }
-    const { kvs, more } = await client.ask(KVDefinition, KVDefinition.methods.range, request)
+    const { kvs, more } = await client.request(KVDefinition, KVDefinition.methods.range, request)
     yield kvs
     const last = kvs.at(-1)
     if (!more || last === undefined) return
@@ -103,7 +103,7 @@ async function* pagesOf(client: EtcdClient, revision: bigint): AsyncGenerator<re
   }
 }
 
-async function* placed(pages: AsyncIterable<readonly KeyValue[]>): AsyncGenerator<readonly Placed[]> {
+async function* toSortableEntries(pages: AsyncIterable<readonly KeyValue[]>): AsyncGenerator<readonly SortableEntry[]> {
   for await (const page of pages) yield page.map((found) => ({ entry: entryOf(found), isPlain: isPlain(found.key) }))
 }
 

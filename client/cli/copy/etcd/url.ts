@@ -27,7 +27,9 @@ export function parseEtcdUrl(text: string): EtcdUrl {
   const [, protocol, name, password, hosts = '', parameters = ''] = FORM.exec(text) ?? []
   const addresses = hosts.split(',').map((host) => (/:\d+$/.test(host) ? host : `${host}:${DEFAULT_PORT}`))
   if (!addresses.every(isAddress)) {
-    throw new UsageError('copy expects an etcd URL of the form etcd://HOST:PORT,HOST:PORT or etcd://USER:PASSWORD@HOST:PORT.')
+    throw new UsageError(
+      'copy expects an etcd URL of the form etcd://HOST:PORT,HOST:PORT or etcd://USER:PASSWORD@HOST:PORT.',
+    )
   }
   return {
     name: `${protocol}://${hosts}`,
@@ -42,7 +44,9 @@ function credentialsOf(isSecure: boolean, parameters: URLSearchParams): ChannelC
   const [caFile, certFile, keyFile] = [ca, cert, key].map((name) => parameters.get(name) ?? undefined)
   const isKnown = [...parameters.keys()].every((name) => [ca, cert, key].some((known) => known === name))
   if (!isKnown || isSecure !== (caFile !== undefined)) {
-    throw new UsageError('copy expects an etcd TLS URL of the form etcds://HOST:PORT?cacert=FILE, optionally with &cert=FILE&key=FILE.')
+    throw new UsageError(
+      'copy expects an etcd TLS URL of the form etcds://HOST:PORT?cacert=FILE, optionally with &cert=FILE&key=FILE.',
+    )
   }
   if (caFile === undefined) return credentials.createInsecure()
   try {

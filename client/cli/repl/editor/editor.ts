@@ -1,9 +1,9 @@
-import type { InputStream, OutputStream } from '../../given.ts'
-import { commandIn } from '../commands.ts'
+import type { InputStream, OutputStream } from '../../shared-options.ts'
+import { parseReplCommand } from '../commands.ts'
 import { complete, functionAt } from '../completion.ts'
 import { signatureOf } from '../help.ts'
 import { History, historyFile } from '../history.ts'
-import { openIn } from '../open.ts'
+import { findUnclosedConstruct } from '../open.ts'
 import { completedInput, type Reader, splitLastLine, type Typed } from '../reader.ts'
 import { Draft } from './draft.ts'
 import { editExternally } from './external.ts'
@@ -105,7 +105,7 @@ export class Editor implements Reader {
       case 'ctrl-z':
         this.#view.finish(draft.text)
         // Suspends the whole process group, as the terminal would. The shell may be waiting for npm, not for this process.
-        await this.#keyboard.released(() => process.kill(0, 'SIGTSTP'))
+        await this.#keyboard.withNormalMode(() => process.kill(0, 'SIGTSTP'))
         return
       default:
         return draft.press(name, text, key)
@@ -120,14 +120,14 @@ export class Editor implements Reader {
     const { text } = this.#draft
     const [above, line] = splitLastLine(text)
     const [first = '', ...others] = text.split('\n')
-    const command = commandIn(first)
+    const command = parseReplCommand(first)
     if (text.trim() === '') this.#finish()
     else if (line.trim() === '.edit' || command?.name === '.edit') await this.#edit(command ? '' : above)
-    else if (command?.rest && (command.name === '.explain' || openIn(command.rest))) {
+    else if (command?.rest && (command.name === '.explain' || findUnclosedConstruct(command.rest))) {
       // Treat the following lines as part of the argument. If they became the next draft, the rest of the program would
       // be run instead of explained.
       this.#finish()
-      return { command: commandIn(text) ?? command }
+      return { command: parseReplCommand(text) ?? command }
     } else if (command !== undefined) {
       // Lines that were pasted after a command become the next draft.
       this.#draft.set(first)
@@ -140,8 +140,9 @@ export class Editor implements Reader {
         this.#finish()
         return typed
       }
-      if (line.trim() === '') this.#hint = `${openIn(above)} is not closed yet; Ctrl-C abandons the program`
-      else if (commandIn(line)) this.#hint = 'this line was added to your program; Ctrl-C abandons the program'
+      if (line.trim() === '')
+        this.#hint = `${findUnclosedConstruct(above)} is not closed yet; Ctrl-C abandons the program`
+      else if (parseReplCommand(line)) this.#hint = 'this line was added to your program; Ctrl-C abandons the program'
       this.#draft.set(`${text}\n`)
     }
     return undefined
@@ -162,10 +163,10 @@ export class Editor implements Reader {
 
   /** Edits the unfinished program, or else the previous one. The result becomes the draft, and is not sent yet. */
   async #edit(unfinished: string): Promise<void> {
-    const program = unfinished || (this.#history.entries.find((entry) => commandIn(entry) === undefined) ?? '')
+    const program = unfinished || (this.#history.entries.find((entry) => parseReplCommand(entry) === undefined) ?? '')
     this.#view.finish(this.#draft.text)
     try {
-      const edited = await this.#keyboard.released(() => editExternally(program))
+      const edited = await this.#keyboard.withNormalMode(() => editExternally(program))
       this.#draft.set(edited && `${edited}\n`)
       this.#hint = edited && 'Enter sends the program; Ctrl-C abandons it'
     } catch (error) {

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { shellWord } from '../../../admin/command-lines.ts'
+import { quoteForShell } from '../../../admin/command-lines.ts'
 import { readText } from '../../text-input.ts'
 
 /** Opens the text in the user's editor, and returns what was saved. Throws if the editor fails. */
@@ -16,7 +16,7 @@ export async function editExternally(text: string): Promise<string> {
     writeFileSync(file, `${text}\n`)
     // The variable can contain arguments, as in `code --wait`.
     const [status, signal] = await once(
-      spawn(`${editor} ${shellWord(file)}`, { shell: true, stdio: 'inherit' }),
+      spawn(`${editor} ${quoteForShell(file)}`, { shell: true, stdio: 'inherit' }),
       'exit',
     )
     if (status !== 0) throw new Error(`${editor} exited with ${signal ?? `status ${status}`}`)

@@ -1,5 +1,5 @@
 import { emitKeypressEvents, type Key } from 'node:readline'
-import type { InputStream, OutputStream } from '../../given.ts'
+import type { InputStream, OutputStream } from '../../shared-options.ts'
 
 /** A key press, or a whole paste. */
 export interface Keystroke {
@@ -55,7 +55,7 @@ export class Keyboard {
   }
 
   /** Restores the terminal's normal mode while another process uses it. */
-  async released<T>(act: () => T): Promise<Awaited<T>> {
+  async withNormalMode<T>(act: () => T): Promise<Awaited<T>> {
     this.#capture(false)
     try {
       return await act()

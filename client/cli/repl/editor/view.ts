@@ -1,7 +1,7 @@
 import { clearScreenDown, cursorTo, moveCursor } from 'node:readline'
-import { highlight, type Look } from '../../../../lang/tools/highlight.ts'
+import { type HighlightStyle, highlight } from '../../../../lang/tools/highlight.ts'
 import { visible } from '../../../../lang/tools/visible.ts'
-import type { OutputStream } from '../../given.ts'
+import type { OutputStream } from '../../shared-options.ts'
 import { truncate, widthOf } from '../../width.ts'
 import { paint, showsColours } from '../colours.ts'
 import { CONTINUATION, PROMPT } from '../reader.ts'
@@ -86,7 +86,7 @@ export class View {
   }
 
   #layOut({ text, cursor: target }: Content): Layout {
-    const looks = new Array<Look | undefined>(text.length)
+    const looks = new Array<HighlightStyle | undefined>(text.length)
     const isColoured = showsColours(this.#output) && !text.startsWith('.')
     for (const { look, start, end } of isColoured ? highlight(text) : []) looks.fill(look, start, end)
     const rows = [PROMPT]

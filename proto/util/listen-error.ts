@@ -1,5 +1,5 @@
 /** Explains why listening on `address` (`host:port`) failed, as a sentence fragment. */
-export function whyDeaf(address: string, error: unknown): string {
+export function describeListenError(address: string, error: unknown): string {
   const cannot = `cannot listen on ${address}`
   switch ((error as NodeJS.ErrnoException).code) {
     case 'EADDRINUSE':

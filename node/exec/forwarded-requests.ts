@@ -14,7 +14,7 @@ interface Waiting {
  * from each other, this node may learn that the decree is chosen before the leader's response arrives, and then
  * responds to the client itself.
  */
-export class PassedOn {
+export class ForwardedRequests {
   readonly #view: ReadView
   readonly #waiting = new Set<Waiting>()
   readonly #onRespondError: (error: unknown) => void

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { PassedOn } from './passed-on.ts'
+import { ForwardedRequests } from './forwarded-requests.ts'
 import type { Request, Response } from './requests.ts'
 import { LoneCluster } from './testing/lone-cluster.ts'
 
@@ -21,15 +21,15 @@ test('what was passed on is answered from the decree that holds its result, when
   const other = new LoneCluster().lead()
   const session = other.opened()
   const answers: Response[] = []
-  const passedOn = new PassedOn(other.view, fail)
-  passedOn.expect(requestOf(session, 1), (response) => answers.push(response))
-  passedOn.expect(requestOf(session, 2), (response) => answers.push(response))
+  const forwarded = new ForwardedRequests(other.view, fail)
+  forwarded.expect(requestOf(session, 1), (response) => answers.push(response))
+  forwarded.expect(requestOf(session, 2), (response) => answers.push(response))
   const { responses } = other.run(session, 1, 'append a x')
-  passedOn.learned()
+  forwarded.learned()
   expect(answers).toEqual([])
   other.decree()
-  passedOn.learned()
-  passedOn.learned()
+  forwarded.learned()
+  forwarded.learned()
   expect(answers).toEqual(responses)
   expect(answers).toMatchObject([{ type: 'committed', revision: 2 }])
 })
@@ -38,13 +38,13 @@ test('nobody is answered who no longer waits, nor questions of other kinds', () 
   const other = new LoneCluster().lead()
   const session = other.opened()
   const answers: Response[] = []
-  const passedOn = new PassedOn(other.view, fail)
-  const release = passedOn.expect(requestOf(session, 1), (response) => answers.push(response))
-  passedOn.expect(requestOf(session, 1, 'outcome'), (response) => answers.push(response))
+  const forwarded = new ForwardedRequests(other.view, fail)
+  const release = forwarded.expect(requestOf(session, 1), (response) => answers.push(response))
+  forwarded.expect(requestOf(session, 1, 'outcome'), (response) => answers.push(response))
   release()
   other.run(session, 1, 'append a x')
   other.decree()
-  passedOn.learned()
+  forwarded.learned()
   expect(answers).toEqual([])
 })
 
@@ -53,12 +53,12 @@ test('an answer that cannot be given is told, and others are given', () => {
   const session = other.opened()
   const answers: Response[] = []
   const errors: unknown[] = []
-  const passedOn = new PassedOn(other.view, (error) => errors.push(error))
-  passedOn.expect(requestOf(session, 1), () => fail('gone'))
-  passedOn.expect(requestOf(session, 1), (response) => answers.push(response))
+  const forwarded = new ForwardedRequests(other.view, (error) => errors.push(error))
+  forwarded.expect(requestOf(session, 1), () => fail('gone'))
+  forwarded.expect(requestOf(session, 1), (response) => answers.push(response))
   other.run(session, 1, 'append a x')
   other.decree()
-  passedOn.learned()
+  forwarded.learned()
   expect(errors).toEqual(['gone'])
   expect(answers).toHaveLength(1)
 })
@@ -68,10 +68,10 @@ test('what callers name themselves is left to the leader: a read under the name 
   other.run('l1', 1, 'append a x')
   other.decree()
   const answers: Response[] = []
-  const passedOn = new PassedOn(other.view, fail)
-  passedOn.expect(requestOf('l1', 1), (response) => answers.push(response))
+  const forwarded = new ForwardedRequests(other.view, fail)
+  forwarded.expect(requestOf('l1', 1), (response) => answers.push(response))
   other.run('l2', 1, 'append a y')
   other.decree()
-  passedOn.learned()
+  forwarded.learned()
   expect(answers).toEqual([])
 })

@@ -5,8 +5,8 @@ import type { OnEntries } from '../admin/backup/restore.ts'
 import { entriesText } from '../admin/words.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
-import type { SharedOptions, Streams } from './given.ts'
-import { tellFailure } from './output.ts'
+import { reportCommandFailure } from './output.ts'
+import type { SharedOptions, Streams } from './shared-options.ts'
 import { UsageError } from './usage.ts'
 
 /** Returns to the beginning of the line, and erases it. */
@@ -22,7 +22,7 @@ export interface Progress {
 export const NO_PROGRESS: Progress = { show: () => {}, clear: () => {} }
 
 /** Updates a single line on a terminal. Otherwise prints a line periodically. */
-export function progressOn(stderr: Writable & { readonly isTTY?: boolean }): Progress {
+export function createProgress(stderr: Writable & { readonly isTTY?: boolean }): Progress {
   const isTerminal = stderr.isTTY === true
   let [saidAtMs, said] = [performance.now(), '']
   const show = (text: string) => {
@@ -35,20 +35,20 @@ export function progressOn(stderr: Writable & { readonly isTTY?: boolean }): Pro
 }
 
 /** A command's result: a human-readable sentence, and the fields of the JSON output. */
-export interface Done {
+export interface CommandResult {
   readonly text: string
   readonly fields: object
 }
 
 /** Runs a potentially slow command, reporting its progress and then its result or error. Returns the exit status. */
-export async function tellDone(
+export async function runAndReport(
   { json }: Pick<SharedOptions, 'json'>,
   { stdout, stderr }: Pick<Streams, 'stdout' | 'stderr'>,
-  act: (progress: Progress) => Promise<Done>,
+  act: (progress: Progress) => Promise<CommandResult>,
   jsonOf?: (error: DecreeError) => string,
 ): Promise<0 | 1> {
   // Scheduled commands should write nothing to standard error unless they fail.
-  const progress = stderr.isTTY === true && !json ? progressOn(stderr) : NO_PROGRESS
+  const progress = stderr.isTTY === true && !json ? createProgress(stderr) : NO_PROGRESS
   try {
     const { text, fields } = await act(progress)
     progress.clear()
@@ -57,12 +57,12 @@ export async function tellDone(
   } catch (thrown) {
     if (thrown instanceof UsageError) throw thrown
     progress.clear()
-    return tellFailure(thrown, json, { stdout, stderr }, undefined, jsonOf)
+    return reportCommandFailure(thrown, json, { stdout, stderr }, undefined, jsonOf)
   }
 }
 
 /** Shows progress in the form `45 % of 12,000 entries saved`. */
-export function showing(progress: Progress, done: string): OnEntries {
+export function entryProgressReporter(progress: Progress, done: string): OnEntries {
   return ({ entries, all }) =>
     progress.show(`${all === 0 ? 100 : Math.floor((100 * entries) / all)} % of ${entriesText(all)} ${done}`)
 }

@@ -8,14 +8,14 @@ import { forEachTable, type Row, type Table } from '../tables.ts'
 
 const TAG = Buffer.from([0x8d, 0x01]).readUInt16LE()
 const TAG_BYTES = 2
-const SEAL_BYTES = TAG_BYTES + 4
+const CHECKSUM_TRAILER_BYTES = TAG_BYTES + 4
 
 /** The CRC-32 of each table's name, which seeds the checksums of its rows. */
 const NAMES = forEachTable((table) => crc32(table))
 
 /** Returns the value with its checksum appended. */
-export function seal(table: Table, key: Uint8Array, value: Uint8Array): Uint8Array {
-  const sealed = Buffer.allocUnsafe(value.length + SEAL_BYTES)
+export function appendChecksum(table: Table, key: Uint8Array, value: Uint8Array): Uint8Array {
+  const sealed = Buffer.allocUnsafe(value.length + CHECKSUM_TRAILER_BYTES)
   sealed.set(value)
   sealed.writeUInt16LE(TAG, value.length)
   sealed.writeUInt32LE(sumOf(table, key, value), value.length + TAG_BYTES)
@@ -23,8 +23,8 @@ export function seal(table: Table, key: Uint8Array, value: Uint8Array): Uint8Arr
 }
 
 /** Returns a view of the value without its checksum, or null if the checksum is missing or wrong. */
-export function unseal(table: Table, key: Uint8Array, sealed: Uint8Array): Uint8Array | null {
-  const end = sealed.length - SEAL_BYTES
+export function verifyChecksum(table: Table, key: Uint8Array, sealed: Uint8Array): Uint8Array | null {
+  const end = sealed.length - CHECKSUM_TRAILER_BYTES
   if (end < 0) return null
   // lmdb reuses a large buffer for small values and overrides its `length`, which native code does not see.
   const value = sealed.subarray(0, end)
@@ -49,8 +49,8 @@ function sumAt(bytes: Uint8Array, at: number): number {
 }
 
 /** Like `verifyChecksum`, but throws a StoreError `corrupt` that names the row. */
-export function unsealed(place: string, table: Table, key: Uint8Array, sealed: Uint8Array): Uint8Array {
-  const value = unseal(table, key, sealed)
+export function verifyOrThrow(place: string, table: Table, key: Uint8Array, sealed: Uint8Array): Uint8Array {
+  const value = verifyChecksum(table, key, sealed)
   if (value !== null) return value
   throw new StoreError('corrupt', `The record of ${nameOf(table, key)} in ${place} is damaged: its checksum is wrong.`)
 }
@@ -59,7 +59,7 @@ export function unsealed(place: string, table: Table, key: Uint8Array, sealed: U
  * A row whose value is fetched and verified on first access. This lets a scan skip a damaged row that has a newer
  * version in memory.
  */
-export class SealedRow implements Row {
+export class ChecksummedRow implements Row {
   readonly key: Uint8Array
   readonly #place: string
   readonly #table: Table
@@ -74,7 +74,7 @@ export class SealedRow implements Row {
   }
 
   get value(): Uint8Array {
-    this.#value ??= unsealed(this.#place, this.#table, this.key, this.#sealed())
+    this.#value ??= verifyOrThrow(this.#place, this.#table, this.key, this.#sealed())
     return this.#value
   }
 }

@@ -4,14 +4,14 @@ import { type Memory, memoryOf } from '../node/runtime/process-memory.ts'
 import type { DecreeSystem } from '../test/harness/systems/decree.ts'
 
 /** The resources that a cluster holds. */
-export interface Holding {
+export interface ResourceUsage {
   /** Total size of a node's files. */
   readonly diskBytes: number
   /** The memory usage of each node, or null where it is unavailable. */
   readonly memory: readonly (Memory | null)[]
 }
 
-export function holdingOf({ nodes }: DecreeSystem): Holding {
+export function holdingOf({ nodes }: DecreeSystem): ResourceUsage {
   const { directory, addresses } = nodes
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' })
   // Files may disappear while they are listed.
@@ -23,7 +23,7 @@ export function holdingOf({ nodes }: DecreeSystem): Holding {
 }
 
 /** Returns each node's memory usage excluding file-backed pages, or null where unavailable. */
-export function ownBytes({ memory }: Holding): readonly (number | null)[] {
+export function ownBytes({ memory }: ResourceUsage): readonly (number | null)[] {
   return memory.map((one) => one?.ownBytes ?? null)
 }
 
@@ -37,7 +37,7 @@ export async function restartAll(system: DecreeSystem): Promise<number> {
 }
 
 /** Returns a message for each node whose memory usage grew by more than `allowed`. */
-export function grown(
+export function describeMemoryGrowth(
   was: readonly (number | null)[],
   is: readonly (number | null)[],
   allowed: (wasBytes: number) => number,

@@ -7,13 +7,17 @@ export type ServerEvent =
   | { readonly status: 'found'; readonly address: string }
   | { readonly status: 'lost'; readonly address: string; readonly error: DecreeError }
 
-export type ServerNews = (event: ServerEvent) => void
+export type ServerListener = (event: ServerEvent) => void
 
 /**
  * Returns a callback that notifies the application once each time a server is found or lost, or undefined if `onServer`
  * is not set. Throws `invalid_argument`.
  */
-export function newsFor({ onServer }: { readonly onServer?: ServerNews | undefined }): ServerNews | undefined {
+export function createServerListener({
+  onServer,
+}: {
+  readonly onServer?: ServerListener | undefined
+}): ServerListener | undefined {
   if (onServer === undefined) return undefined
   if (typeof onServer !== 'function') throw invalid('onServer must be a function')
   const last = new Map<string, ServerEvent['status']>()

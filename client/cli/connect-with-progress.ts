@@ -1,8 +1,8 @@
-import type { Connection } from '../admin/diagnosis.ts'
+import type { ClusterConnection } from '../admin/diagnosis.ts'
 import { connectSession } from '../connect.ts'
 import { LIMITS } from '../limits.ts'
 import { dialGrpc } from '../session/grpc.ts'
-import { clusterOf, type SharedOptions, type Streams, timeoutOf } from './given.ts'
+import { clusterOf, type SharedOptions, type Streams, timeoutOf } from './shared-options.ts'
 
 /** After one server is unreachable, how long to wait for the remaining servers before notifying the user. */
 const OTHERS_MS = 100
@@ -10,15 +10,15 @@ const OTHERS_MS = 100
 const SILENCE_MS = 1_000
 
 /** Connects to the cluster that a command targets. See `connectSession` for `willWrite`. */
-export type Connect = (willWrite: boolean) => Promise<Connection>
+export type Connect = (willWrite: boolean) => Promise<ClusterConnection>
 
 /**
  * Returns a function that connects according to the options. If connecting is slow, it reports the reason on standard
  * error. Throws `UsageError` for an invalid option.
  */
-export function connecting(given: SharedOptions, { stderr }: Streams): Connect {
+export function createConnector(given: SharedOptions, { stderr }: Streams): Connect {
   const say = (what: string) => void stderr.write(`${what}\n`)
-  const note = given.verbose ? sparingly(say) : undefined
+  const note = given.verbose ? throttleRepeats(say) : undefined
   // `--verbose` prints these messages anyway, and `--json` promises a single line.
   const isQuiet = given.verbose || given.json
   const { servers, credentials } = clusterOf(given)
@@ -53,14 +53,14 @@ export function connecting(given: SharedOptions, { stderr }: Streams): Connect {
 }
 
 /** Limits each distinct message to once per second, because repeated connection attempts fail in the same way. */
-function sparingly(say: (what: string) => void): (what: string) => void {
+function throttleRepeats(say: (what: string) => void): (what: string) => void {
   const saidAtMs = new Map<string, number>()
   return (what) => {
     const nowMs = performance.now()
-    if (nowMs - (saidAtMs.get(what) ?? Number.NEGATIVE_INFINITY) < AGAIN_MS) return
+    if (nowMs - (saidAtMs.get(what) ?? Number.NEGATIVE_INFINITY) < REPEAT_INTERVAL_MS) return
     saidAtMs.set(what, nowMs)
     say(what)
   }
 }
 
-const AGAIN_MS = 1_000
+const REPEAT_INTERVAL_MS = 1_000

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Config } from '../core/index.ts'
 import { LEVEL } from '../exec/index.ts'
-import { MemberNews } from './member-news.ts'
+import { PeerStatusExchange } from './peer-status.ts'
 
 const CONFIG: Config = {
   cluster: 'c0ffee',
@@ -9,13 +9,13 @@ const CONFIG: Config = {
   members: ['a', 'b', 'c'].map((id) => ({ id, address: `${id}:1` })),
 }
 
-/** Returns node `a`'s `MemberNews` and a function that simulates another node reporting its level. */
+/** Returns node `a`'s `PeerStatusExchange` and a function that simulates another node reporting its level. */
 function newsOfA() {
   const ignore = { heard: () => undefined, ponged: () => undefined }
   const sources = { access: ignore, capacity: ignore, comparison: ignore, time: ignore, watching: ignore }
-  const news = new MemberNews('a', undefined, 1_000, sources as never)
+  const news = new PeerStatusExchange('a', undefined, 1_000, sources as never)
   const hear = (from: string, level: number) =>
-    news.heard({ cluster: CONFIG.cluster, from, to: 'a', sentAtUs: 0, clockMs: 0, answer: [], level })
+    news.onPong({ cluster: CONFIG.cluster, from, to: 'a', sentAtUs: 0, clockMs: 0, answer: [], level })
   return { news, hear }
 }
 

@@ -1,4 +1,4 @@
-import { tlsTrouble } from '../../proto/transport/tls/trouble.ts'
+import { describeTlsError } from '../../proto/transport/tls/errors.ts'
 
 /** Error messages of the operating system and grpc-js, with plain explanations. */
 const REASONS: readonly (readonly [RegExp, string])[] = [
@@ -15,10 +15,10 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
 ]
 
 /** Explains in plain words why a connection failed. Falls back to the message of grpc-js. */
-export function plainTrouble(details: string): string {
+export function describeConnectError(details: string): string {
   const [, httpStatus] = /^Received HTTP status code (\d+)$/.exec(details) ?? []
   if (httpStatus !== undefined) return `a proxy or web server responded with HTTP status ${httpStatus}`
-  const plain = tlsTrouble(details) ?? REASONS.find(([pattern]) => pattern.test(details))?.[1]
+  const plain = describeTlsError(details) ?? REASONS.find(([pattern]) => pattern.test(details))?.[1]
   if (plain !== undefined) return plain
   return /Last error: (?:Error: )?(.*?)\.? Resolution note/.exec(details)?.[1] ?? details
 }

@@ -1,10 +1,10 @@
-import { SUBJECT_TRAILER, TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
-import { legacySubject } from '../session/legacy-errors.ts'
 import { type ChannelCredentials, status as codes, type ServiceError } from '@grpc/grpc-js'
 import { type StatusResponse, StoreClient } from '../../proto/gen/decree/v1/store.ts'
-import { tlsTrouble } from '../../proto/transport/tls/trouble.ts'
+import { describeTlsError } from '../../proto/transport/tls/errors.ts'
+import { SUBJECT_TRAILER, TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { OWN_CONNECTION_OPTIONS } from '../limits.ts'
-import { plainTrouble } from '../session/network-trouble.ts'
+import { describeConnectError } from '../session/connect-errors.ts'
+import { legacySubject } from '../session/legacy-errors.ts'
 import { unary } from '../session/unary.ts'
 
 /** The addresses and credentials with which admin operations connect to a cluster. */
@@ -43,44 +43,44 @@ export interface NoStatus extends AbsentNode {
   readonly isStopped?: boolean
 }
 
-export interface AskOptions {
+export interface FetchStatusOptions {
   /** Also request a hash of each node's whole state, which reads all its data. Default false. */
   readonly hash?: boolean | undefined
   /** Timeout for each server, in milliseconds. Default 2,000, or 60,000 with a hash. */
   readonly timeoutMs?: number | undefined
 }
 
-interface RequestOptions extends AskOptions {
+interface RequestOptions extends FetchStatusOptions {
   /** Also request each node's current activity and recent events. */
   readonly load?: boolean
 }
 
-const ANSWER_MS = 2_000
+const STATUS_TIMEOUT_MS = 2_000
 const HASH_MS = 60_000
 
 /**
  * Requests the status of the seed nodes, and of all members and joining nodes that they report. The result is sorted by
  * address.
  */
-export async function askStatus(
+export async function fetchClusterStatus(
   access: ClusterAccess,
   { hash = false, load = false, timeoutMs }: RequestOptions = {},
 ): Promise<readonly ServerStatus[]> {
   const found = new Map<string, ServerStatus>()
   let next = new Set(access.servers)
   while (next.size > 0) {
-    const asked = await Promise.all([...next].map((address) => askOne(access, address, { load, timeoutMs })))
+    const asked = await Promise.all([...next].map((address) => fetchNodeStatus(access, address, { load, timeoutMs })))
     for (const server of asked) found.set(server.address, server)
-    const named = asked.flatMap((server) => (server.reached ? namedBy(server.status) : []))
+    const named = asked.flatMap((server) => (server.reached ? reportedAddresses(server.status) : []))
     next = new Set(named.filter((address) => !found.has(address)))
   }
-  const servers = oncePerNode([...found.values()]).sort((a, b) => (a.address < b.address ? -1 : 1))
+  const servers = deduplicateNodes([...found.values()]).sort((a, b) => (a.address < b.address ? -1 : 1))
   if (!hash) return servers
   // Request all hashes concurrently, because only states at the same slot can be compared.
   return Promise.all(
     servers.map(async (server) => {
       if (!server.reached) return server
-      const hashed = await askOne(access, server.address, { hash, timeoutMs: timeoutMs ?? HASH_MS })
+      const hashed = await fetchNodeStatus(access, server.address, { hash, timeoutMs: timeoutMs ?? HASH_MS })
       return hashed.reached ? hashed : { ...server, unhashed: hashed.why }
     }),
   )
@@ -90,7 +90,7 @@ export async function askStatus(
  * Returns all node addresses in a status: the members, a joining node, and the peers that a node without a cluster is
  * waiting for.
  */
-export function namedBy({ cluster, members, change, process }: StatusResponse): readonly string[] {
+export function reportedAddresses({ cluster, members, change, process }: StatusResponse): readonly string[] {
   const awaited = cluster === '' ? (process?.settings?.nodeIps ?? []) : []
   const added = change?.add === undefined ? [] : [change.add]
   return [...[...members, ...added].map(({ address }) => address), ...awaited]
@@ -100,7 +100,7 @@ export function namedBy({ cluster, members, change, process }: StatusResponse): 
  * Deduplicates nodes that were reached at several addresses. Prefers the address that the node itself reports, unless
  * that address is unreachable from here.
  */
-export function oncePerNode(servers: readonly ServerStatus[]): ServerStatus[] {
+export function deduplicateNodes(servers: readonly ServerStatus[]): ServerStatus[] {
   const names = new Map<string, string>()
   for (const server of servers) {
     if (!server.reached) continue
@@ -115,20 +115,20 @@ export function oncePerNode(servers: readonly ServerStatus[]): ServerStatus[] {
 }
 
 /** Requests the status of one server only. */
-export async function askOne(
+export async function fetchNodeStatus(
   { credentials, signal }: Omit<ClusterAccess, 'servers'>,
   address: string,
   options: RequestOptions = {},
 ): Promise<ServerStatus> {
   const client = new StoreClient(address, credentials, OWN_CONNECTION_OPTIONS)
-  return askBy(client, address, options, signal).finally(() => client.close())
+  return fetchStatusWithClient(client, address, options, signal).finally(() => client.close())
 }
 
 /** Like `fetchNodeStatus`, but reuses a connection. */
-export async function askBy(
+export async function fetchStatusWithClient(
   client: StoreClient,
   address: string,
-  { hash = false, load = false, timeoutMs = ANSWER_MS }: RequestOptions,
+  { hash = false, load = false, timeoutMs = STATUS_TIMEOUT_MS }: RequestOptions,
   signal?: AbortSignal,
 ): Promise<ServerStatus> {
   try {
@@ -136,39 +136,42 @@ export async function askBy(
     return { address, reached: true, status: await asking }
   } catch (error) {
     const trouble = error as ServiceError
-    return { address, reached: false, why: explain(trouble, timeoutMs), ...kindOf(trouble) }
+    return { address, reached: false, why: describeRpcError(trouble, timeoutMs), ...classifyStatusError(trouble) }
   }
 }
 
-function kindOf({ code, details, metadata }: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
+function classifyStatusError({
+  code,
+  details,
+  metadata,
+}: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
   // A partitioned node may not know the access token, and reports this with a different code.
   const subject = metadata?.get(SUBJECT_TRAILER)[0] ?? legacySubject('unreachable', details)
-  const isAboutAccess =
-    code === codes.UNAUTHENTICATED || code === codes.PERMISSION_DENIED || subject === TOKEN_SUBJECT
+  const isAboutAccess = code === codes.UNAUTHENTICATED || code === codes.PERMISSION_DENIED || subject === TOKEN_SUBJECT
   return {
-    isRefusal: isAboutAccess || tlsTrouble(details) !== undefined,
+    isRefusal: isAboutAccess || describeTlsError(details) !== undefined,
     isUnauthenticated: code === codes.UNAUTHENTICATED,
     isStopped: /ECONNREFUSED/.test(details),
   }
 }
 
 /** Formats a server that returned no status for display in tables. */
-export function absenceText({ why, isRefusal = false }: NoStatus): string {
+export function formatAbsentNode({ why, isRefusal = false }: NoStatus): string {
   return `${isRefusal ? 'refused' : 'unreachable'}: ${why}`
 }
 
 /** The machine-readable counterpart of `formatAbsentNode`. */
-export function absenceOf({ address, reached, why }: NoStatus): AbsentNode {
+export function toAbsentNode({ address, reached, why }: NoStatus): AbsentNode {
   return { address, reached, why }
 }
 
-export function explain({ code, details }: ServiceError, timeoutMs: number): string {
+export function describeRpcError({ code, details }: ServiceError, timeoutMs: number): string {
   switch (code) {
     case codes.DEADLINE_EXCEEDED:
       return `no answer within ${timeoutMs} ms`
     case codes.UNIMPLEMENTED:
       return 'the server at this address is not a compatible Decree node'
     default:
-      return plainTrouble(details)
+      return describeConnectError(details)
   }
 }

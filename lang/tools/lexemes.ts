@@ -1,12 +1,12 @@
 import { type ScanListener, scan, type TokenKind } from '../parse/scan.ts'
 
 /** A token or a comment. Offsets are in UTF-16 units. */
-export interface Piece {
+export interface Lexeme {
   readonly start: number
   readonly end: number
 }
 
-export interface TokenPiece extends Piece {
+export interface TokenLexeme extends Lexeme {
   readonly kind: TokenKind
 }
 
@@ -17,15 +17,15 @@ export interface WrittenLiteral {
 }
 
 /** The tokens and comments of a text. */
-export class Pieces implements ScanListener {
+export class Lexemes implements ScanListener {
   readonly text: string
   readonly has: 'all' | 'tokens'
   /** Indexed by token number. */
-  readonly tokens: TokenPiece[] = []
+  readonly tokens: TokenLexeme[] = []
   /**
    * The comments before each token, keyed by token number. Comments after the last token are keyed by the token count.
    */
-  readonly #comments = new Map<number, Piece[]>()
+  readonly #comments = new Map<number, Lexeme[]>()
 
   /** `has: 'tokens'` ignores comments. Throws a TextFault. */
   constructor(text: string, has: 'all' | 'tokens' = 'all') {
@@ -52,7 +52,7 @@ export class Pieces implements ScanListener {
   }
 
   /** The comments directly before a token, in order. */
-  comments(token: number): readonly Piece[] {
+  comments(token: number): readonly Lexeme[] {
     return this.#comments.get(token) ?? []
   }
 

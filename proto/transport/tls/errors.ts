@@ -8,7 +8,7 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
 ]
 
 /** Explains a TLS failure in plain words. Returns undefined for other errors. */
-export function tlsTrouble(message: string): string | undefined {
+export function describeTlsError(message: string): string | undefined {
   const [, names] = /does not match certificate's altnames: .*list: (.*?)\.? ?(?:\(|$|Resolution)/.exec(message) ?? []
   if (names !== undefined) return `its certificate is for ${names}`
   const words = message.replaceAll('_', ' ')

@@ -14,7 +14,7 @@ export interface Passed {
 }
 
 /** Whether this response makes a node forward the request to the leader. */
-export function isPassable(
+export function isForwardable(
   response: Response,
 ): response is Response & { readonly leader: { readonly address: string } } {
   return response.type === 'redirect' && response.leader !== null && !response.proposed
@@ -25,7 +25,7 @@ export function isPassable(
  * response, or the outcome that the node itself learns earlier. Messages may be lost, so there may be no response.
  * `act` runs a function in the server process if it still exists.
  */
-export function passOn(
+export function forwardRequest(
   world: World,
   name: string,
   engine: Engine,
@@ -36,7 +36,7 @@ export function passOn(
   const { network, witness, truth } = world
   const receiver = world.machineAt(leader)
   let isAnswered = false
-  const release = engine.passedOn.expect(request, (response) => {
+  const release = engine.forwarded.expect(request, (response) => {
     isAnswered = true
     witness.saw('answered by a node that does not lead')
     truth.decrees.answeredByFollower(response)

@@ -1,6 +1,6 @@
 import { audienceOf, type Config, type Core, type NodeId } from '../core/index.ts'
 import { type LaggingMember, LEVEL } from '../exec/index.ts'
-import type { PeerNews, PingMessage } from '../peer/index.ts'
+import type { PeerReport, PingMessage } from '../peer/index.ts'
 import type { AccessControl } from './access-control.ts'
 import type { Capacity } from './capacity.ts'
 import type { ClusterTime } from './cluster-time.ts'
@@ -17,12 +17,12 @@ interface Sources {
 }
 
 /** Cap on the reported time without an outage, ms. */
-const TOLD_MS_MAX = 3_600_000
+const REPORTED_UPTIME_MS_MAX = 3_600_000
 /** Live members respond to pings within this time, ms. */
 const ANSWER_MS = 2_000
 
 /** The status that members exchange in their ping responses. */
-export class MemberNews {
+export class PeerStatusExchange {
   /** The feature level of each member's software. */
   readonly #levels = new Map<NodeId, number>()
   readonly #localAdmin: string | undefined
@@ -38,13 +38,13 @@ export class MemberNews {
   }
 
   /** The status that this node adds to its ping response. `state` is null if there is no core. */
-  own(state: Core['state'] | null): PeerNews {
+  own(state: Core['state'] | null): PeerReport {
     const { capacity, time, watching } = this.#sources
     return {
       level: LEVEL,
       localAdmin: this.#localAdmin ?? '',
       watched: watching.hasReaders,
-      servedMs: Math.min(TOLD_MS_MAX, Math.floor(time.servedMs)),
+      servedMs: Math.min(REPORTED_UPTIME_MS_MAX, Math.floor(time.servedMs)),
       shortage: capacity.ownShortage ?? '',
       acceptedSlot: state?.accepted?.slot ?? 0,
       configVersion: state?.config.version ?? 0,
@@ -52,15 +52,15 @@ export class MemberNews {
   }
 
   /** Handles a peer's ping response. A missing field means that the peer's version does not support it. */
-  heard(response: PingMessage): void {
+  onPong(response: PingMessage): void {
     const { from, shortage = '', level = 0, localAdmin = '', watched, servedMs = 0, sentAtUs } = response
     const { access, capacity, comparison, time, watching } = this.#sources
-    capacity.heard(from, shortage || null)
+    capacity.recordPeerShortage(from, shortage || null)
     comparison.ponged(response)
-    watching.heard(from, watched === true)
+    watching.onPong(from, watched === true)
     this.#levels.set(from, level)
-    access.heard(from, localAdmin)
-    time.heard(servedMs, sentAtUs / 1_000)
+    access.recordPeerSecret(from, localAdmin)
+    time.onPong(servedMs, sentAtUs / 1_000)
   }
 
   /**

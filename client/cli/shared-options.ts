@@ -4,7 +4,7 @@ import type { ChannelCredentials } from '@grpc/grpc-js'
 import type { Command, CommandOptions } from 'commander'
 import { parseAddresses } from '../../proto/transport/address.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
-import type { ClusterAccess } from '../admin/ask.ts'
+import type { ClusterAccess } from '../admin/fetch-status.ts'
 import { serversInEnvironment, VARIABLES, variable } from '../environment.ts'
 import { parseTimeout, UsageError } from './usage.ts'
 
@@ -42,14 +42,15 @@ export interface Streams {
 }
 
 /** Rejects options that apply only when running a program. */
-export function refuse(command: string, given: SharedOptions, names: readonly (keyof SharedOptions)[]): void {
+export function rejectOptions(command: string, given: SharedOptions, names: readonly (keyof SharedOptions)[]): void {
   const name = names.find((each) => given[each] !== undefined)
   if (name === undefined) return
   if (['call', 'get', 'put', 'scan'].includes(command)) {
     throw new UsageError(`--${name} cannot be combined with ${command}.`)
   }
   if (name === 'execute' || name === 'file') throw new UsageError(`${command} does not run a program.`)
-  if (name === 'serverIp') throw new UsageError(`--server-ip cannot be used with ${command}; its arguments name the clusters.`)
+  if (name === 'serverIp')
+    throw new UsageError(`--server-ip cannot be used with ${command}; its arguments name the clusters.`)
   throw new UsageError(`--${name} cannot be used with ${command}.`)
 }
 
@@ -65,7 +66,7 @@ export type Define = <G extends SharedOptions>(
  * Returns a function that adds commands to a group such as `member`, or to the top level. The commands reject the
  * options in `refused`, and pass their exit status to `end`.
  */
-export function commandsOf(
+export function createCommandDefiner(
   group: Command,
   refused: readonly (keyof SharedOptions)[],
   end: (status: number) => void,
@@ -79,7 +80,7 @@ export function commandsOf(
         const command = all.at(-1) as Command
         const given: SharedOptions = command.optsWithGlobals()
         const name = before + command.name()
-        refuse(name, given, refused)
+        rejectOptions(name, given, refused)
         end(await run(command.optsWithGlobals(), command.args))
       })
 }
@@ -98,14 +99,14 @@ export function clusterOf({ serverIp, credentials = PLAIN_CREDENTIALS }: SharedO
 /** `--timeout` or the environment variable, in milliseconds; undefined if neither is set. */
 export function timeoutOf(given: SharedOptions): number | undefined {
   const text = variable('timeout')
-  return patienceOf(given) ?? (text === undefined ? undefined : parseTimeout(text, VARIABLES.timeout))
+  return explicitTimeoutOf(given) ?? (text === undefined ? undefined : parseTimeout(text, VARIABLES.timeout))
 }
 
 /**
  * Parses `--timeout` for long-running commands. Ignores the timeout environment variable, which is meant for single
  * programs and would be too short.
  */
-export function patienceOf({ timeout }: SharedOptions): number | undefined {
+export function explicitTimeoutOf({ timeout }: SharedOptions): number | undefined {
   return timeout === undefined ? undefined : parseTimeout(timeout, '--timeout')
 }
 
