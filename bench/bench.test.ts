@@ -124,20 +124,6 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     for (const { serversUs } of ratios) expect(serversUs?.median).toBeGreaterThan(0)
   })
 
-  test('measures young processes once, before all rounds, and compares them with each other', async () => {
-    const args = [...SHORT, '--rounds', '2', '--callers', '2', '--young', '0.5', '--compare', 'tokens']
-    const { status, out, err } = await start([...args, '--data-dir', data, '--json']).ended
-    expect(status).toBe(0)
-    const young = ['decree, first 0.5 s', 'decree + tokens, first 0.5 s']
-    const warm = ['decree', 'decree + tokens']
-    const measured = [...err.matchAll(/^round \d: (.*), rmw, /gm)].map(([, name]) => name)
-    expect(measured).toEqual([...young, ...warm, ...warm.toReversed()])
-    const { figures, ratios }: Report = JSON.parse(out)
-    expect(figures.map(({ contestant }) => contestant)).toEqual([...young, ...warm])
-    const [ours = 0, theirs = 0] = figures.map(({ transactionsPerSecond }) => transactionsPerSecond.median)
-    expect(ratios).toMatchObject([{ with: young[1], throughput: { median: ours / theirs } }, { with: warm[1] }])
-  })
-
   test('soaks: a row for each period, a verdict in the end', async () => {
     const args = [...SHORT, '--callers', '8', '--soak', '3s', '--data-dir', data]
     const { status, out } = await start(args).ended
@@ -236,13 +222,11 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     [['--seconds', 'long'], /'--seconds <seconds>' argument 'long' is invalid/],
     [['--fast'], /unknown option '--fast'/],
     [['more'], /^There is no workload "more"; choose from rmw, put, .*, or all\.$/],
-    [['--compare', 'etcd,mongo'], /argument 'etcd,mongo' is invalid\. choose of etcd, redis, postgres, /],
+    [['--compare', 'etcd,mongo'], /argument 'etcd,mongo' is invalid\. choose from etcd, redis, postgres, /],
     [['--compare', 'redis', '--keys', '100'], /^With --compare, --keys must be at least twice the callers: 512\.$/],
     [['--soak', '10'], /use a time such as 90s or 10m/],
     [['--soak', '9s', '--compare', 'etcd'], /^--compare and --soak cannot be used together\.$/],
     [['--soak', '9s', '--load-minutes', '1'], /^--soak and --load-minutes cannot be used together\.$/],
-    [['--young', '10'], /^--young takes one workload and one number of --callers, /],
-    [['http', '--young', '10'], /^--young and http cannot be used together\.$/],
     [['--watchers', '5'], /^--watchers can only be used with watch\.$/],
     [['watch', '--compare', 'redis'], /^watch can be compared with etcd only\.$/],
     [['idle', '--compare', 'etcd-clients'], /^idle can be compared with etcd only\.$/],
@@ -270,7 +254,6 @@ describe('npm run bench', { timeout: 120_000 }, () => {
       '--quick',
       '--callers',
       '--compare',
-      '--young',
       '--soak',
       '--overload',
       '--against',

@@ -47,22 +47,6 @@ export async function runRounds(
   return [...series.values()]
 }
 
-/**
- * Measures the first seconds of each contestant and labels the results accordingly. Must run before any other workload.
- * The plan must specify exactly one workload and one caller count.
- */
-export async function runColdStart(
-  contestants: readonly Contestant[],
-  plan: Plan,
-  seconds: number,
-  say: ReportProgress,
-): Promise<readonly Series[]> {
-  // Otherwise each process of etcd's callers would spend its first seconds reading the revisions of all keys.
-  for (const { callers } of contestants) await callers.prepare()
-  const named = contestants.map((contestant) => ({ ...contestant, name: `${contestant.name}, first ${seconds} s` }))
-  return runRounds(named, { ...plan, rounds: 1, warmUp: 0, seconds }, say)
-}
-
 interface Plan extends Times {
   readonly workloads: readonly Workload[]
   readonly callers: readonly number[]

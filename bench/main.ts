@@ -2,12 +2,10 @@
 import { writeFileSync } from 'node:fs'
 import { constants } from 'node:os'
 import { exitWithUsage } from '../client/cli/usage.ts'
-import { KEYS_AT_ONCE } from '../test/harness/callers/driver.ts'
 import { Keys } from '../test/harness/callers/keys.ts'
 import { EXPLAINED } from '../test/harness/callers/workloads.ts'
 import { asMarkdown, asText, machineLine } from '../test/harness/page.ts'
-import { benchCodec } from './codec.ts'
-import { figuresFindings, ratiosOf, ratiosTable, runColdStart, runRounds } from './figures.ts'
+import { figuresFindings, ratiosOf, ratiosTable, runRounds } from './figures.ts'
 import { compareCosts, costsOf } from './guard.ts'
 import { idle } from './idle.ts'
 import { benchLanguage } from './lang.ts'
@@ -38,17 +36,13 @@ const BENCHMARKS: Readonly<Record<Mode, (stage: Stage, options: Options, say: Re
   modules,
 }
 
-const YOUNG =
-  'The first seconds are measured once, starting with the first call. Callers and servers are new processes, which have only ' +
-  `connected and filled the keys, up to ${KEYS_AT_ONCE} in a call. Callers of etcd have also read the keys' revisions.`
-
 /**
  * `npm run bench`. Exit status: 0 success, 1 failure, 2 usage error, or 128 plus the number of the terminating signal.
  */
 async function main(): Promise<void> {
   const args = process.argv.slice(2)
-  if ((args[0] === 'lang' || args[0] === 'codec') && args.length === 1) {
-    process.stdout.write(`${args[0] === 'lang' ? benchLanguage() : benchCodec()}\n`)
+  if (args[0] === 'lang' && args.length === 1) {
+    process.stdout.write(`${benchLanguage()}\n`)
     return
   }
   const options = await parseOptions(args).catch(exitWithUsage)
@@ -93,17 +87,15 @@ async function rounds(stage: Stage, options: Options, say: ReportProgress): Prom
     say(`filling ${name}`)
     await callers.fill()
   }
-  const young = options.young === undefined ? [] : await runColdStart(contestants, options, options.young, say)
   const series = await runRounds(contestants, options, say)
   for (const { name, callers } of contestants) {
     say(`reading everything back: ${name}`)
     await callers.verify()
   }
-  const findings = figuresFindings([...young, ...series], contestants)
-  const ratios = [...ratiosOf(young), ...ratiosOf(series)]
+  const findings = figuresFindings(series, contestants)
+  const ratios = ratiosOf(series)
   const compared = compareCosts(options.against ?? [], costsOf(findings.figures))
   const remarks = contestants.flatMap(({ system, remarks: own }) => [`${system.title}.`, ...own])
-  if (young.length > 0) remarks.push(YOUNG)
   return {
     ...findings,
     ratios,

@@ -59,8 +59,6 @@ interface CommandLineOptions {
   /** Durations of the warm-up and the measurement, in seconds. */
   readonly warmUp?: number
   readonly seconds?: number
-  /** How long to measure the newly started processes before the first warm-up, in seconds. */
-  readonly young?: number
   readonly compare?: readonly Peer[]
   /** Duration in seconds. */
   readonly soak?: number
@@ -133,7 +131,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     .description(
       'Measures a fresh cluster of three server processes on this machine. Each caller runs programs sequentially\n' +
         'through the client library, with durable writes. Every response is verified, and so is every key at the end.\n' +
-        '`npm run bench -- lang` measures the language alone, and `npm run bench -- codec` the conversion of values;\n' +
+        '`npm run bench -- lang` measures the language alone;\n' +
         '`npm run bench -- watch` measures how quickly changes reach watchers, compared with etcd;\n' +
         '`npm run bench -- documents` reads, writes and updates 500 JSON documents with 64 callers, compared with strings and etcd;\n' +
         '`npm run bench -- http` reads and writes over HTTP, compared with the library and a no-op HTTP server;\n' +
@@ -157,11 +155,6 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     )
     .option('--warm-up <seconds>', 'warm-up time before each run (default: 10)', number(0, 3_600))
     .option('--seconds <seconds>', 'measurement time of each run (default: 10)', number(0.1, 3_600))
-    .option(
-      '--young <seconds>',
-      'also measure the first seconds after startup, before any warm-up; requires one workload and one caller count',
-      number(0.1, 3_600),
-    )
     .option(
       '--compare <list>',
       `also measure other installed systems, or Decree with TLS, access tokens, slow disks or Redis, in alternation; choices: ${PEERS.join(',')}. etcd uses one lightweight client; etcd-clients adds the package etcd3, and both clients on Decree. With documents, strings stores them as JSON text, and reads returns the old document from each update`,
@@ -265,7 +258,7 @@ function findOptionConflict(
   options: Options,
   { watchers, watchConnections, valueBytes }: CommandLineOptions,
 ): string | null {
-  const { mode, compare, workloads, callers, keys, against, young, rows } = options
+  const { mode, compare, workloads, callers, keys, against, rows } = options
   const hasRounds = mode === 'rounds' || mode === 'documents'
   const isBesideEtcd = mode === 'watch' || mode === 'idle'
   if (isBesideEtcd && compare.some((peer) => peer !== 'etcd')) return `${mode} can be compared with etcd only.`
@@ -280,10 +273,6 @@ function findOptionConflict(
     return `--compare and ${formatMode(mode)} cannot be used together.`
   }
   if (!hasRounds && against !== undefined) return `--against and ${formatMode(mode)} cannot be used together.`
-  if (!hasRounds && young !== undefined) return `--young and ${formatMode(mode)} cannot be used together.`
-  if (young !== undefined && workloads.length * callers.length > 1) {
-    return '--young takes one workload and one number of --callers, because the processes start only once.'
-  }
   if ((mode === 'soak' || mode === 'overload') && workloads.length > 1) return `${formatMode(mode)} takes one workload.`
   const special = workloads.find((name) => name === 'transfer' || name === 'append-hot')
   if (mode === 'loadMinutes' && special !== undefined) return `--load-minutes cannot be used with ${special}.`

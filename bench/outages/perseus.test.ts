@@ -57,7 +57,7 @@ describe('npm run perseus', { timeout: 300_000 }, () => {
 
   test.each([
     [['--tries', '0'], /use a whole number from 1 to 1000\./],
-    [['--faults', 'flood'], /choose of nothing, kill, isolation, cut, stop, disk\./],
+    [['--faults', 'flood'], /choose from nothing, kill, isolation, cut, stop, disk\./],
     [['--compare', 'redis'], /Allowed choices are etcd\./],
   ])('refuses %j in one sentence', async (args, message) => {
     const { status, out, err } = await perseus(args)

@@ -28,7 +28,7 @@ export function listOf<T>(parse: (text: string) => T): (text: string) => readonl
 export function oneOf<T extends string>(known: readonly T[]): (text: string) => T {
   return (text) => {
     const found = known.find((one) => one === text)
-    if (found === undefined) throw new InvalidArgumentError(`choose of ${known.join(', ')}.`)
+    if (found === undefined) throw new InvalidArgumentError(`choose from ${known.join(', ')}.`)
     return found
   }
 }

@@ -52,11 +52,6 @@ export class Callers {
     return Math.min(...(await Promise.all(this.#workers.map((worker) => worker.call('fill', to, msMax)))))
   }
 
-  /** See `Driver.prepare`. */
-  async prepare(): Promise<void> {
-    await Promise.all(this.#workers.map((worker) => worker.call('prepare')))
-  }
-
   async start(task: Task): Promise<void> {
     await Promise.all(this.#workers.map((worker) => worker.call('start', task)))
   }

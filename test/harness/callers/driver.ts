@@ -31,8 +31,6 @@ export interface Driver {
   readonly ownKeys: boolean
   /** Writes the initial values of the keys from `from` (inclusive) to `to` (exclusive). */
   fill(from: number, to: number): Promise<void>
-  /** Performs any setup that the first operation would otherwise do. The keys must already be populated. */
-  prepare?(): Promise<void>
   /** Throws `FailedCall` if a call fails. Any other error ends the benchmark. */
   perform(operation: Operation): Promise<Answer>
   /** Numbers of the values of the keys from `from` (inclusive) to `to` (exclusive). */

@@ -113,11 +113,6 @@ export class Load {
     return Math.min(next, to)
   }
 
-  /** See `Driver.prepare`. */
-  async prepare(): Promise<void> {
-    await this.#driver.prepare?.()
-  }
-
   /** Starts this process's share of the callers. If one of them throws an error, `look` and `stop` throw it. */
   start({ workload, callers, rate, keepsTimes = false }: Task): void {
     this.#isRunning = true

@@ -67,13 +67,9 @@ export class EtcdCallers implements Driver {
     }
   }
 
-  prepare(): Promise<void> {
-    this.#priming ??= this.#prime()
-    return this.#priming
-  }
-
   async perform(operation: Operation): Promise<Answer> {
-    await this.prepare()
+    this.#priming ??= this.#prime()
+    await this.#priming
     try {
       return await this.#perform(operation)
     } catch (error) {
