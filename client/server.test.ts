@@ -110,7 +110,7 @@ describe('a server started from code', () => {
     [
       'with two places for its data',
       { storage: createMemoryDisk(), memory: true },
-      'storage and memory exclude each other',
+      'storage and memory cannot be used together',
     ],
     ['with nothing for its data', { dataDir: null }, 'dataDir must be a string, not null.'],
     ['with a text for a switch', { memory: 'yes' }, 'memory must be a boolean, not a string.'],

@@ -136,7 +136,7 @@ describe('client', () => {
     const follow: Behaviour = ({ reply }) => reply(redirect(leader.address))
     expect(await runOn(follow, ['-e', ''])).toMatchObject({ status: 0, stderr: '' })
     const verbose = await runOn(follow, ['--verbose', '-e', ''])
-    expect(verbose.stderr).toBe(`${verbose.server.address} says that ${leader.address} leads\n`)
+    expect(verbose.stderr).toBe(`${verbose.server.address} reports that ${leader.address} is the leader\n`)
   })
 
   test('--server-ip takes addresses in a row, separated by commas, or repeated', async () => {

@@ -42,7 +42,7 @@ describe('client explain', () => {
       'writes: "a"',
       'parameters: $k (a key)',
       'variables: x',
-      expect.stringMatching(/^cost: at least \d+ of 100,000; loops cost .*; scans by .*; values of .*$/),
+      expect.stringMatching(/^cost: at least \d+ of 100,000; loops cost .*; scans cost .*; values of .*$/),
       'size: 47 of 65,536 bytes, 17 of 8,000 tokens, nested 2 of 64 levels',
       'shape:',
       ' put ‹string› get $k;',

@@ -69,7 +69,7 @@ export async function load(
         bytes = 0
         first = end
       }
-      if (done === true) return writer.settle()
+      if (done === true) return writer.drain()
     }
   }
   try {
@@ -80,7 +80,7 @@ export async function load(
   } catch (error) {
     // Not awaited, because a blocked generator would delay the error. Errors from closing it arrive too late to report.
     source.close().catch(() => undefined)
-    await writer.settle()
+    await writer.drain()
     throw error
   } finally {
     release?.()

@@ -115,7 +115,7 @@ export function openWriter(
     },
 
     /** Waits until no part is in flight. */
-    async settle(): Promise<void> {
+    async drain(): Promise<void> {
       await Promise.all(inFlight)
     },
   }

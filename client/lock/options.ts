@@ -50,6 +50,7 @@ export function prefixOf({ prefix = '' }: Pick<LockOptions, 'prefix'>): string {
 
 /** Throws `invalid_argument` unless the name is a valid string. */
 export function checkName(name: unknown): void {
-  if (typeof name !== 'string' || name === '') throw new DecreeError('invalid_argument', 'the name must be a string')
+  if (typeof name !== 'string' || name === '')
+    throw new DecreeError('invalid_argument', 'the name must be a non-empty string')
   checkText(name, 'the name')
 }

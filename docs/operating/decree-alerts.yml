@@ -59,7 +59,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} is full, and the cluster refuses writes that grow."
+          summary: "{{ $labels.instance }} is full, and the cluster rejects writes that add data."
 
       - alert: DecreeNearlyFull
         expr: decree_disk_free_bytes < 0.1 * decree_disk_size_bytes or decree_data_bytes > 0.8 * decree_data_max_bytes

@@ -35,7 +35,7 @@ class LanguageReading implements Reading<bigint | number | ReadonlyMap<string, V
   number(digits: string, isFloat: boolean, at: number): bigint | number {
     const number = isFloat ? floatOf(digits) : intOf(digits)
     if (number !== 'overflow') return number
-    const type = isFloat ? 'float' : 'int, 64 bits'
+    const type = isFloat ? 'float' : 'a 64-bit int'
     throw this.call.overflow(`${this.#place(at)}, ${JSON.stringify(abbreviate(digits))} is beyond the range of ${type}`)
   }
 

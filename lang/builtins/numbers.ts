@@ -89,7 +89,7 @@ function totalOf(numbers: readonly Value[], call: BuiltinCall): bigint | number 
 function numberOf(x: Value, call: BuiltinCall): bigint | number {
   if (typeof x === 'bigint' || typeof x === 'number') return x
   if (typeof x !== 'string') throw call.wrongType('x', 'a number or numeric string', x, '0')
-  return numberIn(x, readNumber, /[.eE]/.test(x) ? 'float' : 'int, 64 bits', call)
+  return numberIn(x, readNumber, /[.eE]/.test(x) ? 'float' : 'a 64-bit int', call)
 }
 
 /** Parses a number with `read`. `range` describes the range of its results in the error for an overflow. */

@@ -129,10 +129,10 @@ describe('scan', () => {
     [
       'x = scan "" limit 4001;',
       'limit_exceeded',
-      /^a scan of 4001 entries exceeds scanEntriesMax, which is 4000; read them in batches .*column 19/,
+      /^a scan of 4001 entries exceeds scanEntriesMax, which is 4000; read them in pages .*column 19/,
     ],
     ['x = scan "" limit -1;', 'syntax_error', /./],
-    ['x = scan "" limit (-1);', 'invalid_argument', /^the limit of a scan must not be negative, but is -1 is/],
+    ['x = scan "" limit (-1);', 'invalid_argument', /^the limit of a scan must not be negative, but is -1 /],
     ['x = scan "" limit 1.0;', 'type_error', /^the limit of a scan must be an int, not float/],
     ['x = scan "" limit null;', 'type_error', /^the limit of a scan must be an int, not null/],
     ['x = scan "" after 5;', 'invalid_key', /^the key after "after" must be a string, not int/],

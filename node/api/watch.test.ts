@@ -67,11 +67,7 @@ test('a request with many watches is carried out over several turns', async () =
 })
 
 test.each([
-  [
-    'a watch that exists',
-    { begin: [begin(1, 'a'), begin(1, 'b')], end: [] },
-    'The call already has a watch 1 already.',
-  ],
+  ['a watch that exists', { begin: [begin(1, 'a'), begin(1, 'b')], end: [] }, 'The call already has a watch 1.'],
   [
     'a prefix that no key can have',
     { begin: [begin(1, 'a\0')], end: [] },

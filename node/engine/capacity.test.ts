@@ -65,7 +65,7 @@ describe('the room for data', () => {
 
   it('is also what was freed in the data file, however full the disk is of other files', () => {
     const full = { usedBytes: 100 * MiB, freeBytes: 40 * MiB }
-    expect(look(full).ownShortage).toMatch(/ 40 MiB left, .*; delete something, or free up space there$/)
+    expect(look(full).ownShortage).toMatch(/ 40 MiB left, .*; delete data, or free up space there$/)
     expect(look({ ...full, usedBytes: 10 * MiB, reusableBytes: 90 * MiB }).warning).toBeNull()
     // Commits need free pages, too.
     expect(look({ ...full, usedBytes: 80 * MiB, reusableBytes: 20 * MiB }).ownShortage).toContain('60 MiB left')
@@ -81,7 +81,7 @@ describe('the room for data', () => {
 
   it('is three quarters of a small disk', () => {
     expect(look({ freeBytes: 60 * MiB, diskBytes: 64 * MiB }).warning).toBeNull()
-    expect(look({ freeBytes: 16 * MiB, diskBytes: 64 * MiB }).ownShortage).toContain('where 16 MiB are reserved')
+    expect(look({ freeBytes: 16 * MiB, diskBytes: 64 * MiB }).ownShortage).toContain('and 16 MiB are reserved')
   })
 
   it('is not known where the file system does not tell', () => {

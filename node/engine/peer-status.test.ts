@@ -11,7 +11,12 @@ const CONFIG: Config = {
 
 /** Returns node `a`'s `PeerStatusExchange` and a function that simulates another node reporting its level. */
 function newsOfA() {
-  const ignore = { heard: () => undefined, ponged: () => undefined }
+  const ignore = {
+    recordPeerSecret: () => undefined,
+    recordPeerShortage: () => undefined,
+    onPong: () => undefined,
+    ponged: () => undefined,
+  }
   const sources = { access: ignore, capacity: ignore, comparison: ignore, time: ignore, watching: ignore }
   const news = new PeerStatusExchange('a', undefined, 1_000, sources as never)
   const hear = (from: string, level: number) =>

@@ -91,7 +91,7 @@ describe('the variables of DKV', () => {
     [{ DKV_CLUSTER: 'b@127.0.0.1:1,b@127.0.0.1:2' }, /DKV_CLUSTER names two nodes "b"/],
     [{ DKV_CLUSTER: 'a@127.0.0.1:1,b@127.0.0.1:1' }, /DKV_CLUSTER names two nodes at 127\.0\.0\.1:1/],
     [{ DKV_NODE_ID: '' }, /DKV_NODE_ID is missing; it specifies which node of DKV_CLUSTER this is: a, b, c/],
-    [{ DKV_NODE_ID: 'd' }, /DKV_NODE_ID: DKV_CLUSTER has no node "d", but a, b, c/],
+    [{ DKV_NODE_ID: 'd' }, /DKV_NODE_ID: DKV_CLUSTER has no node "d", only a, b, c/],
     [{ DKV_RPC_PORT: '0' }, /DKV_RPC_PORT: use a port from 1 to 65535, not "0"/],
     [{ DKV_REST_PORT: ':8081' }, /DKV_REST_PORT: use a port from 1 to 65535, not ":8081"/],
     [{ DKV_REST_PORT: '8080' }, /DKV_REST_PORT: the node itself listens on 127\.0\.0\.1:8080; use another port/],

@@ -65,8 +65,8 @@ describe('the settings of a server', () => {
     [[...BASE, '--rotate', 'never'], /use a time/],
     [[...BASE, '--suspect', '60ms'], /at least twice --heartbeat/],
     [[...BASE, '--memory', '--data-dir', 'x'], /cannot be used together/],
-    [[...BASE, '--store', 'redis://h', '--data-dir', 'x'], /--data-dir and --store exclude each other/],
-    [[...BASE, '--store', 'redis://h', '--memory'], /--memory and --store exclude each other/],
+    [[...BASE, '--store', 'redis://h', '--data-dir', 'x'], /--data-dir and --store cannot be used together/],
+    [[...BASE, '--store', 'redis://h', '--memory'], /--memory and --store cannot be used together/],
     [[...BASE, '--forwards'], /unknown option '--forwards'/],
     [[...BASE, '--log-level', 'loud'], /use fatal, error, warn, info, debug or silent, not "loud"/],
     [[...BASE, '--rotat', '5s'], /unknown option '--rotat' \(Did you mean --rotate\?\)/],
@@ -300,9 +300,9 @@ describe('a file of settings', () => {
   })
 
   it.each([
-    ['{"rotat": "5s"}', /"rotat" in .*decree\.json is no setting; did you mean "rotate"\?/],
+    ['{"rotat": "5s"}', /"rotat" in .*decree\.json is not a setting; did you mean "rotate"\?/],
     ['{"dataDir": "5s"}', /did you mean "data-dir"\?/],
-    ['{"colour": 1}', /"colour" in .*decree\.json is no setting; --help lists them/],
+    ['{"colour": 1}', /"colour" in .*decree\.json is not a setting; --help lists them/],
     ['{"memory": "yes"}', /"memory" in .*decree\.json must be a boolean, not a string/],
     ['{"rotate": [1]}', /"rotate" in .*decree\.json must be a string or a number, not a list/],
     ['{"rotate": 5}', /"rotate" in .*decree\.json: use a time from 10ms to 3600s.*, not "5"/],

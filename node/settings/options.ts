@@ -100,12 +100,12 @@ function unknown(key: string, known: readonly string[]): UsageError {
   return usage(`${key} is not a server option${meant === undefined ? '' : `; did you mean ${meant}?`}`)
 }
 
-/** Rewrites a command-line message to use option names instead of flags. */
+/** Rewrites a command-line message to use option names instead of flags, and drops advice about the environment. */
 export function inCode(message: string): string {
   const flags = new RegExp(`--(${[...NAMES].sort((a, b) => b.length - a.length).join('|')})(?![a-z-])`, 'g')
   return message
     .replace(/^error: /, '')
-    .replace(/; DECREE_\w+ or .* would do as well/, '')
+    .replace(/;[^;]*\bDECREE_[^.]*/, '')
     .replace(flags, (_, name: string) => camelCase(name))
 }
 

@@ -115,7 +115,7 @@ describe('a directory for data', () => {
   it('is looked at for room, of which no trace is left', () => {
     refuseFull(parent)
     expect(readdirSync(parent)).toEqual([])
-    expect(() => refuseFull(join(parent, 'absent'))).toThrow(/has no room for 256 KiB: ENOENT/)
+    expect(() => refuseFull(join(parent, 'absent'))).toThrow(/has no space for 256 KiB: ENOENT/)
   })
 
   it('is said to lack room only where it does', () => {

@@ -42,7 +42,10 @@ describe('the settings of a server process', () => {
       .split('\n')
       .map((line) => JSON.parse(line) as { readonly msg: string; readonly level: number })
     expect(lines[0]).toMatchObject({ level: 30, msg: 'starting', node: address, data: 'here' })
-    expect(lines[1]).toMatchObject({ level: 40, msg: expect.stringMatching(/^DECREE_OTHER in the environment is no/) })
+    expect(lines[1]).toMatchObject({
+      level: 40,
+      msg: expect.stringMatching(/^DECREE_OTHER in the environment is not a setting/),
+    })
     expect(lines.map(({ msg }) => msg)).toEqual(expect.arrayContaining(['listening', 'stopping: SIGTERM', 'stopped']))
   })
 

@@ -86,7 +86,7 @@ describe('a data directory that cannot be used', () => {
   it('because there is no room', async () => {
     const limited = ['sh', '-c', `ulimit -f 16; exec "$0" "$@"`]
     expect(await start(data, address, [], limited)).toBe(
-      `The data directory ${data} has no room for 256 KiB: EFBIG: file too large, write.`,
+      `The data directory ${data} has no space for 256 KiB: EFBIG: file too large, write.`,
     )
     expect(readdirSync(data).filter((name) => !name.startsWith('held-by-'))).toEqual([])
   })

@@ -105,7 +105,7 @@ export class Worlds {
       const still = ahead(spent, this.#bounds)
       for (const [index, state] of nodes.entries()) nodes[index] = this.nodes.withAhead(state, still)
     }
-    const inboxes = this.#settle(world, nodes, sent, answers)
+    const inboxes = this.#deliverImmediateAnswers(world, nodes, sent, answers)
     return { nodes, history, spent, inboxes }
   }
 
@@ -113,7 +113,12 @@ export class Worlds {
    * Returns the inboxes after a step, dropping obsolete messages and adding all immediate responses. May modify
    * `nodes`.
    */
-  #settle(before: World, nodes: NodeState[], sent: readonly number[], answers: Answer[] | null): readonly Inbox[] {
+  #deliverImmediateAnswers(
+    before: World,
+    nodes: NodeState[],
+    sent: readonly number[],
+    answers: Answer[] | null,
+  ): readonly Inbox[] {
     const inboxes = before.inboxes.slice()
     const unread: number[] = []
     for (let node = 0; node < nodes.length; node += 1) {

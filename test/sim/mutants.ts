@@ -284,7 +284,11 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a scan misses a patch that is being merged',
     changes: [
-      { file: 'node/store/ledger.ts', from: '      this.settle()\n      return this\n', to: '      return this\n' },
+      {
+        file: 'node/store/ledger.ts',
+        from: '      this.mergePending()\n      return this\n',
+        to: '      return this\n',
+      },
       { file: 'node/exec/executor.ts', from: 'this.#view.mergePending?.(this.#budget) ?? true', to: 'true' },
     ],
   },
@@ -481,8 +485,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'what does not fit into a batch is forgotten',
     'node/exec/execute.ts',
-    '    if (building.count > 0) return false\n    // Alone',
-    '    if (building.count > 0) return true\n    // Alone',
+    '    if (building.count > 0) return false\n    //',
+    '    if (building.count > 0) return true\n    //',
   ),
   mutant(
     'a leader goes by its own clock',
@@ -990,7 +994,7 @@ export const MUTANTS: readonly Mutant[] = [
       change('lang/program.ts', 'value, writes: NO_WRITES }', 'value, writes }'),
       change(
         'node/exec/run.ts',
-        "return ended(noted({ type: 'aborted', value, reads }, ran))",
+        "return runWithoutWrites(noted({ type: 'aborted', value, reads }, ran))",
         "return { result: { type: 'aborted', value, reads }, writes: ran.writes, bytes: 0 }",
       ),
     ],

@@ -94,7 +94,11 @@ describe('a table imports to the same entries', () => {
 
 describe('a table that cannot be read as a whole is refused before anything is written', () => {
   test.each<[form: string, content: string | Uint8Array, message: string, ...args: string[]]>([
-    ['in an old encoding', inLatin1(TABLE), 'members.csv is not UTF-8 (line 2, column 13); save it as UTF-8, or name'],
+    [
+      'in an old encoding',
+      inLatin1(TABLE),
+      'members.csv is not UTF-8 (line 2, column 13); save it as UTF-8, or specify',
+    ],
     ['in UTF-16 without a mark', Buffer.from(TABLE, 'utf16le'), 'members.csv is UTF-16 without a byte-order mark; '],
     [
       'without a header',

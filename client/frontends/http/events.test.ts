@@ -44,7 +44,7 @@ test('a first batch without changes only tells where the watch begins', async ()
 test('an error is the last event, unless the client itself has gone', async () => {
   const text = await textOf(
     batch(8, 'a'),
-    new DecreeError('not_allowed', 'the access token is not valid: it was revoked'),
+    new DecreeError('not_allowed', 'the access token is not valid: it was revoked', { subject: 'token' }),
   )
   const [, data = ''] = /^:\n\nid: 8\n.*\n\nevent: problem\ndata: (.*)\n\n$/.exec(text) ?? []
   expect(JSON.parse(data)).toMatchObject({ status: 401, code: 'not_allowed' })

@@ -102,7 +102,7 @@ describe('a data directory of an older format', () => {
   it('is refused if its file system has no room for the copy', () => {
     const tables = { place: directory, bytes: () => ({ used: 2 ** 60, reusable: 0 }) }
     expect(() => refuseNarrow(tables, 'Converting the data')).toThrow(
-      /^Converting the data in \S+ takes \d+ MiB of free space, but only \d+ MiB are available; free up space there\.$/,
+      /^Converting the data in \S+ needs \d+ MiB of free space, but only \d+ MiB are available; free up space there\.$/,
     )
     expect(() => refuseNarrow({ ...tables, bytes: () => ({ used: 1, reusable: 0 }) }, 'It')).not.toThrow()
   })

@@ -60,7 +60,7 @@ describe('the first pages of a data file', () => {
       for (const damage of [Buffer.alloc(length), Buffer.alloc(length, 0xff), Buffer.alloc(length, 0xa5)]) {
         const bytes = Buffer.from(sound)
         damage.copy(bytes, page * 4096 + at)
-        expect(lookAt(bytes)).toMatch(/destroyed|damaged|version|cut off/)
+        expect(lookAt(bytes)).toMatch(/corrupt|damaged|version|truncated/)
       }
     }
   })

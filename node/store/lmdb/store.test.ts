@@ -235,7 +235,7 @@ describe('a data directory', () => {
     const root = { env } as unknown as Parameters<typeof refuseTruncated>[0]
     expect(() => refuseTruncated(root, directory)).not.toThrow()
     truncateSync(join(directory, 'data.mdb'), 12_288)
-    expect(() => refuseTruncated(root, directory)).toThrow('cut off')
+    expect(() => refuseTruncated(root, directory)).toThrow('truncated')
   })
 
   it('may hold what a first start that was cut short has left', async () => {
@@ -276,7 +276,7 @@ describe('a data directory', () => {
     const head = decodeHead(bytes)
     if (head !== null) bytes.set(encodeHead({ ...head, format: 7 }))
     writeFileSync(file, bytes)
-    expect((await refusal()).message).toMatch(/journal .*format 7.* formats up to 1/)
+    expect((await refusal()).message).toMatch(/write-ahead log .*format 7.* formats up to 1/)
   })
 
   it('is refused when its data file is garbage', async () => {

@@ -33,7 +33,7 @@ describe('headers', () => {
 
   it.each([
     ['from a table that does not exist', 'be'],
-    ['cut off', '00 05 6162'],
+    ['truncated', '00 05 6162'],
     ['too large', '00 7f ffffffffff 01'],
     ['wrong Huffman code', '00 84 ffffffff 00'],
   ])('are refused: %s', (why, hex) => {
