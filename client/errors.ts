@@ -74,7 +74,7 @@ export class DecreeError extends Error {
   declare readonly readable?: readonly string[]
   /**
    * What the server rejected: the name of a language limit (`limit_exceeded`), the name of a parameter
-   * (`unknown_parameter`, `type_error`), or `token` for a token that became invalid (`not_allowed`). Otherwise absent.
+   * (`unknown_parameter`, `type_error`), or `token` for missing or invalid credentials (`not_allowed`). Otherwise absent.
    */
   declare readonly subject?: string
 
@@ -90,7 +90,9 @@ export class DecreeError extends Error {
     if (details.program !== undefined) this.program = details.program
     if (details.notes !== undefined && details.notes.length > 0) this.notes = details.notes
     if (details.readable !== undefined) this.readable = details.readable
-    if (details.subject !== undefined) this.subject = details.subject
+    // An error that only adds context to another error is about the same thing.
+    const { cause, subject = cause instanceof DecreeError && cause.code === code ? cause.subject : undefined } = details
+    if (subject !== undefined) this.subject = subject
   }
 
   /** Includes the message, which `JSON.stringify` leaves out of errors. */

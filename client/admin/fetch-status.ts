@@ -140,14 +140,16 @@ export async function fetchStatusWithClient(
   }
 }
 
-function classifyStatusError({
-  code,
-  details,
-  metadata,
-}: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
+/** The `subject` of the error that a failed administrative call should report. */
+export function subjectOfStatus({ code, details, metadata }: ServiceError): string | undefined {
+  if (code === codes.UNAUTHENTICATED) return TOKEN_SUBJECT
+  return metadata?.get(SUBJECT_TRAILER)[0]?.toString() ?? legacySubject('not_allowed', details)
+}
+
+function classifyStatusError(error: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
+  const { code, details } = error
   // A partitioned node may not know the access token, and reports this with a different code.
-  const subject = metadata?.get(SUBJECT_TRAILER)[0] ?? legacySubject('unreachable', details)
-  const isAboutAccess = code === codes.UNAUTHENTICATED || code === codes.PERMISSION_DENIED || subject === TOKEN_SUBJECT
+  const isAboutAccess = code === codes.PERMISSION_DENIED || subjectOfStatus(error) === TOKEN_SUBJECT
   return {
     isRefusal: isAboutAccess || describeTlsError(details) !== undefined,
     isUnauthenticated: code === codes.UNAUTHENTICATED,

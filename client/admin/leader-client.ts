@@ -1,6 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { status as codes, type ServiceError } from '@grpc/grpc-js'
 import { AdminClient, type ChangeMembersResponse, type StatusResponse } from '../../proto/gen/decree/v1/store.ts'
+import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { DecreeError, type ErrorCode, type Outcome } from '../errors.ts'
 import { OWN_CONNECTION_OPTIONS } from '../limits.ts'
 import { isGrpcRejection, type UnaryCall, unary } from '../session/unary.ts'
@@ -10,6 +11,7 @@ import {
   type FetchStatusOptions,
   fetchClusterStatus,
   type ServerStatus,
+  subjectOfStatus,
 } from './fetch-status.ts'
 import { assessHealth, authoritativeStatus } from './health.ts'
 import { hasRecentPeerContact } from './presence.ts'
@@ -108,7 +110,7 @@ export async function callNode<R>(
     const outcome = code === undefined || !isGrpcRejection(cause) ? 'unknown' : (given.outcome ?? 'none')
     const advice = code === 'version_mismatch' ? ' If it runs an older release, upgrade all nodes first.' : ''
     const why = `${address}: ${describeRpcError(cause, timeoutMs).replace(/\.$/, '')}.${advice}`
-    const error = new DecreeError(code ?? 'unreachable', why, { outcome, cause })
+    const error = new DecreeError(code ?? 'unreachable', why, { outcome, subject: subjectOfStatus(cause), cause })
     return { error, isTemporary: code === undefined }
   })
 }
@@ -146,7 +148,8 @@ export class LeaderClient {
         const isLocked = standstill === 'no-access' || standstill === null
         const lock = isLocked ? refusal : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'
-        const error = new DecreeError(code, lock ?? route.why, { outcome: this.#outcome })
+        const subject = lock === undefined ? undefined : TOKEN_SUBJECT
+        const error = new DecreeError(code, lock ?? route.why, { outcome: this.#outcome, subject })
         // While nodes are starting or holding an election, a leader may appear shortly without intervention.
         return { error, isTemporary: ['no-leader', 'no-cluster', 'no-answer'].includes(standstill ?? '') }
       }

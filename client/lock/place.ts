@@ -234,10 +234,10 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
 /** Extends a `not_allowed` error to name the rights that a lock requires. Returns other errors unchanged. */
 function explainRights(error: unknown, prefix: string): unknown {
   if (!(error instanceof DecreeError) || error.code !== 'not_allowed') return error
-  const { code, outcome, requestId, readable, subject } = error
+  const { code, outcome, requestId, readable } = error
   const rights = `locks need the rights to read and write ${JSON.stringify(`${prefix}lock/`)}`
   const message = `${error.message}; ${rights}, or an option prefix that the token covers`
-  return new DecreeError(code, message, { outcome, requestId, readable, subject, cause: error })
+  return new DecreeError(code, message, { outcome, requestId, readable, cause: error })
 }
 
 /** Releases the place, if any, taken by a call whose result never arrived. */

@@ -108,7 +108,7 @@ export function explainUnused(error: unknown, text: string): unknown {
   const which = placeholder === null ? `$${name}` : `$${name}, value ${Number(placeholder[1]) + 1} of the template,`
   const written = placeholder === null ? `$${name}` : `\${value}`
   const message = `${which} is inside a string, where it is only text; write ("…" + ${written})`
-  return new DecreeError(error.code, message, { outcome: error.outcome, subject: name, cause: error })
+  return new DecreeError(error.code, message, { outcome: error.outcome, cause: error })
 }
 
 const COMMENT_OR_STRING = /\/\/[^\r\n]*|\/\*[\s\S]*?\*\/|"(?:\\[\s\S]|[^"\\])*"|'(?:\\[\s\S]|[^'\\])*'/g

@@ -20,9 +20,9 @@ export function createRequester(session: Pick<Session, 'execute'>): Ask {
     } catch (thrown) {
       const error = DecreeError.from(thrown)
       if (error.position === undefined) throw error
-      const { code, position, outcome, requestId, readable, subject } = error
+      const { code, position, outcome, requestId, readable } = error
       const message = error.message.replace(` (line ${position.line}, column ${position.column})`, '')
-      throw new DecreeError(code, message, { outcome, requestId, readable, subject, cause: error })
+      throw new DecreeError(code, message, { outcome, requestId, readable, cause: error })
     }
   }
 }

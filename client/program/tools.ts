@@ -44,6 +44,7 @@ export function convertLanguageErrors<T>(act: () => T): T {
     return act()
   } catch (error) {
     if (!(error instanceof LanguageError)) throw error
-    throw new DecreeError(error.code, error.message, { position: error.position, cause: error })
+    const subject = error.limit?.name ?? error.parameter
+    throw new DecreeError(error.code, error.message, { position: error.position, subject, cause: error })
   }
 }

@@ -4,6 +4,7 @@ import { ClientFrame, ServerFrame, StoreService, WatchRequest, WatchResponse } f
 import type { CallEvents } from '../../proto/transport/http2/outgoing.ts'
 import type { Status } from '../../proto/transport/http2/stream.ts'
 import { encodeToSharedBuffer } from '../../proto/wire/encode.ts'
+import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { decodeMembers, HEADERS } from '../../proto/wire/headers.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { DecreeError, type ErrorCode } from '../errors.ts'
@@ -128,7 +129,8 @@ export function explain(address: string, cause: Status | undefined, isTaken = tr
     }
     case status.UNAUTHENTICATED:
     case status.PERMISSION_DENIED: {
-      const error = new DecreeError('not_allowed', `${address}: ${details}`, { cause })
+      const subject = cause.code === status.UNAUTHENTICATED ? TOKEN_SUBJECT : undefined
+      const error = new DecreeError('not_allowed', `${address}: ${details}`, { subject, cause })
       return { error, fatal: true, arrived: isTaken }
     }
     default: {

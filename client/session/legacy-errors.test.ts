@@ -8,7 +8,7 @@ test.each([
   ['not_allowed', 'this cluster can only be used with an access token', 'token'],
   ['not_allowed', 'the access token is not valid: it was revoked, has expired, or never existed', 'token'],
   ['not_allowed', 'the access token may not read "the access token is not valid"', undefined],
-  ['unreachable', 'This node hears no leader, and does not know the access token.', 'token'],
+  ['not_allowed', 'This node hears no leader, and does not know the access token.', 'token'],
 ] as const)('%s from an older node, "%s", has the subject %s', (code, message, subject) => {
   expect(legacySubject(code, message)).toBe(subject)
 })

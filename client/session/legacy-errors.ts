@@ -12,7 +12,6 @@ export function legacySubject(code: ErrorCode, message: string): string | undefi
     case 'unknown_parameter':
       return /names no parameter \$(\w+)/.exec(message)?.[1]
     case 'not_allowed':
-    case 'unreachable':
       return TOKEN_REJECTED.test(message) ? TOKEN_SUBJECT : undefined
     default:
       return undefined

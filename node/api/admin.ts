@@ -1,4 +1,4 @@
-import { type Server, type sendUnaryData, status } from '@grpc/grpc-js'
+import { Metadata, type Server, type sendUnaryData, status } from '@grpc/grpc-js'
 import { limits } from '../../lang/limits.ts'
 import {
   type AddTokenRequest,
@@ -12,10 +12,12 @@ import {
   type RestoreResponse,
   type TokensResponse,
 } from '../../proto/gen/decree/v1/store.ts'
+import { SUBJECT_TRAILER } from '../../proto/wire/error-codes.ts'
 import type { ModuleRequest } from '../../proto/wire/modules.ts'
 import { type Caller, callerOf, isGrant, Tokens } from '../access/index.ts'
 import { decodeModule } from '../codec/modules.ts'
 import { decodeNodeId } from '../codec/records.ts'
+import type { Failure } from '../codec/result.ts'
 import type { MemberRequest } from '../engine/members.ts'
 import type { Response, TokenRequest } from '../exec/requests.ts'
 import { reasonOf } from '../shared/reason.ts'
@@ -85,8 +87,9 @@ function reply<T>(response: Promise<T>, send: sendUnaryData<T>): void {
   response.then(
     (value) => send(null, value),
     (error: unknown) => {
-      const code = error instanceof NotAllowed ? status.PERMISSION_DENIED : status.INTERNAL
-      send({ code, details: reasonOf(error) })
+      const details = reasonOf(error)
+      if (error instanceof NotAllowed) send({ code: status.PERMISSION_DENIED, details, metadata: error.trailers })
+      else send({ code: status.INTERNAL, details })
     },
   )
 }
@@ -142,11 +145,18 @@ export function restoreResponse(response: Response): Omit<RestoreResponse, 'lead
 }
 
 /** The rights of the caller may have changed since the call was admitted. */
-export class NotAllowed extends Error {}
+export class NotAllowed extends Error {
+  readonly trailers: Metadata = new Metadata()
+
+  constructor({ message, subject }: Failure) {
+    super(message)
+    if (subject !== undefined) this.trailers.set(SUBJECT_TRAILER, subject)
+  }
+}
 
 /** Converts the response of the executor's `changeTokens`. May reject with `NotAllowed`. */
 export async function tokensResponse(leader: string, response: Response): Promise<TokensResponse> {
-  if (response.type === 'failed' && response.code === 'not_allowed') throw new NotAllowed(response.message)
+  if (response.type === 'failed' && response.code === 'not_allowed') throw new NotAllowed(response)
   const all = response.type === 'committed' ? Tokens.decode(response.value).all : []
   const tokens = all.map(({ name, read, write, call = [], isAdmin, expiresMs, createdMs }) => ({
     name,
@@ -162,7 +172,7 @@ export async function tokensResponse(leader: string, response: Response): Promis
 
 /** Converts the response of the executor's `manageModules`. May reject with `NotAllowed`. */
 export async function modulesResponse(leader: string, response: Response): Promise<ModulesResponse> {
-  if (response.type === 'failed' && response.code === 'not_allowed') throw new NotAllowed(response.message)
+  if (response.type === 'failed' && response.code === 'not_allowed') throw new NotAllowed(response)
   const encoded = response.type === 'committed' && Array.isArray(response.value) ? response.value : []
   return { leader, ...refusalIn(response), modules: encoded.map(decodeModule) }
 }

@@ -6,6 +6,7 @@ import { ParameterTag, ProgramTag } from '../../proto/gen/decree/v1/store.tags.t
 import { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
 import { readUntrusted } from '../codec/encoded-value.ts'
+import { withSubject } from '../codec/result.ts'
 import { BeyondLimit, quoted, shortened, ValueReader } from '../codec/value-reader.ts'
 import { type ErrorCode, type Failure, failed, programCall, type Request } from '../exec/requests.ts'
 import { LIMITS } from '../shared/limits.ts'
@@ -24,7 +25,7 @@ export class BadRequest extends Error {
   }
 
   get failure(): Failure {
-    return { ...failed(this.code, this.message), subject: this.subject }
+    return withSubject(failed(this.code, this.message), this.subject)
   }
 }
 

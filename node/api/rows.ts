@@ -6,6 +6,7 @@ import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { ANYBODY, type Gatekeeper } from '../access/index.ts'
+import { withSubject } from '../codec/result.ts'
 import { type Failure, failed, type Request, type Respond } from '../exec/requests.ts'
 import { futureRevision, type History, type Page } from '../history/index.ts'
 import { writeEntry } from '../store/index.ts'
@@ -25,7 +26,7 @@ export function serveRows(
   const ifAllowed = (proceed: (guard: Guard | undefined) => void): void => {
     const holder = holderNow()
     if (holder === null)
-      return respond({ ...failed('not_allowed', 'the access token is not valid'), subject: TOKEN_SUBJECT })
+      return respond(withSubject(failed('not_allowed', 'the access token is not valid'), TOKEN_SUBJECT))
     const refusal = refusalOf(query, holder.guard)
     if (refusal === null) proceed(holder.guard)
     else respond(refusal)

@@ -24,11 +24,19 @@ export interface Failure {
   /** With `not_allowed`: prefixes of the keys that the access token may read. Not stored in records. */
   readonly readable?: readonly string[]
   /** The name of the exceeded limit or of the rejected parameter, or `TOKEN_SUBJECT`. */
-  readonly subject?: string | undefined
+  readonly subject?: string
 }
 
 export function failed(code: ErrorCode, message: string, outcome: Failure['outcome'] = 'none'): Failure {
   return { type: 'failed', code, message, outcome }
+}
+
+/** A client can send a parameter name of any length, but a failure must stay small. */
+const SUBJECT_LENGTH_MAX = 256
+
+/** Adds the subject to a failure, unless it is undefined or too long. */
+export function withSubject(failure: Failure, subject: string | undefined): Failure {
+  return subject === undefined || subject.length > SUBJECT_LENGTH_MAX ? failure : { ...failure, subject }
 }
 
 /** The outcome of a request, as sent to clients and recorded in sessions. */

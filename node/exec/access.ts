@@ -1,5 +1,6 @@
 import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import { ACCESS_KEY, type Caller, isValid, type TokenGuard, Tokens } from '../access/index.ts'
+import { withSubject } from '../codec/result.ts'
 import type { Layers } from './layers.ts'
 import { type Failure, failed } from './requests.ts'
 
@@ -44,12 +45,9 @@ export function refusalOfAdministration(
   return 'code' in admitted ? admitted : NO_ADMIN
 }
 
-const NO_TOKEN: Failure = {
-  ...failed('not_allowed', 'this cluster can only be used with an access token'),
-  subject: TOKEN_SUBJECT,
-}
-const NOT_VALID: Failure = {
-  ...failed('not_allowed', 'the access token is not valid: it was revoked, has expired, or never existed'),
-  subject: TOKEN_SUBJECT,
-}
+const NO_TOKEN = withSubject(failed('not_allowed', 'this cluster can only be used with an access token'), TOKEN_SUBJECT)
+const NOT_VALID = withSubject(
+  failed('not_allowed', 'the access token is not valid: it was revoked, has expired, or never existed'),
+  TOKEN_SUBJECT,
+)
 const NO_ADMIN = failed('not_allowed', 'the access token may not administer the cluster')

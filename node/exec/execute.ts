@@ -1,5 +1,6 @@
 import { type Guard, limits, type Program, type RunOptions, type Value, type Written } from '../../lang/index.ts'
 import type { TokenGuard } from '../access/index.ts'
+import { withSubject } from '../codec/result.ts'
 import { isOfKind, sessionName } from '../codec/session-name.ts'
 import { withTraits } from '../store/index.ts'
 import { admission } from './access.ts'
@@ -244,7 +245,7 @@ function runStored(
   if (guard === undefined) return ran
   const invalid = ran.result.type === 'failed' ? argumentFailure(program, call.parameters) : null
   const result =
-    invalid === null ? redact(ran.result) : { ...failed(invalid.code, invalid.message), subject: invalid.subject }
+    invalid === null ? redact(ran.result) : withSubject(failed(invalid.code, invalid.message), invalid.subject)
   return result === ran.result ? ran : { ...ran, result }
 }
 

@@ -3,7 +3,7 @@ import type { Value } from '../../lang/index.ts'
 import { type Entry, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { CALL_ERROR_CODES } from '../../proto/wire/error-codes.ts'
 import { trustedValue } from '../codec/encoded-value.ts'
-import { type ErrorCode, encodeWhole, failed, type Result } from '../codec/result.ts'
+import { type ErrorCode, encodeWhole, failed, type Result, withSubject } from '../codec/result.ts'
 
 /** The full encoding of a result, and the one that decrees and sessions keep. They are usually the same. */
 export interface EncodedResult {
@@ -62,10 +62,10 @@ export function decodeResultKind(kind: WireResponse['kind']): Result {
       return { type: 'aborted', value: decodePresent(kind.value.value), reads: decodeReads(kind.value.reads) }
     case 'failed': {
       const { code, message, unknown, position, subject } = kind.value
-      const failure = {
-        ...failed(isErrorCode(code) ? code : 'internal', message, unknown ? 'unknown' : 'none'),
+      const failure = withSubject(
+        failed(isErrorCode(code) ? code : 'internal', message, unknown ? 'unknown' : 'none'),
         subject,
-      }
+      )
       return position === undefined
         ? failure
         : { ...failure, position: { line: position.line, column: position.column } }
@@ -81,12 +81,13 @@ function withoutValues(result: Result, bytesMax: number): Result {
       return { type: 'committed', revision: result.revision, reads: NO_READS, value: null, complete: false }
     case 'aborted':
       return { type: 'aborted', value: null, reads: NO_READS }
-    case 'failed':
+    case 'failed': {
+      const { subject: _, ...failure } = result
       return {
-        ...result,
-        subject: undefined,
+        ...failure,
         message: result.message.slice(0, Math.max(0, Math.floor((bytesMax - FAILURE_BYTES) / UNIT_BYTES))),
       }
+    }
     default:
       return result satisfies never
   }

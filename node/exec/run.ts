@@ -10,6 +10,7 @@ import {
   type Written,
 } from '../../lang/index.ts'
 import { toEncoded } from '../codec/encoded-value.ts'
+import { withSubject } from '../codec/result.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { StoreError } from '../store/index.ts'
 import { Interrupted } from './heads.ts'
@@ -114,7 +115,7 @@ export function failureOf(error: unknown): Failure {
     return failed('internal', `the program could not be executed: ${reasonOf(error)}`)
   }
   const { code, message, position, limit, parameter } = error
-  const failure = { ...failed(code, message), subject: limit?.name ?? parameter }
+  const failure = withSubject(failed(code, message), limit?.name ?? parameter)
   return position === undefined ? failure : { ...failure, position: { line: position.line, column: position.column } }
 }
 

@@ -592,7 +592,7 @@ describe('query parameters', () => {
     const refused = async (answer: ReturnType<typeof ask>) => (await problem(answer))[2]
     expect(await refused(put('/v1/kv/a?ttl=300', '1'))).toBe('This request has no parameter "ttl"; did you mean ttlMs?')
     expect(await refused(put('/v1/kv/a/b?expires=60', '1'))).toBe(
-      'This request has no parameter "expires". It has timeoutMs, ttlMs, owner, and raw.',
+      'This request has no parameter "expires". It accepts timeoutMs, ttlMs, owner, and raw.',
     )
     expect((await ask('GET', '/v1/kv/a')).status).toBe(404)
     expect(await refused(ask('GET', '/v1/kv?prefx=user/'))).toContain('did you mean prefix?')

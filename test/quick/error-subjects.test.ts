@@ -14,6 +14,7 @@ test('an error names the limit or the parameter that the server rejected', async
   await expect(db.run('return 1', { extra: 1 })).rejects.toMatchObject({ code: 'unknown_parameter', subject: 'extra' })
   await expect(db.run(MODULE, { count: 'x', other: 1 })).rejects.toMatchObject({ code: 'type_error', subject: 'count' })
   await expect(db.run(MODULE, { count: 1, other: 1, extra: 1 })).rejects.toMatchObject({ subject: 'extra' })
+  await expect(db.run(MODULE, { count: 1, other: 1, ['x'.repeat(257)]: 1 })).rejects.not.toHaveProperty('subject')
   // The parameter of a helper is not one of the caller's.
   await expect(db.run(MODULE, { count: 1, other: 'x' })).rejects.not.toHaveProperty('subject')
 })

@@ -90,10 +90,10 @@ export function runRead<T>(
 /** Strips the details that only the program's author would understand: the source position and references to `$key`. */
 function aboutTheRequest(error: unknown): unknown {
   if (!(error instanceof DecreeError)) return error
-  const { code, outcome, position, retryAfterMs, readable, subject } = error
+  const { code, outcome, position, retryAfterMs, readable } = error
   const message = error.message
     .replace(/ \(line \d+, column \d+\)$/, '')
     .replace(/^(?:the parameter )?\$(\w+)(?: is an? [^,]*, which| is the [^,]*, which)?/, 'the $1')
   if (message === error.message && position === undefined) return error
-  return new DecreeError(code, message, { outcome, retryAfterMs, readable, subject, cause: error })
+  return new DecreeError(code, message, { outcome, retryAfterMs, readable, cause: error })
 }

@@ -6,6 +6,8 @@ import {
   type TokensResponse,
 } from '../../../proto/gen/decree/v1/store.ts'
 import { type Access, credentialsFor } from '../../../proto/transport/channel.ts'
+import { subjectOfStatus } from '../../admin/fetch-status.ts'
+import { copyError } from '../../errors.ts'
 import { CHANNEL_OPTIONS } from '../../limits.ts'
 import { explain } from '../../session/grpc.ts'
 import { unary } from '../../session/unary.ts'
@@ -62,7 +64,7 @@ export class Admission {
     const waiting = { timeoutMs: ANSWER_MS, token }
     await unary<TokensResponse>((...rest) => this.#admin.listTokens({}, ...rest), waiting).catch(
       (error: ServiceError) => {
-        throw explain(this.#address, error).error
+        throw copyError(explain(this.#address, error).error, { subject: subjectOfStatus(error) })
       },
     )
   }

@@ -1,4 +1,3 @@
-import { status } from '@grpc/grpc-js'
 import { TOKEN_SUBJECT } from '../../../proto/wire/error-codes.ts'
 import type { DecreeError } from '../../errors.ts'
 
@@ -7,9 +6,5 @@ import type { DecreeError } from '../../errors.ts'
  * connection's stream, or rejects each call on a stream that it accepted before the token was revoked.
  */
 export function isAboutTheToken(error: DecreeError): boolean {
-  for (let cause: unknown = error; cause instanceof Error; cause = cause.cause) {
-    if ('subject' in cause && cause.subject === TOKEN_SUBJECT) return true
-    if ('code' in cause && cause.code === status.UNAUTHENTICATED) return true
-  }
-  return false
+  return error.subject === TOKEN_SUBJECT
 }
