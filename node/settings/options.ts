@@ -36,7 +36,7 @@ export interface SettingOptions {
   readonly rotate?: number | string
   /** Whether requests are forwarded to the leader instead of redirected. Default false. */
   readonly forward?: boolean
-  /** `any`: rotation decides which node leads. `nearest`: the node with the lowest latency for callers. Default `any`. */
+  /** How the leader is selected: by rotation (`any`, the default), or by the lowest latency for callers (`nearest`). */
   readonly leader?: 'any' | 'nearest'
   /** Interval between the leader's heartbeats: ms, or a string such as `50ms`. Default 50. */
   readonly heartbeat?: number | string
@@ -47,15 +47,15 @@ export interface SettingOptions {
   readonly suspect?: number | string
   /** The lowest level that is printed to standard output. Default `info`. */
   readonly logLevel?: 'fatal' | 'error' | 'warn' | 'info' | 'debug' | 'silent'
-  /** `pretty`: human-readable lines. `json`: one JSON object per line. Default `pretty`. */
+  /** The log format: human-readable lines (`pretty`, the default), or one JSON object per line (`json`). */
   readonly logFormat?: 'pretty' | 'json'
   /** PEM files for TLS: the certificate, its key, and the trusted certificate authorities. Default: no TLS. */
   readonly tlsCert?: string
   readonly tlsKey?: string
   readonly tlsCa?: string
-  /** `optional`: connections without TLS are accepted, too. Default `required`. */
+  /** With `optional`, the node also accepts connections without TLS. Default `required`. */
   readonly tls?: 'required' | 'optional'
-  /** `token`: clients authenticate with an access token instead of a certificate. Default `certificate`. */
+  /** With `token`, clients authenticate with an access token instead of a certificate. Default `certificate`. */
   readonly tlsClients?: 'certificate' | 'token'
   /** The address on which to serve metrics and health checks: `ip:port`. Default: none. */
   readonly metrics?: string
@@ -72,12 +72,12 @@ type CamelCase<Name extends string> = Name extends `${infer Word}-${infer Rest}`
   ? `${Word}${Capitalize<CamelCase<Rest>>}`
   : Name
 
-/** An application that embeds a server decides when to stop it. */
+/** This setting has no option, because an application that embeds a server stops the server itself. */
 const ONLY_FOR_THE_COMMAND = 'exit-with-stdin' satisfies SettingName
 
 const NAMES = SETTING_NAMES.filter((name) => name !== ONLY_FOR_THE_COMMAND)
 
-/** Throws a UsageError that refers to settings by their option names. */
+/** Converts options to settings. If they are invalid, throws a `UsageError` that uses option names, not flags. */
 export function readOptions(options: SettingOptions): Settings {
   const values = new Map<string, unknown>(Object.entries(options).filter(([, value]) => value !== undefined))
   const names = new Map(NAMES.map((name) => [camelCase(name), name]))

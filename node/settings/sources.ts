@@ -33,8 +33,8 @@ const CONFIG_VARIABLE = variableOf('config')
 const VARIABLES = [...SETTING_NAMES.map(variableOf), CONFIG_VARIABLE]
 
 /**
- * Reads all settings from the command line, the environment and the settings file. Throws `UsageError`. `warnings` name
- * variables that have no effect.
+ * Reads all settings from the command line, the environment and the settings file. Throws `UsageError` if they are
+ * invalid. The returned warnings list environment variables that have no effect.
  */
 export function gather(
   args: readonly string[],

@@ -119,7 +119,7 @@ export const SETTINGS = {
 
 export type SettingName = keyof typeof SETTINGS
 
-/** In the order of the table. */
+/** The names of all settings, in the order of `SETTINGS`. */
 export const SETTING_NAMES = Object.keys(SETTINGS) as readonly SettingName[]
 
 export type SettingValue<N extends SettingName> =

@@ -27,7 +27,7 @@ export function after(ms: number, { later }: EventLoop = EVENT_LOOP): Promise<vo
 
 /** After reading a chunk of its data, a node pauses for this multiple of the time that the read took. */
 const REST_FACTOR = 5
-/** The longest pause. After a longer one, the reader would switch to another node. */
+/** The maximum pause. If it were longer, the requester of the data would switch to another node. */
 const REST_MS_MAX = 250
 
 /** How long a node pauses after reading a chunk of its data, to limit the impact on clients. Times are in ms. */

@@ -34,7 +34,7 @@ export class FrameQueue {
   #writingBytes = 0
   #writingFrames = 0
 
-  /** `writingMax`: how many frames may be written before the first of them is reported as written. */
+  /** `writingMax` is the maximum number of frames that are being written concurrently. */
   constructor(frameBytesMax: number, write: WriteFrame, writingMax = FRAMES_WRITING_MAX) {
     this.#writingMax = writingMax
     this.#frameBytesMax = frameBytesMax

@@ -17,7 +17,7 @@ interface Gap {
  * keys.
  */
 const DEAD_MIN = 16
-/** Maximum number of gaps. Beyond it, the half with the fewest deleted keys is forgotten. */
+/** Maximum number of gaps. When there are more, the half of the gaps with the fewest deleted keys is discarded. */
 const GAPS_MAX = 2_000
 
 /**
@@ -105,7 +105,7 @@ export function* scanLiving<T>(
   }
   const begin = empty
   let next: string | null = skip(begin)
-  // There is nothing before an empty key.
+  // A reverse scan is finished when it reaches the empty key, which sorts before all other keys.
   while (next !== null && !(isReverse && next === '')) {
     let dead = 0
     let last = ''

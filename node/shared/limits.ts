@@ -9,9 +9,9 @@ const MiB = 1024 * KiB
  */
 export const LIMITS = {
   /**
-   * Maximum size of a gRPC message, on both ends of every connection. At twice the size of the largest decree, any
-   * message with a decree, a value or a result fits. It also bounds the memory that a frame from an unknown sender can
-   * take.
+   * Maximum size of a gRPC message, on both ends of every connection. The limit is twice the size of the largest
+   * decree, so any message with a decree, a value or a result fits. It also bounds the memory that a frame from an
+   * unknown sender can use.
    */
   messageBytesMax: MESSAGE_BYTES_MAX,
   /**
@@ -56,26 +56,32 @@ export const LIMITS = {
    */
   peerBufferBytesMax: 16 * MiB,
   /**
-   * Number of revisions skipped when a backup restore begins, in case the old cluster's clocks were ahead. It is what a
-   * very busy cluster assigns in a day. The gap also lets watches detect a restore.
+   * Number of revisions skipped when a backup restore begins, in case the old cluster's clocks were ahead. A very busy
+   * cluster assigns this many revisions in a day. The gap also lets watches detect a restore.
    */
   restoreRevisions: 86_400_000_000,
   /** Maximum size of a row's key in the storage: lmdb's limit with pages of 4 KiB. */
   rowKeyBytesMax: 1_978,
-  /** Maximum size of the heartbeats and election messages that wait for one peer. Older ones are worthless. */
+  /** Maximum size of the heartbeats and election messages queued for one peer. Such messages are useless once stale. */
   livenessBufferBytesMax: 256 * KiB,
-  /** Maximum number of requests in one frame from a client. The node keeps the position of each until it is read. */
+  /**
+   * Maximum number of requests in one frame from a client. The node stores each request's offset until it decodes the
+   * request.
+   */
   clientFrameRequestsMax: 100_000,
-  /** How much of a client's frame is read on arrival. The rest, or a larger request, waits for its turn. */
+  /**
+   * How many bytes of a client's frame are decoded on arrival. The remaining requests, and any request above this size,
+   * are queued for a later turn of the event loop.
+   */
   clientAtOnceBytesMax: 64 * KiB,
   /**
-   * How much of the waiting client data one turn of the event loop reads; at least one request. Reading a byte takes a
-   * few nanoseconds, and up to 40 if there are many small values.
+   * How many bytes of queued client requests are decoded in one turn of the event loop. At least one request is always
+   * decoded. Decoding takes a few nanoseconds per byte, and up to 40 ns if there are many small values.
    */
   clientTurnBytesMax: 512 * KiB,
   /**
-   * A frame to a client is closed at this size, unless a single response is larger. The client then sends its next
-   * requests while it still decodes the other responses, so that it and the node work at the same time.
+   * Maximum size of a frame to a client, unless a single response is larger. Small frames let the client send its next
+   * requests before it has decoded all responses, so the client and the node work in parallel.
    */
   clientFrameBytesMax: 48 * KiB,
   /**
@@ -100,7 +106,7 @@ export const LIMITS = {
    * `overloaded`.
    */
   forwardedRequestsMax: 50_000,
-  /** Maximum size of those requests, encoded. */
+  /** Maximum total encoded size of the unanswered requests that a node has forwarded. */
   forwardedBytesMax: 64 * MiB,
   /** Maximum length of the request id that a caller of `Execute` may choose. */
   requestIdBytesMax: 256,
@@ -111,9 +117,9 @@ export const LIMITS = {
 } as const
 
 /**
- * Options of servers; `node/connections` adds what grpc-js has no options for. Channelz stays enabled although nothing
- * queries it: without it, `forceShutdown` of grpc-js 1.14 loses track of its connections, and a peer that keeps one
- * open would keep the process alive.
+ * Options for gRPC servers. Behavior that grpc-js has no option for is implemented in `node/connections`.
+ * Channelz stays enabled although nothing queries it. Without channelz, `forceShutdown` in grpc-js 1.14 loses track of
+ * connections, so a peer with an open connection would keep the process alive.
  */
 export const SERVER_OPTIONS = {
   'grpc.max_send_message_length': LIMITS.messageBytesMax,

@@ -15,7 +15,7 @@ export function* mergeScans<T>(scans: readonly Iterable<Keyed<T>>[], isReverse =
     for (const scan of scans) {
       const source = scan[Symbol.iterator]()
       const head: Head<T> = { source, next: undefined }
-      // Added before its first entry is read, so that `finally` also ends this scan if reading fails.
+      // Register the scan before reading its first entry, so that `finally` closes it even if that read fails.
       open.push(head)
       if (!advance(head)) open.pop()
     }

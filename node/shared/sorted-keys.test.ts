@@ -4,8 +4,8 @@ import { rounds } from '../../test/support/rounds.ts'
 import { behind, SortedKeys } from './sorted-keys.ts'
 
 /**
- * Keys from a few characters of every length in UTF-8. Their order by UTF-16 code units differs from that by code
- * points.
+ * Generates keys from characters of every UTF-8 length. The keys sort differently by UTF-16 code unit than by code
+ * point.
  */
 const key = fc
   .array(fc.constantFrom('a', 'é', '\ud7ff', '\ue000', '\uffff', '😀', '\u{10ffff}'), { maxLength: 4 })

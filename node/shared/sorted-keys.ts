@@ -124,7 +124,7 @@ export function lastUpTo<T>(items: readonly T[], keyOf: (item: T) => string, key
   return partition(items, (item) => compareKeys(keyOf(item), key) <= 0) - 1
 }
 
-/** The number of `items` for which `isBefore` is true. These must precede all other items. */
+/** Counts the items for which `isBefore` is true, by binary search. All such items must precede the other items. */
 export function partition<T>(items: ArrayLike<T>, isBefore: (item: T) => boolean): number {
   let low = 0
   let high = items.length

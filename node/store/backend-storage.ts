@@ -39,7 +39,7 @@ export function createStorage(backend: Backend): Storage {
           log: recordLog(place, queue, range, records),
           measure: () => UNMEASURED,
           close: async () => {
-            // Any remaining drops happen after the next start.
+            // Obsolete log records that have not been deleted yet are deleted after the next start.
             queue.end()
             await Promise.allSettled([writing])
             await opened.close().finally(() => {

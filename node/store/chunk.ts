@@ -14,15 +14,15 @@ export interface Chunk {
 
 /** A chunk of data to send to another node. */
 export interface ChunkRead {
-  /** Encoded; see `readChunk`. */
+  /** The encoded chunk; see `readChunk`. */
   readonly chunk: Uint8Array
   /** Where the next chunk begins; empty after the last chunk. */
   readonly cursor: string
 }
 
 /**
- * Number of rows that one chunk examines. If few rows are new, the requester gets an empty chunk and a cursor from time
- * to time, instead of no response until the whole store has been read.
+ * Maximum number of rows examined for one chunk. If few rows are new, the requester periodically receives an empty
+ * chunk with a cursor. Without this limit, it would receive nothing until the whole store had been read.
  */
 export const CHUNK_ROWS_SEEN_MAX = 20_000
 
@@ -42,7 +42,7 @@ export function* readChunk(
 ): Paused<ChunkRead> {
   const chunk: WireChunk = { format: 0, revision: 0, timeMs: 0, entries: [], sessions: [] }
   const done = (cursor: string): ChunkRead => {
-    // Read these last, so that no row in the chunk is newer.
+    // Read the revision and time after the rows, so that no row in the chunk is newer than they are.
     const { revision, timeMs } = state
     const format = formatFor(chunk.entries.map(({ key, row }) => [key, row ?? {}]))
     return { chunk: WireChunk.encode({ ...chunk, format, revision, timeMs }).finish(), cursor }

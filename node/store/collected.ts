@@ -7,8 +7,9 @@ interface Sample {
 }
 
 /**
- * Tracks the revision up to which tombstones may have been dropped. The floor is a slot, but watchers specify a
- * revision. The result may be too high, but is never too low.
+ * Tracks the revision up to which tombstones may have been dropped. Tombstones are dropped up to a slot (the floor),
+ * but watchers specify revisions, so this class converts the floor to a revision. The result may be too high, but is
+ * never too low.
  */
 export class CollectedRevision {
   /** Merged slots, each with the last revision assigned by then. Ascending, and at least `#distance` slots apart. */
@@ -17,7 +18,10 @@ export class CollectedRevision {
   #latest: number
   #revision: number
 
-  /** `latest`: the last revision assigned by any merged decree. `revision`: the result so far. */
+  /**
+   * `revision` is the initial value of the tracked revision. `latest` is the last revision that any merged decree
+   * assigned.
+   */
   constructor(revision: number, latest: number) {
     this.#revision = revision
     this.#latest = latest
@@ -52,7 +56,7 @@ export class CollectedRevision {
     if (this.#samples.length < SAMPLES_MAX / 4) this.#distance = Math.max(1, this.#distance / 2)
   }
 
-  /** Treats all earlier changes as if their tombstones were gone. */
+  /** Records that tombstones up to `revision` must be treated as dropped. */
   raiseTo(revision: number): void {
     this.#revision = Math.max(this.#revision, revision)
   }

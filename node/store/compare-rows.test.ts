@@ -34,7 +34,7 @@ describeStores('rows compared with those of another node', (subject) => {
   ]
   const fill = async (parts: readonly PatchParts[]) => {
     await subject.store.write([...parts.map((each, index) => merge(index + 1, each)), marks(parts.length)])
-    // The comparison covers what is in the tables.
+    // Flush the rows to the tables first, because the comparison reads the tables.
     await subject.store.measure(true)
   }
 

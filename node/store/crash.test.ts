@@ -19,9 +19,9 @@ function merge(slot: number, entries: Patch['entries']): Parameters<Store['write
 }
 
 /**
- * Opens the store in `directory`, prints a line, then runs `script`, which can use `store`, `merge(slot)` and
- * `say(text)`. `within`: a command that runs its remaining arguments. `onCompaction`: a script that runs when the data
- * file is copied, and again with `failure` if that has failed.
+ * Starts a process that opens the store in `directory`, prints a line, then runs `script`, which can use `store`,
+ * `merge(slot)` and `say(text)`. `within` is a wrapper command that runs its remaining arguments. The `onCompaction`
+ * script runs when the data file is copied, and again with `failure` set if the copy fails.
  */
 function child(
   directory: string,
@@ -181,7 +181,7 @@ describe('a process that is killed', () => {
 describe('a disk that is full', () => {
   it.each([
     ['the log', {}],
-    // Segments that stay below the limit, and checkpoints often enough that the data file exceeds it first.
+    // Small segments and frequent checkpoints make the data file exceed the file size limit before the log does.
     ['the data file', { checkpointBytes: 10 ** 6, segmentBytes: 10 ** 6, firstSegmentBytes: 10 ** 6 }],
   ])(
     'for %s fails the write that found it so and all later ones; what was durable before stays',

@@ -58,7 +58,9 @@ export function closeToOthers(directory: string): void {
   }
 }
 
-/** The file is writable but belongs to another user, or its file system does not support permissions. */
+/**
+ * Errors from `chmod` when a writable file belongs to another user, or the file system does not support permissions.
+ */
 const UNCHANGEABLE = ['EPERM', 'ENOTSUP']
 
 function ignoring(codes: readonly string[], act: () => void): void {
@@ -77,8 +79,8 @@ function lackOfRights(thrown: unknown): string {
 }
 
 /**
- * Creates one level at a time. Node's `recursive` option loops forever if a directory exists but reports ENOENT when
- * something is created in it, as /proc does.
+ * Creates the directory and its parents, one level at a time. Node's `recursive` option would loop forever if a
+ * directory exists but reports ENOENT when something is created in it, as /proc does.
  */
 function make(path: string, mode?: number): void {
   try {
@@ -91,11 +93,11 @@ function make(path: string, mode?: number): void {
   }
 }
 
-/** The directory may exist already, or appear at any time, because another process may be creating it. */
+/** Creates one directory. An existing directory is not an error, because another process may create it concurrently. */
 function makeOne(path: string, mode?: number): void {
   ignoring(['EEXIST'], () => mkdirSync(path, { mode }))
-  // Sync the parent even if the directory existed: its creator may have been stopped before the sync, and without the
-  // directory's name all data in it is lost.
+  // Sync the parent even if the directory existed, because the process that created it may have stopped before syncing.
+  // If a crash loses the parent's entry for the directory, all data in the directory is lost.
   ignoring(UNSYNCABLE, () => syncDirectory(dirname(path)))
 }
 
@@ -116,7 +118,10 @@ export function isMissing(path: string): boolean {
   return inodeOf(path) === null
 }
 
-/** Some directories cannot be synced: those that this user may write but not read, and all on some file systems. */
+/**
+ * Errors from directories that cannot be synced, because the user may write but not read the directory, or because the
+ * file system does not support syncing directories.
+ */
 const UNSYNCABLE = ['EACCES', 'EPERM', 'EINVAL', 'ENOTSUP']
 
 /** Makes the names of new files in the directory durable. */
@@ -166,7 +171,8 @@ export function roomAt(directory: string): { readonly freeBytes: number; readonl
 }
 
 /**
- * Below this, lack of space is the likely reason for a failed write. A commit with a large decree needs about as much.
+ * With less free space than this, a failed write was probably caused by a full disk. A commit with a large decree needs
+ * about this much space.
  */
 const ROOM_BYTES_MIN = 16 * 1024 * 1024
 

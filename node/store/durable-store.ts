@@ -143,7 +143,7 @@ export class DurableStore {
     return this.#hasFailed ? this.#ended : null
   }
 
-  /** See `OpenStorage`. */
+  /** See `OpenStorage.isSlow`. */
   get isSlow(): boolean {
     return this.#storage.isSlow?.() ?? false
   }
@@ -188,7 +188,7 @@ export class DurableStore {
    */
   async measure(isSettled: boolean): Promise<Usage> {
     if (this.#closing !== null) throw closedError(this.#place)
-    // This lets a node that is not writing notice that its storage has failed.
+    // Throwing here lets a node detect a storage failure even while it is not writing.
     if (this.#hasFailed) throw this.#ended
     if (this.#noticesDeletion()) void this.#saveUntilDone()
     const measure = (): Usage => {
@@ -206,8 +206,8 @@ export class DurableStore {
   }
 
   /**
-   * Rejects the writes in progress and all later ones, unless the files were deleted and their data must still be
-   * saved.
+   * Handles a storage failure by rejecting the writes in progress and all later writes. The exception is a store whose
+   * files were deleted: it keeps running so that it can save its data.
    */
   fail(thrown: unknown, again?: Again): void {
     if (again !== undefined && this.#survives(thrown, again)) return
@@ -221,7 +221,8 @@ export class DurableStore {
   }
 
   /**
-   * Whether the store can survive a failed write because its files were deleted. Their log is then no longer needed.
+   * Returns whether the store continues after a failed write, which it does only if its files were deleted. In that
+   * case a failed table write is retried, and a failed log write is ignored because the log is no longer needed.
    */
   #survives(thrown: unknown, again: Again): boolean {
     if (this.#noticesDeletion()) void this.#saveUntilDone()
@@ -240,7 +241,8 @@ export class DurableStore {
   }
 
   /**
-   * Returns true on first detecting that the files were deleted. No write is durable from then until they are saved.
+   * Returns true on first detecting that the files were deleted. From then on, no write is durable until the files have
+   * been rewritten.
    */
   #noticesDeletion(): boolean {
     const { onDeleted } = this.#options
@@ -254,8 +256,8 @@ export class DurableStore {
   }
 
   /**
-   * The saved data may be missing the latest writes. This is safe because they were never acknowledged as durable, so
-   * it is equivalent to losing them in a crash.
+   * Rewrites the deleted files, retrying until it succeeds. The saved data may be missing the latest writes. This is as
+   * safe as losing those writes in a crash, because they were never acknowledged as durable.
    */
   async #saveUntilDone(): Promise<void> {
     if (this.#closing !== null || this.#hasFailed) return
@@ -313,7 +315,7 @@ export class DurableStore {
     for (const snapshot of this.#snapshots) snapshot.release()
     if (this.#hasFailed) return
     if (this.#options.checkpointsOnClose !== false && !this.#isDeleted && this.recorder.hasUnsavedWrites) {
-      // If it fails, nothing is lost: the log still has everything.
+      // If the checkpoint fails, nothing is lost, because the log still contains all writes.
       await this.#checkpoint(() => undefined).catch(() => undefined)
       this.#noticesDeletion()
     }
@@ -361,7 +363,10 @@ export class DurableStore {
   }
 }
 
-/** A StoreError means that something could not be read and no write was tried, so its message is kept. */
+/**
+ * Wraps an error in a WriteError. A StoreError keeps its message, because it means that a read failed before any write
+ * was attempted.
+ */
 function writeError(place: string, thrown: unknown): WriteError {
   if (thrown instanceof WriteError) return thrown
   if (thrown instanceof StoreError) return new WriteError(thrown.message, { cause: thrown })

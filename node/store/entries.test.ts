@@ -9,7 +9,7 @@ import { isDeadRow, slotOf } from './rows.ts'
 import type { RowChange } from './tables.ts'
 import { NOTHING_USED } from './testing/conformance.ts'
 
-/** Enough keys that gaps are remembered, with characters that UTF-8 and UTF-16 sort differently. */
+/** There are enough keys for `Gaps` to record ranges. The keys sort differently in UTF-8 and in UTF-16. */
 const KEYS = ['a', 'b', '\ue000', '😀'].flatMap((one) => Array.from({ length: 12 }, (_, n) => `${one}${n}`))
 
 const key = fc.constantFrom(...KEYS)

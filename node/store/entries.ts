@@ -29,10 +29,13 @@ type Used = Pick<NodeState, 'expires' | 'isSecured' | 'isTracked' | 'hasModules'
 export class Entries extends MergedTable<Entry> {
   readonly expiries: Expiries
   readonly #gaps = new Gaps()
-  /** Whether the store has ever had access tokens, an entry with `created` or `owner`, and modules. */
+  /**
+   * The features that the store has ever used: access tokens (`isSecured`), entries with `created` or `owner`
+   * (`isTracked`), and modules.
+   */
   readonly had: { isSecured: boolean; isTracked: boolean; hasModules: boolean }
 
-  /** `used`: the features that the store has ever used; see `NodeState`. */
+  /** `used` lists the features that the store has ever used; see `NodeState`. */
   constructor(tables: Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>, marks: Marks, used: Used) {
     super(tables, KIND, marks)
     this.expiries = new Expiries(tables, used.expires)
@@ -75,8 +78,9 @@ export class Entries extends MergedTable<Entry> {
   }
 
   /**
-   * Keeps the entry of the higher slot. Equal slots mean equal entries: one decree is chosen for a slot, and writes a
-   * key only once. An open `observer` receives the entry that is replaced.
+   * Merges an arriving entry with the stored entry; the higher slot wins. Entries with equal slots are identical,
+   * because only one decree is chosen per slot and a decree writes each key only once. If `observer` is open, it is
+   * notified of the entry being replaced.
    */
   merge(key: string, arriving: Entry, observer?: MergeObserver): void {
     const held = this.held(key, observer?.isOpen === true ? decodeEntry : decodeHead)

@@ -8,7 +8,7 @@ import { reasonOf } from '../shared/reason.ts'
  */
 export type StoreErrorCode = 'locked' | 'newer_format' | 'corrupt' | 'unusable'
 
-/** Why a store cannot be opened or read. The message is one sentence that names the place. */
+/** A store cannot be opened or read. The message is one sentence that includes the store's location. */
 export class StoreError extends Error {
   override readonly name = 'StoreError'
   readonly code: StoreErrorCode

@@ -13,7 +13,7 @@ interface Mark {
   readonly isGone: boolean
 }
 
-/** Enough for the next 30,000 years. */
+/** Number of digits of the expiry time in a row key, which is enough for the next 30,000 years. */
 const TIME_DIGITS = 15
 
 /**
@@ -43,7 +43,7 @@ export class Expiries {
    * many.
    */
   #owners: Set<string> | null = null
-  /** Lookups of owners since the last attempt to collect them. */
+  /** Number of owner lookups since the last call to `#collectOwners`. */
   #lookups = 0
 
   constructor(tables: Pick<Tables, 'scan' | 'get'>, isUsed: boolean) {
@@ -103,8 +103,9 @@ export class Expiries {
   }
 
   /**
-   * Every deleted key is looked up as an owner, and a scan takes ten times as long as the rest of the deletion. Collecting the
-   * owners takes one scan for each, so it never costs more than the lookups before it.
+   * Caches the set of owners, so that most lookups need no scan. Every deletion must look up whether its key is an
+   * owner, and a scan takes ten times as long as the rest of the deletion. Building the cache takes at most
+   * `OWNERS_MAX` scans (one per owner), so it never costs more than the lookups that triggered it.
    */
   #collectOwners(): void {
     this.#lookups = 0
@@ -132,7 +133,7 @@ export class Expiries {
   *#stored([prefix, from]: ScanRange): Iterable<Keyed<true | undefined>> {
     for (const { key } of this.#tables.scan('expiries', Buffer.from(prefix), Buffer.from(from))) {
       const row = textOf(key)
-      // The last row of the table.
+      // The `PRESENT` marker is not an index row, and ends the scan.
       if (key.length === PRESENT.length && row === PRESENT.toString()) return
       yield [row, this.#overlay.get(row) === undefined ? true : undefined]
     }
@@ -149,7 +150,7 @@ export class Expiries {
     return { size, changes: changesOf(inOrder) }
   }
 
-  /** What must be committed together with the state. */
+  /** The `PRESENT` marker row, if the index is in use. It must be committed together with the state record. */
   get mark(): readonly RowChange[] {
     return this.isUsed ? [{ table: 'expiries', key: PRESENT, value: NOTHING }] : []
   }
@@ -164,7 +165,7 @@ function* changesOf(rows: Frozen<Mark>['inOrder']): FrozenRows['changes'] {
     yield { table: 'expiries', key: Buffer.from(key), value: value.isGone ? null : NOTHING }
 }
 
-/** A time in ms since 1970, or the key of an owner. */
+/** Determines when a key is deleted: either an expiry time in ms since 1970, or the key of its owner. */
 type Lifetime = number | string
 
 /** The prefix of owner rows. It sorts after the digits of expiry rows and after the row `present`. */

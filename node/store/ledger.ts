@@ -32,8 +32,8 @@ type Prepared =
   | { readonly write: ChunkWrite; readonly chunk: Chunk }
 
 /**
- * What must be written to the tables, as of one moment. The `changes` may reach the disk one by one and in any order;
- * `state` must follow them.
+ * The changes that bring the tables up to date with a point in time. The `changes` may reach the disk one by one and in
+ * any order; `state` must be committed after them.
  */
 export interface Checkpoint extends FrozenRows {
   /**
@@ -215,7 +215,7 @@ export class Ledger {
     return this.#entries.changes + this.#sessions.changes + this.#journal.changes + expiries
   }
 
-  /** How much a checkpoint is worth beyond writing the `changes`, expressed in rows. */
+  /** An extra weight, in rows, that is added to `changes` to decide whether a checkpoint is due. */
   get urgency(): number {
     return this.#entries.urgency + this.#sessions.urgency
   }
@@ -330,8 +330,8 @@ export class Ledger {
   }
 
   /**
-   * Restored entries keep their revisions from the backup, so watchers could mistake them for old entries. Watchers
-   * receive the full state instead.
+   * Detects a backup restore and makes watchers receive the full state. Restored entries keep their revisions from the
+   * backup, so watchers could otherwise mistake them for old entries.
    */
   #detectRestore({ revision, sessions }: Pick<Patch | Chunk, 'revision' | 'sessions'>): void {
     for (const [id] of sessions) if (isOfKind('restore', id)) this.#collected.raiseTo(revision)

@@ -63,7 +63,7 @@ describe('the lock of a directory', () => {
     })
 
     it('leaves nothing behind when it cannot be taken', async () => {
-      // It has the name of a lock file, but is a directory, which is neither alive nor removable.
+      // Create a directory named like a lock file. It is not a live socket, and cannot be removed like a dead socket.
       mkdirSync(join(directory, 'held-by-1-x'))
       const open = () => readdirSync('/proc/self/fd').length
       const openBefore = open()

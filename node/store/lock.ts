@@ -54,7 +54,8 @@ export async function lockDirectory(directory: string): Promise<Lock> {
 }
 
 /**
- * Used in socket names. It is the same for all processes on a machine, including containers, until the machine reboots.
+ * The boot id used in socket names. All processes on a machine, including those in containers, see the same id until
+ * the machine reboots.
  */
 function bootId(): string {
   return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').slice(0, 8)
@@ -162,7 +163,7 @@ function lockedBy(directory: string, pid: string | undefined): StoreError {
 const SHARED =
   /^(nfs4?|cifs|smb3|ceph|afs|lustre|beegfs|gpfs|gfs2|ocfs2|fuse\.(glusterfs|ceph|ceph-fuse|sshfs|juicefs))$/
 
-/** Whether the directory is on such a file system. `mounts`: the content of `/proc/self/mountinfo`. */
+/** Whether the directory is on a `SHARED` file system. `mounts` is the content of `/proc/self/mountinfo`. */
 export function isOnNetwork(directory: string, mounts = readFileSync('/proc/self/mountinfo', 'utf8')): boolean {
   const path = `${realpathSync(directory)}/`
   let [type, length] = ['', 0]

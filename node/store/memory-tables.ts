@@ -73,7 +73,7 @@ class MemorySnapshot implements Snapshot {
     this.release = release
   }
 
-  /** Call it before the row changes. */
+  /** Saves the row's current value for this snapshot. Must be called before the row changes. */
   keep(table: Table, key: Uint8Array): void {
     const { rows, keys } = this.#replaced[table]
     const text = latin1Of(key)

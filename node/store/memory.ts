@@ -64,8 +64,8 @@ export function createMemoryDisk(): MemoryDisk {
 }
 
 /**
- * Opens a store in memory, for tests and for nodes that keep nothing. Without `disk`, everything is lost when the store is
- * closed.
+ * Opens a store in memory, for tests and for nodes without persistence. Without `disk`, all data is lost when the store
+ * is closed.
  *
  * Rejects with a StoreError `locked` if another store has the disk open.
  */

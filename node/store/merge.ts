@@ -5,12 +5,12 @@ import { inOrder, type Session } from './rows.ts'
 // order, repeatedly, or as part of a snapshot; all replicas end with equal rows.
 
 /**
- * Merges two records of a session. The result has the higher `acked`, all results at or above it by ascending number,
- * and the later slot and time. A dropped session stays dropped, whichever record arrives first. Returns `held` itself
- * if nothing changes.
+ * Merges two records of a session. The merged record has the higher `acked` and the later slot and time. It contains
+ * all results numbered `acked` or higher, in ascending order. A dropped session stays dropped, whichever record arrives
+ * first. Returns `held` itself if nothing changes.
  *
- * A one-request session may be opened again after it was dropped. It holds only one result, so the record of the later
- * slot replaces the other one.
+ * A single-request session may be reopened after it was dropped. Such a session holds only one result, so the record
+ * with the later slot wins.
  */
 export function mergeSession(id: string, held: Session | undefined, arriving: Session): Session {
   if (held === undefined) return pruneResults(arriving)
@@ -25,12 +25,12 @@ export function mergeSession(id: string, held: Session | undefined, arriving: Se
   return isSame(held, merged) ? held : merged
 }
 
-/** Removes what is settled: results below `acked`, and everything of a dropped session. */
+/** Removes the results that are no longer needed: those below `acked`, or all results if the session was dropped. */
 function pruneResults({ slot, timeMs, dropped, acked, results }: Session): Session {
   return { slot, timeMs, dropped, acked, results: dropped ? new Map() : unsettled(acked, results) }
 }
 
-/** The results from `acked` on, by ascending number. They usually come in that order. */
+/** Returns the results numbered `acked` or higher, in ascending order. The input is usually sorted already. */
 function unsettled(acked: number, ...parts: readonly Session['results'][]): Session['results'] {
   const kept = new Map<number, Uint8Array>()
   let last = Number.NEGATIVE_INFINITY
@@ -45,9 +45,7 @@ function unsettled(acked: number, ...parts: readonly Session['results'][]): Sess
   return isOrdered ? kept : new Map(inOrder(kept))
 }
 
-/**
- * Whether merging changed nothing. Results never change once they are recorded, so comparing their number is enough.
- */
+/** Whether merging changed nothing. Recorded results never change, so comparing the result counts is enough. */
 function isSame(held: Session, merged: Session): boolean {
   return (
     held.slot === merged.slot &&

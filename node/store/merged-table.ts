@@ -14,7 +14,7 @@ import { Tombstones } from './tombstones.ts'
 /** How the rows of a table are named, recognized as tombstones, and encoded. */
 export interface RowKind<T> {
   readonly table: 'entries' | 'sessions'
-  /** The table of their tombstones. */
+  /** The table that holds the tombstones for `table`. */
   readonly deleted: 'deletedEntries' | 'deletedSessions'
   /** The row's name in error messages, such as `the entry of "a"`. */
   name(key: string): string
@@ -46,9 +46,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   living: number
   #floor: number
   /**
-   * The mark `complete` in the state on the disk: the rows there include every slot up to this one, and perhaps some later
-   * ones. After a crash the log is replayed from there and contains only decrees above this slot, so tombstones up to it
-   * are not needed for the replay.
+   * The `complete` mark stored on disk. The rows on disk include every slot up to this mark, and possibly some later
+   * slots. After a crash, log replay only applies decrees above the mark, so replay needs no tombstones at or below it.
    */
   storedThrough: number
   /** The `complete` mark that the checkpoint in progress will write. */
@@ -80,7 +79,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     return bytes === undefined ? undefined : this.#read(key, bytes, decode)
   }
 
-  /** Like `get`, but also returns tombstones. An arriving row is merged with the result. */
+  /** Like `get`, but also returns tombstones. Merging uses this method to find the existing row. */
   held(key: string, decode = this.#kind.decode): T | undefined {
     const held = this.#overlay.get(key)
     if (held !== undefined) return held
@@ -88,7 +87,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     return bytes === undefined ? undefined : this.#read(key, bytes, decode)
   }
 
-  /** `before`: the result of `held` for the key. */
+  /** Writes a row. `before` must be the result of `held(key)`. */
   set(key: string, row: T, before: T | undefined): void {
     const wasLiving = before !== undefined && !this.#kind.isDead(before)
     const isLiving = !this.#kind.isDead(row)
@@ -121,8 +120,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Like `scan`, for all keys from `from` on, but yields only one part of each row: what `ofBytes` reads from the
-   * encoded row, or `ofRow` from the decoded one.
+   * Like `scan`, but covers all keys starting at `from` and yields only a part of each row. `ofBytes` extracts the part
+   * from an encoded row, and `ofRow` from a decoded row.
    */
   protected scanParts<R>(from: string, ofRow: (row: T) => R, ofBytes: (bytes: Uint8Array) => R) {
     const living = this.#overlay.living('', from)
@@ -206,7 +205,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   *#unchanged(rows: Iterable<Row>): Iterable<Keyed<Uint8Array>> {
     for (const row of rows) {
       const name = textOf(row.key)
-      // Reading the value verifies its checksum, which does not matter for a row that was replaced.
+      // Do not read the value of a replaced row: reading would verify a checksum that no longer matters.
       if (this.#overlay.get(name) === undefined) yield [name, row.value]
     }
   }
@@ -227,8 +226,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * The benefit of a checkpoint beyond writing the `changes`, expressed in rows. A deleted row that is still on disk
-   * counts as more than one row, because every scan has to skip it until a checkpoint removes it.
+   * An extra weight, in rows, that is added to `changes` to decide whether a checkpoint is due. A deleted row that is
+   * still on disk counts as more than one row, because every scan has to skip it until a checkpoint removes it.
    */
   get urgency(): number {
     const isSweepDue = this.#tombstones.isWorthSweeping(Math.min(this.#floor, this.storedThrough))
@@ -251,7 +250,8 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   *#changesOf(rows: Frozen<T>['inOrder'], floor: number): FrozenRows['changes'] {
     const { table, encode, isDead } = this.#kind
-    // The floor may rise during the checkpoint. A crash can undo that, and then the tombstones are needed.
+    // Use the floor from the start of the checkpoint. A crash could undo a later increase of the floor, and the
+    // tombstones would then be needed again.
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)
@@ -283,8 +283,8 @@ export class MergedTable<T extends { readonly slot: number }> {
 const SWEEP_WEIGHT = 10
 
 /**
- * With this weight, 10,000 deleted rows that are still on the disk make a checkpoint due. Writing them takes about 20
- * ms; passing over them in one scan takes about as long.
+ * With this weight, 10,000 deleted rows that are still on disk make a checkpoint due. Removing those rows takes about
+ * 20 ms, roughly as long as a single scan takes to skip them.
  */
 const HIDING_WEIGHT = 9
 

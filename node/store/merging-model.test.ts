@@ -15,7 +15,10 @@ const history = fc.array(fc.dictionary(fc.constantFrom(...KEYS), fc.boolean(), {
   maxLength: SLOTS,
 })
 
-/** Events between the arrivals of two decrees. `turns`: turns of the event loop that a checkpoint in progress gets. */
+/**
+ * An event between the arrivals of two decrees. `turns` is the number of event loop turns for which a checkpoint in
+ * progress may run.
+ */
 const event = fc.oneof(
   fc.record({ type: fc.constantFrom('look', 'collect', 'checkpoint') }),
   fc.record({ type: fc.constantFrom('go on', 'crash'), turns: fc.nat(7) }),

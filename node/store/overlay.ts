@@ -21,7 +21,10 @@ export class Overlay<T extends { readonly slot: number }> {
     return this.#changed.rows.get(key) ?? this.#frozen?.rows.get(key)
   }
 
-  /** `isStored`: whether the disk has a live row for the key. It matters only if the overlay has no row for the key. */
+  /**
+   * Sets a row. `isStored` says whether the disk has a live row for the key, and is used only if the overlay has no row
+   * for the key yet.
+   */
   set(key: string, value: T, isStored: boolean): void {
     const before = this.#changed.rows.get(key)
     const isDead = this.#isDead(value)
@@ -63,7 +66,7 @@ export class Overlay<T extends { readonly slot: number }> {
     return { size: this.#frozen.rows.size, inOrder: this.#frozen.inOrder() }
   }
 
-  /** Drops the frozen generation: the disk holds it. */
+  /** Drops the frozen generation once it has been written to disk. */
   thaw(): void {
     this.#frozen = null
   }
@@ -73,7 +76,7 @@ export class Overlay<T extends { readonly slot: number }> {
     return this.#scan(false, range)
   }
 
-  /** Dead rows, likewise. */
+  /** Like `living`, but returns the tombstones. */
   dead(...range: ScanRange): Iterable<Keyed<T>> {
     return this.#scan(true, range)
   }
@@ -89,8 +92,8 @@ export class Overlay<T extends { readonly slot: number }> {
 export interface Frozen<T> {
   readonly size: number
   /**
-   * In key order, because neighbouring keys share disk pages, so each page is written once. `isStored`: whether the
-   * disk has a live row for the key.
+   * The rows in key order. Neighbouring keys share disk pages, so this order writes each page only once. `isStored`
+   * says whether the disk has a live row for the key.
    */
   readonly inOrder: Iterable<{ readonly key: string; readonly value: T; readonly isStored: boolean }>
 }
@@ -138,7 +141,7 @@ class Generation<T> {
     return this.#valued(this.#keys(areDead).scan(...range))
   }
 
-  /** Call it when the generation is frozen, before any key is hidden. */
+  /** Returns all rows in key order. Must be called when the generation is frozen, before any call to `hide`. */
   inOrder(): Frozen<T>['inOrder'] {
     const rows = mergeScans([this.#valued(this.#living.toArray()), this.#valued(this.#dead.toArray())])
     return this.#withStored(rows)

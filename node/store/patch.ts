@@ -16,9 +16,12 @@ export interface Patch {
   readonly timeMs: number
   readonly entries: ReadonlyMap<string, PatchEntry>
   readonly sessions: ReadonlyMap<string, SessionUpdate>
-  /** Entries that later transactions of the batch have replaced, by revision. Only watches need them. */
+  /** Entries that later transactions in the same batch have overwritten, in revision order. Only watches need them. */
   readonly replaced?: readonly ReplacedEntry[]
-  /** Whether `entries` and `replaced` are all writes of the batch, so that its transactions can be told apart. */
+  /**
+   * Whether `entries` and `replaced` together contain every write of the batch, so that its individual transactions can
+   * be distinguished.
+   */
   readonly isWhole?: boolean
 }
 
@@ -50,7 +53,7 @@ export function writeEntry(writer: BinaryWriter, tag: number, key: string, entry
   writer.join()
 }
 
-/** Writes the contents of such a field. */
+/** Like `writeEntry`, but without the enclosing tag and length. */
 export function writeEntryFields(writer: BinaryWriter, key: string, entry: PatchEntry): void {
   const { revision, version, value } = entry
   if (key !== '') writer.uint32(PatchEntryTag.key).string(key)

@@ -14,8 +14,8 @@ interface Pending {
   entries: Iterator<[string, PatchEntry]>
   sessions: Iterator<[string, SessionUpdate]>
   /**
-   * The sessions merged ahead of the background merge. Merging a session is expensive, and every request reads its
-   * session.
+   * The sessions that are already merged. They are tracked to avoid merging them again, because every request reads its
+   * session and merging a session is expensive.
    */
   readonly mergedSessions: Set<string>
 }
@@ -81,7 +81,7 @@ export class PendingPatches {
         if (this.#mergeNext(pending)) budget?.charge()
         else this.#pending.shift()
       } catch (error) {
-        // Later reads must fail too, rather than see a partially merged patch.
+        // Restart the iterators, so that later reads also fail instead of seeing a partially merged patch.
         pending.entries = pending.patch.entries.entries()
         pending.sessions = pending.patch.sessions.entries()
         throw error

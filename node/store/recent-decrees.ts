@@ -6,8 +6,9 @@ import { partition } from '../shared/sorted-keys.ts'
 import type { FrozenRows, RowChange, Snapshot } from './tables.ts'
 
 /**
- * Bytes of the latest chosen decrees that the table keeps. After a restart, the node sends these and those in its log
- * to members that are slightly behind; other members get a snapshot. A larger value makes every checkpoint write more.
+ * Maximum total size of the recent chosen decrees in the table. After a restart, the node uses these decrees and the
+ * decrees in its log to update members that are slightly behind. Members that are further behind get a snapshot. A
+ * larger limit makes every checkpoint write more.
  */
 const KEPT_BYTES_MAX = 2 * 2 ** 20
 
@@ -139,7 +140,7 @@ function* decreeChanges(decrees: ReadonlyMap<number, Decree | null>): Iterable<R
 
 const SLOT_BYTES = 8
 
-/** The key of the accepted decree; shorter than any slot's. */
+/** The key of the accepted decree. It is shorter than the slot keys, so it cannot collide with them. */
 const APART = Buffer.from([0])
 
 function slotKey(slot: number): Buffer {

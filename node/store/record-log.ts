@@ -10,9 +10,9 @@ export interface LogRange {
 
 /** Writes the records of a log, which have consecutive numbers. */
 export interface RecordWriter {
-  /** Adds a record. Calls `done`, never before this call returns, when it and all earlier ones are durable. */
+  /** Appends a record. Calls `done` asynchronously once this record and all earlier records are durable. */
   append(record: Uint8Array, done: () => void): void
-  /** Drops the records before this number, together with the next writes. */
+  /** Deletes the records numbered below `first`. The deletion is carried out as part of subsequent writes. */
   drop(first: number): void
 }
 
@@ -26,7 +26,7 @@ export function recordLog(
   { first, next }: LogRange,
   stored: readonly Uint8Array[],
 ): LogPlace {
-  /** Kept only until they are read. */
+  /** The stored records, which are released once they have been read. */
   let unread = stored
   return {
     hasRecords: () => unread.length > 0,
@@ -49,7 +49,7 @@ export function recordLog(
     begin: (_, done) => {
       unread = []
       writer.drop(next)
-      // The store's first commit, which follows, makes this durable too.
+      // There is no need to wait for the drop: the store's first commit follows and makes it durable.
       setImmediate(() => done(openLog(writer, next - 1, 0)))
     },
   }

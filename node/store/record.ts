@@ -16,7 +16,7 @@ import type { IdentityWrite } from './store.ts'
 
 // The log contains the core's writes. A decree that is accepted and later merged is written only once.
 
-/** Encodes one write. `accepted`: the accepted decree at the time of the write. */
+/** Encodes one write. `accepted` is the accepted decree at the time of the write. */
 export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | null): LogWrite {
   switch (write.type) {
     case 'identity':
@@ -49,7 +49,7 @@ export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | n
   }
 }
 
-/** Decodes one write. `accepted`: the accepted decree at the time of the write. Throws an Error on an invalid write. */
+/** Decodes one write. `accepted` is the accepted decree at the time of the write. Throws an Error on invalid input. */
 export function decodeWrite({ write }: LogWrite, accepted: Accepted | null): Write | IdentityWrite {
   if (write === undefined) throw new Error('a write of an unknown type')
   switch (write.$case) {

@@ -15,28 +15,31 @@ export interface RecorderHost {
   /** A new random id for a store, 16 bytes. */
   newStoreId(): Uint8Array
   /**
-   * Called when the disk has failed. The recorder makes no further calls, unless `again`, which retries a failed commit
-   * to the tables, is called and succeeds.
+   * Called when the disk has failed. `again` retries a failed commit to the tables. The recorder makes no further calls
+   * unless such a retry succeeds.
    */
   failed(failure: unknown, again?: () => void): void
 }
 
 /** When a checkpoint begins, and how it is written. */
 export interface RecorderOptions {
-  /** A checkpoint begins after this many bytes of log records … Default 32 MiB. */
+  /** A checkpoint begins after this many bytes of log records. Default 32 MiB. */
   readonly checkpointBytes: number
-  /** … or after this many changed rows … Default 100,000. */
+  /** A checkpoint also begins after this many changed rows. Default 100,000. */
   readonly checkpointRows: number
   /**
-   * … or after this many log records, plus ten for each changed row. Such a checkpoint is cheap, and saves the next
-   * start from replaying these records, at about 0.05 ms each. Default 2,000.
+   * A checkpoint also begins after this many log records, plus ten for each changed row. Such a checkpoint is cheap,
+   * and saves the next start from replaying the records, at about 0.05 ms each. Default 2,000.
    */
   readonly checkpointRecords: number
-  /** Rows that are encoded and written in one turn of the event loop: about 0.5 ms of work. Default 200. */
+  /**
+   * Maximum number of rows in a slice, which is the part of a checkpoint that is encoded and written in one turn of the
+   * event loop. Default 200, or about 0.5 ms of work.
+   */
   readonly sliceRows: number
   /** A slice also ends when it has this many bytes. Default 128 KiB. */
   readonly sliceBytes: number
-  /** Slices whose commits may be in progress at the same time. Default 16. */
+  /** Maximum number of slices that are being committed concurrently. Default 16. */
   readonly slicesMax: number
 }
 
@@ -52,10 +55,10 @@ export const RECORDER_DEFAULTS: RecorderOptions = {
 /** Time for merging patches in one turn of the event loop. */
 const MERGE_MS_MAX = 5
 
-/** At this load, a checkpoint begins even if patches are still being merged. */
+/** When `#load` reaches this value, a checkpoint begins even if patches are still being merged. */
 const LOAD_DEFERRED_MAX = 1.25
 
-/** Log records per changed row from which an early checkpoint is worth its cost. */
+/** An early checkpoint is worthwhile once the log has this many records per changed row. */
 const RECORDS_PER_ROW = 10
 
 interface Held {
@@ -171,8 +174,8 @@ export class Recorder {
   }
 
   /**
-   * Merges one turn after the log has written the record. If the record is durable by then, the messages waiting for it
-   * are sent first.
+   * Schedules pending patches to be merged one event loop turn after the log has written the record. If the record is
+   * durable by then, the messages that wait for it are sent before the merge.
    */
   #settleSoon(): void {
     if (this.#isSettlingDue) return
@@ -203,7 +206,7 @@ export class Recorder {
    */
   loseLog(): void {
     this.#hasLostLog = true
-    // The log may never become idle again.
+    // Stop waiting for the log to become idle, which may never happen now.
     if (this.#isBeginning) this.#begin()
   }
 
@@ -214,7 +217,7 @@ export class Recorder {
 
   /** Whether some writes are not in the tables yet, or a checkpoint is in progress. */
   get hasUnsavedWrites(): boolean {
-    // Restored rows are changes without a record in the log.
+    // Also check `changes`, because replacing a damaged row does not add a log record.
     return this.#pass !== null || this.#recordBytes > this.#bytesBefore || this.ledger.changes > 0
   }
 
@@ -260,7 +263,10 @@ export class Recorder {
     return this.#load() > 0.25 + 0.75 * written
   }
 
-  /** The load since the latest checkpoint began. At 1 the next checkpoint is due. */
+  /**
+   * The amount written since the latest checkpoint began, as a fraction of the amount that triggers the next
+   * checkpoint.
+   */
   #load(): number {
     const { checkpointBytes, checkpointRows } = this.#options
     const bytes = this.#recordBytes - this.#bytesBefore

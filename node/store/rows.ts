@@ -72,7 +72,10 @@ export function encodeEntry(entry: Entry): Uint8Array {
   })
 }
 
-/** The fields have the same numbers in all messages and records with entries. */
+/**
+ * Writes an entry's optional fields. Their field numbers are the same in every message and record that contains
+ * entries.
+ */
 export function writeTraits(writer: BinaryWriter, { expiresMs = 0, created = 0, owner = '' }: Traits): void {
   writeCount(writer, EntryRowTag.expiresMs, expiresMs)
   writeCount(writer, EntryRowTag.created, created)
@@ -183,7 +186,7 @@ function fieldOf(bytes: Uint8Array, tag: number): BinaryReader | null {
   return null
 }
 
-/** Throws on slot 0, which no row has. Garbage often decodes to it. */
+/** Throws if the slot is 0. No valid row has that slot, but corrupt bytes often decode to it. */
 function checked<T extends { readonly slot: number }>(row: T): T {
   if (row.slot === 0) throw new Error('a row without a slot')
   return row

@@ -31,9 +31,9 @@ export function takeSnapshot(
   const state = () => {
     const { marks, sync, revision, timeMs, expires, isSecured, isTracked, hasModules } = readState(open(), place).state
     return {
-      /** The highest slot whose decree it includes. */
+      /** The highest slot whose decree the snapshot includes. */
       slot: marks.applied,
-      /** Whether it is exactly the state after that slot. False if earlier decrees are missing. */
+      /** Whether the snapshot is exactly the state after `slot`. False if earlier decrees are missing. */
       isComplete: marks.complete === marks.applied && sync === null,
       /** The latest revision assigned up to that slot, and the time of its decree, ms since 1970. */
       revision,
@@ -105,7 +105,7 @@ export function* hashRows(source: Rows): Paused<Uint8Array> {
     let count = 0
     for (const rows of walk(source, table, new Uint8Array())) {
       for (const { key, value } of rows) {
-        // Nodes drop tombstones at different times.
+        // Tombstones are excluded, because nodes drop them at different times.
         if (isDeadRow(table, value)) continue
         count += 1
         hash.update(length(key.length)).update(key).update(length(value.length)).update(value)

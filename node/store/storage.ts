@@ -40,9 +40,9 @@ export interface OpenStorage {
    */
   isDeleted?(): boolean
   /**
-   * Rewrites the data, with an empty log, for the next process. Called only after `isDeleted` returns true, and
-   * immediately after. From this call on, nothing written to the log becomes durable. `checkpoint` calls `act` at a
-   * moment when the tables contain all earlier writes.
+   * Rewrites the data, with an empty log, for the next process. Called only once `isDeleted` has returned true, and
+   * without delay. From this call on, nothing written to the log becomes durable. `checkpoint` calls `act` at a moment
+   * when the tables contain all earlier writes.
    *
    * Rejects with an Error if saving is currently impossible. A StoreError `locked` means that another process is using
    * the same data, so this process must shut down.
@@ -59,13 +59,13 @@ export interface OpenStorage {
 
 /** A storage's used and available space, in bytes. The cluster starts rejecting writes before the storage is full. */
 export interface StorageUsage {
-  /** Size of its files; 0 if it has none. */
+  /** Total size of the storage's files; 0 if there are no files. */
   readonly fileBytes: number
-  /** Free space on its disk; infinite if there is none or its size is unknown. */
+  /** Free space on the disk; infinite if there is no disk or its size is unknown. */
   readonly freeBytes: number
-  /** Size of its disk; infinite in the same cases. */
+  /** Size of the disk; infinite if there is no disk or its size is unknown. */
   readonly diskBytes: number
-  /** Space in its files that the write-ahead log can use before it needs more of the disk. Default 0. */
+  /** Space already allocated in files that the write-ahead log can use before it needs more disk space. Default 0. */
   readonly logReserveBytes?: number
   /** How messages refer to the resource that limits the size. Default `its disk`. */
   readonly limitedBy?: string

@@ -103,7 +103,7 @@ describeStores('a store', (subject) => {
       const [empty, store] = [await openMemoryStore(), await openMemoryStore()]
       await subject.store.write([first, marks(1)])
       await store.write([first, marks(1)])
-      // It leaves tombstones of slot 1, because the slot of the real ones is unknown.
+      // Merging the empty snapshot leaves tombstones with slot 1, because the slot of the actual deletions is unknown.
       await subject.store.write([(await piece(empty, 0, { upTo: 4 })).write])
       const { write } = await piece(subject.store, 0, { upTo: 4 })
       await store.write([{ ...write, after: 1 }])

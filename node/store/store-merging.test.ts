@@ -33,7 +33,7 @@ describeStores('a store', (subject) => {
       await subject.store.write([gone, { type: 'marks', complete: 1, from: 3, applied: 3, floor: 0 }])
       // Reading merges the waiting patches.
       expect(subject.store.view.get('a')).toBeUndefined()
-      // The last missing decree: `complete` reaches slot 3, and the floor rises in the same write.
+      // Merge the last missing decree, so that `complete` reaches slot 3 and the floor rises in the same write.
       await subject.store.write([merge(2, { entries: { a: 'late' }, sessions: { s2: {} } }), marks(3, 3)])
       if (isReadAgain) await subject.reopen()
       expect(subject.store.view.get('a')).toBeUndefined()

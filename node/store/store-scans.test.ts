@@ -4,7 +4,7 @@ import { behind } from '../shared/sorted-keys.ts'
 import type { Entry, Store } from './index.ts'
 import { describeStores, merge, result } from './testing/conformance.ts'
 
-/** Keys of every length in UTF-8, some of which sort differently by UTF-16 units and by bytes. */
+/** Keys with characters of every UTF-8 length. Some sort differently by UTF-16 code unit than by byte. */
 const HOSTILE = [
   'a',
   'a\u0001',

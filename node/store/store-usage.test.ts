@@ -26,7 +26,7 @@ describeStores('what a store takes', (subject) => {
     await subject.store.write([merge(1, { entries: put('x'.repeat(50_000)) }), marks(1)])
     const full = await subject.store.measure(true)
     expect(full.usedBytes).toBeGreaterThan(5_000_000)
-    // The decree that wrote them is too large for the journal's table.
+    // The decree that wrote the entries is too large to be kept in the `journal` table.
     await subject.store.write([merge(2, { entries: put(null) }), marks(2, 2)])
     const empty = await subject.store.measure(true)
     expect(empty.usedBytes).toBeLessThan(500_000)

@@ -54,8 +54,9 @@ export interface ReadView {
   /** The time of the latest merged decree, ms since 1970. It never decreases. */
   readonly timeMs: number
   /**
-   * The store merges chosen decrees in the background. Iterations and `held` first finish that work, which can block the event
-   * loop. To avoid that, call this before them: it merges until `budget` is spent, and returns whether everything is merged.
+   * Merges chosen decrees until `budget` is spent, and returns whether all are merged. The store normally merges in the
+   * background, but scans and `held` first finish any pending merge, which can block the event loop. Call this method
+   * beforehand to avoid that.
    */
   mergePending?(budget: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean
   /** Whether some chosen decrees are not merged yet. */
@@ -68,15 +69,15 @@ export interface Held {
   /** Tombstones of deleted keys. They are kept as long as a member may still need them. */
   readonly tombstones: number
   readonly sessions: number
-  /** Tombstones of expired sessions, kept likewise. */
+  /** Tombstones of expired sessions, also kept as long as a member may need them. */
   readonly expiredSessions: number
 }
 
 /** The space that a store takes, in bytes. */
 export interface Usage extends StorageUsage {
   /**
-   * Space in use: rows with the overhead of their tables, and log records that are not in the tables yet. After a
-   * delete it falls with the next checkpoint.
+   * Space used by rows, including table overhead, and by log records that are not in the tables yet. Deletions reduce
+   * this number only at the next checkpoint.
    */
   readonly usedBytes: number
   /**

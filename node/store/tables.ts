@@ -30,7 +30,7 @@ export function forEachTable<T>(make: (table: Table) => T): Readonly<Record<Tabl
 
 export interface Row {
   readonly key: Uint8Array
-  /** Reading it throws a StoreError `corrupt` if the row is damaged. */
+  /** Reading this property throws a StoreError `corrupt` if the row is damaged. */
   readonly value: Uint8Array
 }
 
@@ -69,18 +69,21 @@ export interface Snapshot {
    * event loop.
    */
   rows(table: Table, after: Uint8Array): Iterable<Row>
-  /** Call it once, when no read is in progress. Until then the disk cannot reuse the space of replaced rows. */
+  /** Releases the snapshot, so that the space of replaced rows can be reused. Call once, with no read in progress. */
   release(): void
 }
 
 export interface Tables {
   /** The storage's name in error messages. */
   readonly place: string
-  /** A committed row. The bytes are valid until the next call only. Throws a StoreError `corrupt` if it is damaged. */
+  /**
+   * Returns a committed row, whose bytes are valid only until the next call. Throws a StoreError `corrupt` if the row
+   * is damaged.
+   */
   get(table: Table, key: Uint8Array): Uint8Array | undefined
   /** Number of committed rows. May take a millisecond. */
   count(table: Table): number
-  /** Space of the committed rows. Reads no rows. */
+  /** Returns the space that the committed rows use, without reading any rows. */
   bytes(): TableBytes
   /**
    * The committed rows whose keys begin with `prefix`, from `from` on (if not empty), in key order, as of the moment

@@ -19,7 +19,7 @@ export class Tombstones {
   readonly #tables: Pick<Tables, 'get' | 'scan' | 'count'>
   readonly #table: Table
   size: number
-  /** No tombstone has a higher slot. */
+  /** An upper bound on the slots of all tombstones. */
   #newest: number
   /** Number of tombstones that remained after the last sweep. */
   #left = 0
@@ -31,7 +31,7 @@ export class Tombstones {
    */
   #round: { after: Uint8Array; newest: number } | null = null
 
-  /** `applied`: the highest merged slot. */
+  /** `applied` is the highest merged slot. */
   constructor(tables: Pick<Tables, 'get' | 'scan' | 'count'>, table: Table, applied: number) {
     this.#tables = tables
     this.#table = table
@@ -50,8 +50,8 @@ export class Tombstones {
   }
 
   /**
-   * The row change that a checkpoint needs for a changed key; null if none is needed. `value`: the key's tombstone, or
-   * null if it needs none. `slot`: the slot of the change.
+   * Returns the change that a checkpoint must make to this table for a changed key, or null if none is needed. `value`
+   * is the key's tombstone, or null if the key needs no tombstone. `slot` is the slot in which the key changed.
    */
   change(key: string, value: Uint8Array | null, slot: number): RowChange | null {
     const isHeld = this.get(key) !== undefined
@@ -73,9 +73,9 @@ export class Tombstones {
   }
 
   /**
-   * Deletes the tombstones of slots up to `floor`. This requires reading all of them, so it begins only when all can go
-   * or when their number has doubled since the last sweep, and it is spread over several checkpoints. `isChanging`:
-   * whether the checkpoint writes something for the key itself.
+   * Deletes the tombstones of slots up to `floor`. A sweep has to read all tombstones, so it is spread over several
+   * checkpoints. It begins only when all tombstones can be deleted, or when their number has doubled since the last
+   * sweep. `isChanging` identifies the keys that the checkpoint itself writes, which the sweep skips.
    */
   *sweep(floor: number, isChanging: (key: string) => boolean): Iterable<RowChange | undefined> {
     if (this.size === 0) this.#round = null

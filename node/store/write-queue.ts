@@ -64,7 +64,7 @@ export function writeQueue(
   }
 
   const work = async (): Promise<void> => {
-    // Everything that this turn has to write goes out together.
+    // Wait for a microtask, so that everything queued in this turn goes into one write.
     await null
     while (!isOver && (isDue || records.length + commits.length > 0)) {
       isDue = false
@@ -104,7 +104,8 @@ export function writeQueue(
     append: (record: Uint8Array, done: () => void): void => {
       records.push({ content: record, bytes: record.length, done })
       waitingBytes += record.length
-      // The node keeps accepting the other nodes' decisions, and would otherwise run out of memory.
+      // Fail if the queue grows too large. The node keeps receiving the other nodes' decisions, so it would otherwise
+      // run out of memory.
       if (waitingBytes > limits.waitingBytesMax) queueMicrotask(refuseMore)
       run()
     },

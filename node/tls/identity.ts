@@ -30,7 +30,7 @@ export class NodeIdentity {
   #identity: TlsIdentity
   #context: SecureContext
   #serverOptions: SecureContextOptions
-  /** The latest report about the files, so that it is not repeated. */
+  /** The last error logged about the files, kept to avoid logging it repeatedly. */
   #lastError = ''
   /** Called when the files have changed. */
   onChanged: () => void = () => {}

@@ -5,7 +5,7 @@ const BYTES_MAX = 8 * 1024 * 1024
 /** Memory overhead of an entry, in addition to its key and batches. */
 const ENTRY_BYTES = 200
 
-/** The batches that were encoded recently. Watches of the same prefix usually need the same ones, even in different calls. */
+/** Caches recently encoded batches. Watches of the same prefix usually need the same batches, even across calls. */
 export class BatchCache {
   #entries = new Map<string, EncodedBatches | null>()
   #bytes = 0

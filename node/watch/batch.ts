@@ -32,7 +32,10 @@ export class EncodedBatches {
   readonly more: boolean
   /** Each batch, preceded by its length. */
   readonly #encoded: Uint8Array
-  /** The latest result of `encodeFor`. Clients number their watches alike, so the next call often has the same ids. */
+  /**
+   * Caches the latest result of `encodeFor`. All clients number their watches in the same way, so the next call often
+   * has the same ids.
+   */
   #latest: { readonly ids: string; readonly encoded: Uint8Array } | null = null
 
   /** Copies the changes, so that the result does not keep their decrees in memory. */
@@ -79,7 +82,7 @@ export class EncodedBatches {
           .raw(batch)
       }
     })
-    // Encoding a single batch again is only a copy, which is not worth the memory.
+    // A single batch is not worth caching, because encoding it again is only a copy.
     if (this.count > 1) this.#latest = { ids: key, encoded }
     return encoded
   }

@@ -77,8 +77,9 @@ export class CatchUp {
   }
 
   /**
-   * A batch with all entries serves as a read, for example in an export, so it must not show an owner's keys partially
-   * deleted. Only the latest rows reveal whether an owner is marked, so the batch has to catch up with them.
+   * Whether the batch might show an owner's keys partially deleted. A batch with all entries must not, because clients
+   * use it as a read, for example in an export. Only the latest rows reveal whether an owner is marked for deletion, so
+   * the batch first has to catch up with those rows.
    */
   #mayShowHalfDeleted(): boolean {
     const { rows, shown } = this.#source

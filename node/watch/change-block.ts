@@ -8,7 +8,7 @@ export interface Change {
   readonly end: number
 }
 
-/** Scanning all keys is faster than sorting them for this many searches, or for this many keys. */
+/** A linear scan is faster than sorting the keys if there are at most this many searches, or at most this many keys. */
 const SCANS_MAX = 16
 /** The cost of comparing a key with a prefix, as a fraction of the cost of a row. */
 export const NAME_ROWS = 0.05

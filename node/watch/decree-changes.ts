@@ -12,7 +12,7 @@ export type Steps<Result = void> = Generator<number, Result, void>
 /** The position of a decree in the sequence of decrees. */
 interface Place {
   readonly slot: number
-  /** The last revision of the slot before. */
+  /** The last revision of the previous slot. */
   readonly before: number
   /** The tick of the hub at which the decree was read. */
   readonly tick: number
@@ -20,18 +20,21 @@ interface Place {
 
 type Bounds = Pick<WatchOptions, 'rowsAtOnce' | 'responseBytes'>
 
-/** The changes that a decree makes to the keys of clients. */
+/** The changes that a decree makes to user keys, excluding internal keys. */
 export class DecreeChanges implements Place {
   readonly slot: number
   readonly before: number
   readonly tick: number
   /** The last revision of this slot. */
   readonly revision: number
-  /** Whether all writes of all transactions are here, so that they can be told apart by their revisions. */
+  /**
+   * Whether the decree contains every write of every transaction, so that the transactions can be separated by
+   * revision.
+   */
   readonly isWhole: boolean
   /** Whether a backup restore begins in this decree. Clients may hold state from the lost cluster. */
   readonly beginsRestore: boolean
-  /** In a whole decree, the changes are in the order of their revisions. */
+  /** The changes, split into blocks. If `isWhole` is true, the changes are in revision order. */
   readonly blocks: readonly ChangeBlock[]
   /** The number of changes. */
   readonly count: number
@@ -42,7 +45,7 @@ export class DecreeChanges implements Place {
   /** Reads the body of a decree. Throws an Error if it is malformed. */
   static *read(place: Place, body: Uint8Array, bounds: Bounds): Steps<DecreeChanges> {
     const { revision, isWhole, entries, replaced } = yield* readBody(body, bounds)
-    // An incomplete set of replaced entries would only hide the latest states.
+    // Ignore the replaced entries unless they are complete, because they would only mask the keys' latest states.
     const batches = isWhole ? yield* groupByRevision([entries, replaced], bounds) : [entries]
     return new DecreeChanges(place, revision, isWhole, yield* splitIntoBlocks(body, batches, bounds), body.length)
   }
@@ -80,9 +83,9 @@ export class DecreeChanges implements Place {
   }
 
   /**
-   * The batches with the changes of a block at `indexes`, for a client that knows everything up to `known`: one for each
-   * transaction, or a merged one if the decree is not whole. `isOpen`: the client has received the beginning of the block's
-   * first batch.
+   * Builds batches from the block's changes at `indexes`, for a client that is up to date through revision `known`.
+   * Returns one batch per transaction, or a single merged batch if `isWhole` is false. `isOpen` means that the client
+   * has already received the beginning of the block's first batch.
    */
   batchesOf(block: ChangeBlock, indexes: readonly number[], known: number, isOpen: boolean): readonly Batch[] {
     const batches: (Batch & { readonly changes: Uint8Array[] })[] = []
@@ -161,7 +164,10 @@ export function revisionOf(body: Uint8Array): number {
   return 0
 }
 
-/** An entry of a patch has the fields of a `KeyChange`, so that its bytes can be sent as they are. */
+/**
+ * Locates the entries in a decree's body. A patch entry has the same fields as a `KeyChange`, so its bytes can be sent
+ * to clients without re-encoding.
+ */
 function* readBody(body: Uint8Array, { rowsAtOnce }: Bounds) {
   const reader = new WireReader(body)
   const [entries, replaced]: [Change[], Change[]] = [[], []]

@@ -33,8 +33,8 @@ interface OpenBatch extends Batch {
 const ABSENT: PatchEntry = { revision: 0, version: 0, value: null }
 
 /**
- * One batch for each transaction after the reader's cursor that changed the prefix, up to about `bytesMax` bytes and `rowsMax`
- * rows of work. The last batch may be incomplete. Adds the work to `work`.
+ * Returns one batch for each transaction after the reader's cursor that changed a key with the prefix. Stops after
+ * about `bytesMax` bytes or `rowsMax` rows of work, so the last batch may be incomplete. Adds the cost to `work`.
  */
 export function readHistory(
   window: HistoryWindow,

@@ -19,7 +19,10 @@ export interface Merged {
   readonly shown: number
   /** The body of the decree in slot `complete`; null if there is none, or the node does not have it. */
   readonly body: Uint8Array | null
-  /** Whether the slot's revision is known, because the node has the decree or there is none. */
+  /**
+   * Whether the revision of slot `complete` is known. It is known if the node has that slot's decree, or no decree
+   * exists.
+   */
   readonly isKnown: boolean
 }
 
@@ -128,7 +131,7 @@ export class WatchHub {
     this.#steps = null
   }
 
-  /** The decree of a slot is merged. Call `proceed` next. */
+  /** Notifies the hub that the decree of `slot` was merged. Call `proceed` next. */
   add(slot: number, body: Uint8Array): void {
     if (slot <= this.recent.slot || this.#early.has(slot)) return
     this.#early.set(slot, body)
@@ -173,7 +176,8 @@ export class WatchHub {
     while (this.recent.slot < this.#merged.complete) {
       const slot = this.recent.slot + 1
       const body = this.#early.get(slot)
-      // The slots up to `complete` came with a snapshot, or too many of them were waiting.
+      // The decree is unavailable: either its slot arrived in a snapshot, or it was discarded because too many were
+      // queued.
       if (body === undefined) return this.#restart(this.#merged)
       const decree = yield* DecreeChanges.read(
         { slot, before: this.recent.revision, tick: this.ticks },
@@ -182,7 +186,7 @@ export class WatchHub {
       )
       if (this.#early.delete(slot)) this.#earlyBytes -= body.length
       this.recent.add(decree)
-      // A watch that begins or becomes idle from here on has found the decree in `recent`.
+      // The decree is now in `recent`, so a watch that starts or becomes idle after this point cannot miss it.
       yield* this.#wake(decree)
       this.revision = decree.revision
       this.#wakeWaiting()

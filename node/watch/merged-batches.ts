@@ -13,7 +13,7 @@ interface Position {
 
 /** Reads a merged batch for one watch. */
 export interface MergedReader {
-  /** The batch leads to the state after this slot. */
+  /** Applying the batch produces the state after this slot. */
   readonly slot: number
   /** Returns the next part, and adds its cost to `work`. Returns null if the batch cannot be completed from memory. */
   read(work: { rows: number }): EncodedBatches | 'later' | null
@@ -28,7 +28,7 @@ const PART_BYTES = 300
 /** The merged batches for lagging watches, within a bound on their memory. */
 export class MergedBatches {
   readonly #hub: HubState
-  /** Oldest first. */
+  /** All batches, oldest first. */
   readonly #all = new Set<MergedBatch>()
   /** For each prefix, the batch that further watches can still join. */
   readonly #latest = new Map<string, MergedBatch>()
@@ -65,7 +65,7 @@ export class MergedBatches {
     }
   }
 
-  /** Frees the batches that are too old for further watches and that no watch is reading. Call it at every tick. */
+  /** Frees the batches that have no readers and are too old for more watches to join. Must be called on every tick. */
   dropUnused(): void {
     for (const batch of this.#all) {
       if (this.#hub.ticks - batch.tick < this.#hub.options.lagTicks) return
@@ -97,9 +97,10 @@ export class MergedBatches {
 }
 
 /**
- * The last change of each key with a prefix, up to a fixed slot. The changes are collected backwards from that slot, one part
- * for each block. So watches at different positions share the batch: each one needs the parts from its own position on. Later
- * writes do not affect the batch, so even a client that is slower than the writers receives all of it.
+ * Contains the last change to each key under a prefix, up to a fixed slot. The changes are collected backwards from
+ * that slot, with one part per block. This lets watches at different positions share the batch: each watch reads the
+ * parts from its own position onward. Later writes do not affect the batch, so even a client that is slower than the
+ * writers can finish reading it.
  */
 class MergedBatch {
   readonly prefix: string
@@ -147,7 +148,10 @@ class MergedBatch {
     this.#keys.clear()
   }
 
-  /** Adds the changes of a block that no later ones replace. If one of them is lost, it adds nothing and returns false. */
+  /**
+   * Adds the block's changes, except those superseded by later changes. If a required change is no longer available,
+   * adds nothing and returns false.
+   */
   #addPart(decree: DecreeChanges, block: ChangeBlock, position: Position, work: { rows: number }): boolean {
     const found = new Map<string, Uint8Array>()
     const indexes = block.matching(this.prefix, work)

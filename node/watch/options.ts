@@ -5,7 +5,7 @@ export interface WatchOptions {
    * keys.
    */
   readonly valueBytesMax: number
-  /** Maximum number of names kept. */
+  /** Maximum total number of key names retained for recent decrees. */
   readonly namesMax: number
   /** Maximum number of decrees kept. */
   readonly decreesMax: number
@@ -24,7 +24,10 @@ export interface WatchOptions {
   readonly mergedBytesMax: number
   /** Number of rows examined for one chunk of a batch: about a millisecond of work. */
   readonly rowsAtOnce: number
-  /** A merged batch includes every change from this many final slots. For earlier slots, each key appears only once. */
+  /**
+   * A merged batch includes every change from the last `nearSlots` slots. For earlier slots, each key appears only
+   * once.
+   */
   readonly nearSlots: number
   /** A response is closed at this size, bytes. A larger transaction is sent in parts. */
   readonly responseBytes: number

@@ -56,7 +56,7 @@ export class RecentChanges {
   slotAt(revision: number): number | null {
     if (revision >= this.revision) return this.slot
     if (revision < (this.#decrees[this.#start]?.before ?? this.revision)) return null
-    // Evicted decrees have lower revisions.
+    // The search can include the evicted decrees, because they have lower revisions.
     return this.from + partition(this.#decrees, (decree) => decree.revision <= revision) - this.#start
   }
 

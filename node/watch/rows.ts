@@ -34,7 +34,7 @@ export function headOf(row: Uint8Array) {
   return { slot, revision, isDead, restAt }
 }
 
-/** The `KeyChange` that leads to this row. */
+/** Encodes the `KeyChange` that sets the key to this row. */
 export function changeTo(key: string, row: Uint8Array, { restAt }: { readonly restAt: number }): Uint8Array {
   return encodedBy((writer) => writer.uint32(KeyChangeTag.key).string(key).raw(row.subarray(restAt)))
 }

@@ -14,12 +14,17 @@ export interface WatchCall {
   refuse(why: string): void
 }
 
-/** The costs of examining `rowsAtOnce` rows and of giving a watch its turn, in addition to the bytes sent. */
+/**
+ * Work units charged for examining `rowsAtOnce` rows, and for each read of a watch. Each byte sent costs one more unit.
+ */
 const ROWS_UNITS = 256 * 1024
 const READ_UNITS = 1_024
 /** Typical size of the id of each additional watch that shares a batch. */
 const ID_BYTES = 2
-/** Bounds on the watches that get the same batches in one response, and on the ids in all these batches together. */
+/**
+ * Maximum number of watches that share the same batches in one response, and maximum total number of watch ids in those
+ * batches.
+ */
 const SHARING_WATCHES_MAX = 1_000
 const SHARED_IDS_MAX = 100_000
 
@@ -136,7 +141,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     for (const open of this.#ready) {
       const last = parts.at(-1)
       const isFull = spent >= units || bytes >= bytesMax
-      // A full response can still carry its last batches to further watches.
+      // Even if the response is full, more watches can share its last batches.
       if (isFull && (last === undefined || !mayShare(last, open))) break
       const batches = this.#read(open)
       spent += READ_UNITS + open.watch.effort * ROWS_UNITS

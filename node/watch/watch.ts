@@ -56,8 +56,8 @@ export class Watch {
   readonly #work = { rows: 0 }
 
   /**
-   * `after`: the last revision the client has seen, 0 to receive all entries first, or null for future changes only.
-   * `unreadRevision`: the current revision if the hub has not read its decree yet, otherwise 0.
+   * `after` is the last revision that the client has seen, 0 to receive all entries first, or null for future changes
+   * only. `unreadRevision` is the current revision if the hub has not read its decree yet, and 0 otherwise.
    */
   constructor(
     prefix: string,
@@ -206,11 +206,12 @@ export class Watch {
   /** Whether the client gets a shared merged batch in place of the transactions from the next block on. */
   #shouldMerge(decree: DecreeChanges, known: number): boolean {
     const { recent, options, ticks } = this.#source
-    // A client that resumes at an old revision gets as long to catch up as one that stayed connected.
+    // Measure the lag from no earlier than the start of the watch. A client that resumes at an old revision then has as
+    // much time to catch up as a client that stayed connected.
     const behindTicks = ticks - Math.max(decree.tick, this.#openedTick)
     const isLagging = behindTicks >= options.lagTicks && recent.revision - known >= options.lagRevisions
-    // Several watches on one prefix multiply the work per transaction. A lone watch receives every transaction that is
-    // still in memory.
+    // Lag leads to merging only if several watches share the prefix, because they multiply the work per transaction. A
+    // lone watch receives every transaction that is still in memory.
     if (this.#isOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
     // A shared batch starts at a block boundary, so the client must not have seen any change in that block.
     return known <= decree.before || (decree.isWhole && known < (decree.blocks[this.#block]?.revisions[0] ?? 0))
@@ -227,7 +228,7 @@ export class Watch {
     return progress
   }
 
-  /** `slot`: the last slot the client has seen, -1 if unknown, or null if the client needs all entries. */
+  /** `slot` is the last slot that the client has seen, -1 if unknown, or null if the client needs all entries. */
   #beginCatchUp(slot: number | null, bytesMax: number): Progress {
     const known = slot === null ? null : { slot, revision: this.#revision ?? 0 }
     this.#catchUp = new CatchUp(this.prefix, this.#source, known, this.#isOpen)

@@ -4,7 +4,7 @@ import { CallCredentials, ChannelCredentials, type experimental, Metadata } from
 import { hostOf } from './address.ts'
 import { breakWhenSilent } from './silence.ts'
 
-/** Nodes send something every second. */
+/** How long a connection may be silent before it is closed, in ms. A live node sends something every second. */
 export const SILENT_MS_MAX = 3_000
 
 /** How long to fall back to plaintext connections, if allowed, after a failed TLS handshake, in ms. */

@@ -38,7 +38,8 @@ export function encodingOf(bytes: Uint8Array, encoding = 'utf-8'): Encoding {
   const [mark, marked] = MARKS.find(([each]) => each.every((byte, index) => byte === bytes[index])) ?? [NO_MARK]
   if (marked === 'utf-32') throw new Error('is UTF-32')
   const name = new TextDecoder(marked ?? encoding).encoding
-  // Decoded as UTF-8, the text would have a control character after each letter.
+  // Detect UTF-16 without a byte-order mark. Decoded as UTF-8, such text would have a control character after each
+  // letter.
   const isHalfEmpty = bytes.length > 1 && (bytes[0] === 0) !== (bytes[1] === 0)
   if (isHalfEmpty && !name.startsWith('utf-16')) throw new Error('is UTF-16 without a byte-order mark')
   return { name, mark }
@@ -83,7 +84,10 @@ function faultIn(bytes: Uint8Array, encoding: string, linesBefore: number): stri
   return 'it ends within a character'
 }
 
-/** Some versions of Node decode windows-1252 as ISO 8859-1, which has control characters in place of these. */
+/**
+ * Maps a C1 control character to its windows-1252 character. Some versions of Node decode windows-1252 as ISO 8859-1,
+ * which has control characters at these positions.
+ */
 function inWindows1252(control: string): string {
   return WINDOWS_1252[control.charCodeAt(0) - 0x80] ?? control
 }

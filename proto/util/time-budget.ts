@@ -50,7 +50,7 @@ export class TimeBudget {
     return this.isSpent
   }
 
-  /** Forgets the time beyond the budget. A budget that was spent stays spent. */
+  /** Discards the time spent in excess of the budget. `isSpent` does not change. */
   forgiveOverdraft(): void {
     this.#spentMs = Math.min(this.#spentMs, this.#msMax)
   }

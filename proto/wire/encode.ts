@@ -16,7 +16,7 @@ export function encoded<T>(codec: Codec<T>, message: T): Uint8Array {
   return encodedBy((writer) => codec.encode(message, writer))
 }
 
-/** Like `encoded`, for data that `write` writes. `write` must not call any of these functions. */
+/** Like `encoded`, but `write` produces the data. `write` must not call this module's encoding functions. */
 export function encodedBy(write: Write): Uint8Array {
   return written(OWN, write).finish()
 }

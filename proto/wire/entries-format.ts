@@ -40,7 +40,8 @@ export function isKnownFormat(format: number): boolean {
 }
 
 /**
- * This time of expiry, 1 ms after 1970, marks an owner whose keys are being deleted (`node/exec/owner-deletion.ts`). As part of
- * the entry, the mark survives a change of leader, snapshots and backups. It sorts first in the index of expiring keys.
+ * A special expiry time that marks an owner whose keys are being deleted (see `node/exec/owner-deletion.ts`). Because
+ * the mark is part of the entry, it survives leader changes, snapshots and backups. At 1 ms after 1970, it sorts first
+ * in the index of expiring keys.
  */
 export const MARKED_MS = 1

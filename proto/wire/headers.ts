@@ -1,6 +1,6 @@
 /** The headers of a node's response to a client's stream. */
 export const HEADERS = {
-  /** The addresses of all nodes. If present, the node asks for the client's distance from each of them. */
+  /** The addresses of all nodes. If present, the client is asked to report its round-trip time to each node. */
   nodes: 'decree-nodes',
   /** The current members, as encoded by `encodeMembers`. */
   members: 'decree-members',

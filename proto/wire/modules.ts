@@ -9,20 +9,23 @@ export type ModuleRequest =
 
 /** The leader enforces these limits when a module is deployed. */
 export const MODULE_LIMITS = {
-  /** Modules in a cluster. The summaries of all modules must fit into one response. */
+  /** Maximum number of modules in a cluster. The summaries of all modules must fit into one response. */
   modulesMax: 256,
-  /** An encoded `StoredModule`, in which each exported program repeats its helpers. It is written in one decree. */
+  /**
+   * Maximum size of an encoded `StoredModule`, which is written in one decree. Each exported program includes a copy of
+   * its helpers.
+   */
   storedBytesMax: 1024 * 1024,
 } as const
 
 /**
- * Put before `call bank.balance`, this makes the call a read. It is part of the text because an older node would drop a new field
- * when it forwards the request.
+ * Marks a call as a read, as in `readonly call bank.balance`. The marker is part of the text because an older node
+ * would drop a new field when it forwards the request.
  */
 export const READ_ONLY_PREFIX = 'readonly '
 
 /**
- * In a client's session, a call that may write must have this prefix. Libraries that predate stored programs take a plain call for a
- * read, and would retry it under a new request number.
+ * In a client's session, a call that may write must have this prefix. Client libraries that predate stored programs
+ * treat an unprefixed call as a read, and would retry it under a new request number.
  */
 export const WRITE_PREFIX = 'write '

@@ -91,7 +91,7 @@ export class WireReader extends BinaryReader {
     return value
   }
 
-  /** The base class takes twice as long for all but short strings. */
+  /** Overridden for speed: the base class takes twice as long, except for short strings. */
   override string(strict?: boolean): string {
     const { source, pos } = this
     if (strict === true || (source[pos] ?? 0) <= SHORT_BYTES_MAX) return super.string(strict)

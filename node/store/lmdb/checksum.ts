@@ -34,8 +34,8 @@ export function verifyChecksum(table: Table, key: Uint8Array, sealed: Uint8Array
 }
 
 /**
- * For an empty array, Node's `crc32` returns either the running sum or 0, depending on whether the array's `buffer` was
- * ever accessed.
+ * Computes a row's checksum. An empty value is skipped, because for an empty array Node's `crc32` returns either the
+ * running sum or 0, depending on whether the array's `buffer` was ever accessed.
  */
 function sumOf(table: Table, key: Uint8Array, value: Uint8Array): number {
   const sum = crc32(key, NAMES[table])

@@ -75,10 +75,10 @@ describe('a data file', () => {
     expect(sizeOf()).toBeLessThan(3 * MIB)
     expectRows(tables)
     await tables.close()
-    // Opened again before any commit.
+    // Reopen the compacted file before anything has been committed to it.
     const second = await reopen()
     expectRows(second.tables)
-    // The first commit after a copy, and one that frees many pages.
+    // Make the first commit after the compaction free many pages.
     await commit(second.tables, [{ table: 'entries', key: LARGE, value: VALUE }])
     await second.tables.close()
     const next = await reopen()

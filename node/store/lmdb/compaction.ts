@@ -17,11 +17,14 @@ import type { TableBytes } from '../tables.ts'
 /** lmdb's name for its data file. */
 export const DATA_FILE = 'data.mdb'
 
-/** Directory of the copy. Leftovers of an interrupted start are deleted. */
+/** The directory in which the data file is copied. An unfinished copy from an interrupted start is deleted. */
 export const COPY_DIRECTORY = 'compacted.tmp'
 
 const MIB = 1024 ** 2
-/** Below this, a copy is not worthwhile, because the next commits would need as much free space again. */
+/**
+ * Compaction must reclaim at least this much space to be worthwhile, because the next commits would grow the file by as
+ * much again.
+ */
 const REUSABLE_BYTES_MIN = 4 * MIB
 /** Up to this size, copying takes a fraction of a second, which is acceptable at every start. */
 const QUICK_BYTES = 128 * MIB
@@ -50,7 +53,7 @@ export function removeCopy(directory: string): void {
   rmSync(join(directory, COPY_DIRECTORY), { recursive: true, force: true })
 }
 
-/** Makes the copy durable, with the owner and mode of the data file, if that is still there. */
+/** Makes the copy durable. If the data file still exists, the copy gets the same owner and mode. */
 export function finishCopy(directory: string): void {
   const descriptor = openSync(copyIn(directory), 'r+')
   try {

@@ -22,7 +22,7 @@ export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Co
   if (stored === undefined || verifyChecksum('state', STATE_KEY, stored) !== null) return null
   const state = decoded(stored)
   if (state?.format !== OLDER_FORMAT) {
-    // Every later format has a checksum here, so the row is damaged.
+    // In every later format the state row has a checksum, so this row is damaged.
     verifyOrThrow(tables.place, 'state', STATE_KEY, stored)
     return null
   }
@@ -39,7 +39,7 @@ export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Co
   }
 }
 
-/** Null if the bytes are not a state. */
+/** Decodes the state record. Returns null if the bytes are invalid. */
 function decoded(bytes: Uint8Array): WireState | null {
   try {
     return WireState.decode(bytes)

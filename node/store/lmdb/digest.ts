@@ -14,14 +14,17 @@ import { beginCopy, COPY_DIRECTORY, DATA_FILE, removeCopy } from './compaction.t
 
 const DIGEST_FILE = 'digest'
 
-/** Size of a digest: 8 bytes for the size of the data file, 4 for its CRC-32, and 4 for a CRC-32 of these 12. */
+/**
+ * Size of a digest: 8 bytes for the size of the data file, 4 for the file's CRC-32, and 4 for a CRC-32 of the preceding
+ * 12 bytes.
+ */
 const DIGEST_BYTES = 16
 const SUMMED_BYTES = 12
 
 /** Size of each read. Reading overlaps with computing the CRC-32 of the previous chunk. */
 const READ_BYTES = 2 ** 20
 
-/** Maximum time for a digest, ms. A node with a larger file stops without one. */
+/** Time limit for computing a digest, in ms. If the file takes longer, the node shuts down without writing a digest. */
 const DIGEST_MS_MAX = 5_000
 
 /**

@@ -16,7 +16,7 @@ describe('the first pages of a data file', () => {
     const store = await openLmdbStore(directory)
     for (let counter = 1; counter <= 20; counter += 1) {
       await store.write([{ type: 'promised', ballot: { counter, node: '0123456789abcdef' } }])
-      // The file as a crash at this moment would leave it.
+      // Check the file as a crash at this moment would leave it.
       expect(look()).toBeNull()
     }
     await store.close()

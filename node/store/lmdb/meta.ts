@@ -16,14 +16,15 @@ const META = 8
 const MARK = 0xbeefc0de
 const VERSION = 2
 
-/** The root of an empty tree. */
+/** The root page number that denotes an empty tree. */
 const NO_PAGE = 2n ** 64n - 1n
 /** Number of pages at the beginning of the file that describe it. */
 const META_PAGES = 2
 
 /**
- * Why lmdb must not open its data file, as a phrase that follows "the data file"; null if nothing is wrong. An empty
- * file is sound: it remains if a process is killed before its first write.
+ * Checks whether lmdb can safely open the data file. Returns null if so, or otherwise a phrase that describes the
+ * problem and follows "the data file". An empty file is valid, because a process that is killed before its first write
+ * leaves the file empty.
  */
 export function faultOf(descriptor: number): string | null {
   const { size } = fstatSync(descriptor)
@@ -54,7 +55,10 @@ export function faultOf(descriptor: number): string | null {
 
 const DAMAGED = 'is damaged: its first pages are inconsistent'
 
-/** Whether the two pages belong to the same file: equal except for what commits change, and from successive commits. */
+/**
+ * Whether the two meta pages are consistent. They must come from successive commits, and agree on the fields that
+ * commits never change.
+ */
 function areTwins(first: Meta, second: Meta): boolean {
   const isNew = first.commit === 0n && second.commit === 0n
   const distance = first.commit - second.commit

@@ -47,7 +47,7 @@ export async function rewriteTables(tables: LmdbTables, snapshot: LmdbSnapshot):
   takeCopy(place)
 }
 
-/** Copies the tables if that makes their file much smaller. Returns whether there is a copy. */
+/** Copies the tables if that makes their file much smaller. Returns whether a copy was made. */
 async function compact(tables: LmdbTables, onCompaction: OnCompaction): Promise<boolean> {
   const bytes = tables.bytes()
   if (!isCompactionDue(bytes, roomAt(tables.place).freeBytes)) return false
@@ -127,7 +127,7 @@ async function loadOpen(directory: string): Promise<typeof open> {
 
 function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Root {
   try {
-    // lmdb would create these files readable by other users.
+    // Create the files first, because lmdb would make them readable by other users.
     for (const name of ['data.mdb', 'lock.mdb']) {
       closeSync(openSync(join(directory, name), constants.O_RDWR | constants.O_CREAT, OWNER_ONLY_FILE))
     }

@@ -1,8 +1,8 @@
-// Kept separate from the code that reports progress, so that the package's types do not depend on lmdb's.
+// These types have a separate file so that the package's type declarations do not depend on lmdb's.
 
 /**
- * Called when the copying of the data file begins, which may take seconds, with the bytes that the copy saves. Called
- * again with the failure if the copy fails; the data file is then unchanged.
+ * Called when compaction begins to copy the data file, which may take seconds. `reusableBytes` is the space that
+ * compaction reclaims. Called again with `failure` if the copy fails, in which case the data file is unchanged.
  */
 export type OnCompaction = (reusableBytes: number, failure: unknown) => void
 

@@ -24,7 +24,7 @@ const AGAIN_MS = 1_000
 
 const saved = new Map<string, Saved>()
 
-/** Call it as soon as the data file is in the directory. */
+/** Keeps the rewritten data file open for `openSaved`. Call this as soon as the file is in the directory. */
 export function keepSaved(directory: string, segment: string, writeLog: () => Promise<void>): void {
   release(directory)
   saved.set(directory, { descriptor: openSync(join(directory, DATA_FILE), 'r'), segment, writeLog })

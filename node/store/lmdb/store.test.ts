@@ -41,8 +41,8 @@ describe('a data directory', () => {
   })
 
   /**
-   * Opens and closes a store with one key and one session in it. Afterwards it is as if its process had been killed:
-   * there is no digest of the data file.
+   * Creates a store with one key and one session, and closes it. Then deletes the digest of the data file, as if the
+   * process had been killed.
    */
   async function fill(): Promise<void> {
     await fillAndStop()
@@ -77,7 +77,7 @@ describe('a data directory', () => {
     )
     expect(thrown).toBeInstanceOf(StoreError)
     const error = thrown as StoreError
-    // The message is one sentence that names the place.
+    // The message is one sentence that names the directory.
     expect(error.message).toContain(directory)
     expect(error.message).toMatch(/^[^\n]+\.$/)
     return error

@@ -88,7 +88,7 @@ function openedDirectory(
   options: SegmentLogOptions,
 ): OpenStorage {
   const data = join(path, DATA_FILE)
-  /** Kept open as long as the directory is, because a deleted file cannot be inspected by name. */
+  /** This descriptor stays open until the storage closes, because a deleted file cannot be inspected by name. */
   const dataFile = openSync(data, 'r')
   /** Whether a file's name and its descriptor report the same inode. On some network file systems they do not. */
   const hasStableInode = inodeOf(data) === fstatSync(dataFile).ino
@@ -123,7 +123,7 @@ function openedDirectory(
     isSaving = true
   }
 
-  /** The tables have everything, so the log is empty. */
+  /** Creates an empty log. No records are needed, because the tables already contain all data. */
   const rewriteLog = ({ storeId, position }: StoreLog): Promise<void> =>
     new Promise((resolve, reject) => {
       const rewritten = new DirectorySegmentFiles(path, reject)
@@ -150,8 +150,8 @@ function openedDirectory(
     save: async (checkpoint) => {
       const closed = files.close()
       prepareDirectory(path)
-      // Startup rejects a segment without a data file, so if this process dies too early, the next one will not found
-      // an empty cluster.
+      // Create a log segment first, in case this process dies before it has saved the data. Startup rejects a segment
+      // without a data file, which prevents the next process from forming a new, empty cluster.
       closeSync(openSync(join(path, segmentFile(1)), 'a', OWNER_ONLY_FILE))
       await closed
       await lockAgain()
@@ -188,7 +188,10 @@ function hasData(path: string): boolean {
   return !isMissing(join(path, DATA_FILE))
 }
 
-/** The node must shut down, because the files could otherwise be used a second time in their new location. */
+/**
+ * The error for files that were moved out of the directory. The node must shut down, because a second process could use
+ * the files in their new location.
+ */
 function movedFrom(path: string): StoreError {
   const undo = `to undo that, move them back and delete the file ${NOTE_FILE}`
   return new StoreError('corrupt', `The files of the node were moved out of ${path} while it ran (${undo}).`)

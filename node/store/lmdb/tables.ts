@@ -17,7 +17,7 @@ import {
 } from '../tables.ts'
 import { appendChecksum, ChecksummedRow, verifyOrThrow } from './checksum.ts'
 
-/** The rows of a table as stored in lmdb, with their seals. */
+/** The rows of a table as stored in lmdb, including their checksums. */
 export type StoredRows = Database<Uint8Array, Uint8Array>
 export type Root = RootDatabase<Uint8Array, Uint8Array>
 
@@ -36,8 +36,8 @@ interface TableStats {
 type Range = Parameters<StoredRows['getRange']>[0]
 
 /**
- * The tables in an lmdb environment. Each row has a checksum, which is added here and verified when a value is read. A
- * wrong one throws a StoreError `corrupt`.
+ * The tables in an lmdb environment. This class adds a checksum to each row, and verifies it when the value is read. A
+ * mismatch throws a StoreError `corrupt`.
  */
 export class LmdbTables implements Tables {
   readonly place: string
@@ -185,14 +185,14 @@ export class LmdbTables implements Tables {
     })
   }
 
-  /** Call it when no commit is in progress and all snapshots are released. */
+  /** Closes the environment. No commit may be in progress, and all snapshots must have been released. */
   close(): Promise<void> {
     return this.#root.close()
   }
 }
 
 export interface LmdbSnapshot extends Snapshot {
-  /** The rows as they are stored, with their seals. */
+  /** The rows as they are stored, including their checksums. */
   readonly sealed: Rows
 }
 
@@ -216,13 +216,19 @@ function rangeBehind(after: Uint8Array, transaction: Transaction): Range {
   return { transaction, ...(after.length === 0 ? {} : { start: after, exclusiveStart: true }) }
 }
 
-/** Checked before the batch begins: after an error inside the batch, lmdb would commit the changes before the error. */
+/**
+ * Validates a key's length. This must happen before the batch begins, because after an error inside a batch, lmdb would
+ * still commit the preceding changes.
+ */
 function checkKey(table: Table, key: Uint8Array): void {
   if (key.length > 0 && key.length <= LIMITS.rowKeyBytesMax) return
   throw new Error(`a key of ${key.length} bytes for ${table}; the bounds are 1 and ${LIMITS.rowKeyBytesMax}`)
 }
 
-/** The underlying cause: lmdb's error may carry it as `commitError`, a promise that rejects with it. */
+/**
+ * Returns the underlying cause of an lmdb error. The error may have a `commitError` promise that rejects with the
+ * cause.
+ */
 async function causeOf(thrown: unknown): Promise<unknown> {
   if (!(thrown instanceof Error && 'commitError' in thrown)) return thrown
   try {

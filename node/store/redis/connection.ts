@@ -50,7 +50,7 @@ export interface Connection {
   readonly token: string
   /** True until either side is known to have closed the connection. */
   readonly isOpen: boolean
-  /** Resolves when it breaks, or when Redis closes it. */
+  /** Resolves when the connection breaks or Redis closes it. */
   readonly lost: Promise<void>
   /** Rejects with `Unavailable` or `Refused`. */
   call(...command: readonly (string | Buffer)[]): Promise<Reply>
@@ -116,7 +116,7 @@ export async function connect(url: string, token: string, password = process.env
     const message = whyOf(thrown)
     if (!(thrown instanceof ErrorReply)) throw new Unavailable(`no connection (${message})`, true)
     if (TRANSIENT_ERRORS.test(message)) throw new Unavailable(message, true)
-    // REDISCLI_AUTH is meant for a different Redis instance.
+    // This server has no password, so REDISCLI_AUTH must be meant for a different Redis instance.
     if (password && /without any password configured/.test(message)) return connect(url, token, '')
     throw new StoreError('unusable', `${place} refuses the connection: ${message}.`, thrown)
   }

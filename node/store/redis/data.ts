@@ -15,7 +15,7 @@ const RECORDS_PER_CALL = 50
 
 /**
  * Reads a store's tables and log records from Redis. There must be no concurrent writes. Rejects with a StoreError
- * `corrupt` if their counts do not match the head.
+ * `corrupt` if the number of rows or records differs from the number recorded in `decree:head`.
  */
 export async function readData(connection: Connection, head: ReadonlyMap<string, string>, log: LogRange) {
   const { place } = connection

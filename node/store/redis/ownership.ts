@@ -13,7 +13,8 @@ const IDLE_S_MAX = 20
 /** How long a starting node waits for another node's connection to close, in ms. */
 const LEAVING_MS_MAX = 1_000
 /**
- * The same timeout for a previous owner that was just displaced. That node finds out at its next check and shuts down.
+ * Like `LEAVING_MS_MAX`, but for the previous owner after a takeover. That node detects the takeover at its next check
+ * and shuts down.
  */
 const OUSTED_MS_MAX = 5_000
 const COPIED = 'It comes from a replica, which may lack writes that were confirmed.'
@@ -37,7 +38,7 @@ export async function takeOver(connection: Connection, instance: Instance): Prom
   if (taken !== 1) throw lockedBy(place, 'another node')
   // The previous owner may have reconnected since we first checked, and would hold the data until its next check.
   await refuseOthers(connection, OUSTED_MS_MAX)
-  // A node that was frozen may have written until now.
+  // Read the head again, because a frozen previous owner may have written between the first read and the takeover.
   return headOf(connection)
 }
 

@@ -18,7 +18,7 @@ import { TABLES } from '../tables.ts'
 
 export const HEAD = 'decree:head'
 export const LOG = 'decree:log'
-/** Exists after lost or damaged data was replaced. */
+/** A marker key that exists once lost or damaged data has been replaced. */
 export const REPLACED = 'decree:replaced'
 
 export function tableKey(table: string): string {
@@ -130,7 +130,7 @@ redis.call('HDEL', '${HEAD}', 'copy')`
 export const CONDEMN = `
 if redis.call('EXISTS', '${HEAD}') == 1 then ${condemn('ARGV[1]')} end`
 
-/** Deletes the data if ARGV[1] is its owner (empty: it has none), so that a new store can be opened. */
+/** Deletes the data so that a new store can be opened, provided that the owner is ARGV[1] (empty for no owner). */
 export const REPLACE = `
 if (redis.call('HGET', '${HEAD}', 'owner') or '') ~= ARGV[1] then return 0 end
 redis.call('UNLINK', ${KEYS.map((key) => `'${key}'`).join(', ')})

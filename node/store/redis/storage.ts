@@ -28,7 +28,7 @@ const DEFAULTS: RedisOptions = {
 /** How long a starting node waits for Redis to rewrite its append-only file, in ms. */
 const REWRITE_MS_MAX = 60_000
 
-/** Opens a store in a Redis instance, which belongs to this store alone. `url`: `redis://` or `rediss://`. */
+/** Opens a store in a dedicated Redis instance. `url` starts with `redis://` or `rediss://`. */
 export function openRedisStore(
   url: string,
   options: Partial<RedisOptions & DurableStoreOptions> = {},

@@ -35,8 +35,8 @@ export interface WriterOptions {
 }
 
 /**
- * After this many ms without a reply from Redis, a node must assume that another process may own its data. This is less
- * than the time for which that process is locked out: `IDLE_S_MAX` in `ownership.ts`.
+ * After this many ms without a reply from Redis, a node must assume that another process may own its data. The timeout
+ * is shorter than `IDLE_S_MAX` in `ownership.ts`, which is how long another process must wait to take over.
  */
 const HELD_MS_MAX = 15_000
 /** How long Redis may be unresponsive before operators are warned, in ms. */
@@ -80,7 +80,7 @@ export function redisWriter(options: WriterOptions) {
     const startedMs = performance.now()
     await persist(async (over) => {
       const agoMs = stopwatch()
-      // The sync check is sent after the write, which counts only if Redis is still configured to sync at that point.
+      // Check the sync settings after the write. The write counts as durable only if Redis is still configured to sync.
       const [answer] = await Promise.all([over.call(...command), confirmSync(over)])
       if (String(answer) !== 'done') throw lost(place, String(answer))
       owned = { over, agoMs }
@@ -149,7 +149,7 @@ export function redisWriter(options: WriterOptions) {
     void watched.lost.then(() => checkBetween(async () => undefined))
   }
 
-  /** Runs a check between two writes, and finds out whether Redis still has the latest one. */
+  /** Schedules a check between two writes, and verifies that Redis still has the latest write. */
   const checkBetween = (wanted: (connection: Connection) => Promise<void>): void => {
     check ??= wanted
     queue.touch()
@@ -158,7 +158,7 @@ export function redisWriter(options: WriterOptions) {
   return {
     queue,
     check: checkBetween,
-    /** Makes sure that no other node has taken over while this one read the data. Call it first. */
+    /** Verifies that no other node took over while this node was reading the data. Must be called first. */
     begin: async (): Promise<void> => {
       await write({ records: [], changes: [], dropped: 0, log: options.log })
       watch(options.connection)
@@ -166,7 +166,7 @@ export function redisWriter(options: WriterOptions) {
     /** See `OpenStorage.isHeld`. Over a new connection, only the next write shows whether another process has taken over. */
     isHeld: (): boolean =>
       owned !== null && owned.over === connection && owned.over.isOpen && owned.agoMs() < HELD_MS_MAX,
-    /** Performs any pending drops if Redis responds. Nothing is written afterwards. */
+    /** Closes the writer, after deleting obsolete log records if Redis responds. Nothing is written afterwards. */
     close: async (): Promise<void> => {
       const last = queue.end()
       // If this fails, the next start drops the records.
@@ -176,7 +176,7 @@ export function redisWriter(options: WriterOptions) {
   }
 }
 
-/** The reason why `WRITE` has not returned `done`. */
+/** Converts a result of the `WRITE` script other than `done` to an error. */
 function lost(place: string, answer: string): StoreError {
   switch (answer) {
     case 'gone':

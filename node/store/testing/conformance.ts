@@ -20,7 +20,7 @@ import type { LmdbStoreOptions } from '../lmdb/store.ts'
 
 export const NODE = '0123456789abcdef'
 export const CONFIG: Config = { cluster: 'c0ffee', version: 1, members: [{ id: NODE, address: '127.0.0.1:50051' }] }
-/** For `Entries`: the store has never used an optional feature. */
+/** The `used` argument of `Entries` for a store that has never used an optional feature. */
 export const NOTHING_USED = { expires: false, isSecured: false, isTracked: false, hasModules: false }
 export const LATER: Config = { ...CONFIG, version: 2 }
 
@@ -126,8 +126,8 @@ const KINDS: readonly Kind[] = [
 ]
 
 /**
- * Short test runs omit these. The other kinds still cover both backends, and reopening from both the log and a
- * checkpoint.
+ * The kinds of store that short test runs omit. The remaining kinds still cover both backends, and reopening from both
+ * the log and a checkpoint.
  */
 const LONG_ONLY = ['memory, read again from its log', 'lmdb']
 

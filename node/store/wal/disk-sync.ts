@@ -13,7 +13,10 @@ const UNMEASURED = 100
  * records cannot exhaust memory and other nodes soon notice a hung disk.
  */
 const PATIENCE_MS = 100
-/** Number of blocking syncs after such a timeout. The threads may be busy with other work, such as name lookups. */
+/**
+ * Number of blocking syncs after a threaded sync has exceeded `PATIENCE_MS`. The threads are avoided for a while
+ * because they may be busy with other work, such as name lookups.
+ */
 const AWAITED = 1_000
 
 /**
@@ -38,7 +41,7 @@ const SYSTEM = {
 export class DiskSync {
   readonly #slowMs: number
   readonly #system: typeof SYSTEM
-  /** If negative, its magnitude is the minimum number of blocking syncs that remain. */
+  /** Number of consecutive slow syncs. A negative value -n means that at least n more syncs must be blocking. */
   #slowInARow = 0
   #unmeasured = 0
   #inThreads: Promise<void> = Promise.resolve()

@@ -34,7 +34,7 @@ export function segmentFile(segment: number): string {
   return `${PREFIX}${segment}`
 }
 
-/** Whether it is the name of a segment that is being created or kept for reuse. */
+/** Whether the file is a segment that is being created or is kept for reuse. */
 export function isSpareFile(name: string): boolean {
   return name === NEW || name.startsWith(SPARE)
 }
@@ -47,8 +47,8 @@ function numberOf(name: string): number | null {
 /** Number of removed segments that are kept for reuse. */
 const SPARES_MAX = 2
 /**
- * Zeros that are written and synced at a time when a segment is created. The steps let other writes to the disk proceed
- * in between.
+ * A new segment is filled with zeros and synced in steps of this many bytes, so that other writes to the disk can
+ * proceed in between.
  */
 const ZEROS = 2 ** 20
 
@@ -149,7 +149,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
     return [...this.#needed].some((segment) => isMissing(this.#path(segment)))
   }
 
-  /** Whether it is the name of a file that is kept for later writes. */
+  /** Whether the file is preallocated space for future log writes. */
   isReserve(name: string): boolean {
     return name.startsWith(SPARE) || (this.#file !== null && (numberOf(name) ?? 0) > this.#file.segment)
   }

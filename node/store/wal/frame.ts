@@ -1,84 +1,28 @@
 import { crc32 } from 'node:zlib'
 import { asBuffer } from '../../codec/records.ts'
 
-// The format of log segments. A segment begins with a head that fills one page. Frames follow, each at a multiple of
-// eight bytes; a frame contains the records that became durable together. The checksum of a frame covers the store's
-// id, the segment's number and the frame's sequence number. So frames of another store, or of an earlier use of the
-// same file, are not valid.
+// The format of log segments. A segment begins with a header (`SegmentHead`) that fills one page. Frames follow, each
+// aligned to eight bytes. A frame contains the records that became durable together. Its checksum covers the store's
+// id, the segment's number and the frame's sequence number, so frames from another store or from an earlier use of the
+// same file are invalid. Numbers are little-endian.
 //
-// Numbers are little-endian. Bytes of the head:
+// Layout of the header:
 //
+// - 16 bytes: `Decree log\r\n\x1a\n\0\0`
+// - 4 bytes: format
+// - 16 bytes: the store's id
+// - 8 bytes: number of the segment
+// - 8 bytes: size of the segment
+// - 4 bytes: CRC-32 of the fields above
 //
+// Layout of a frame, which is padded with zeros:
 //
-// 16
-//
-// `Decree log\r\n\x1a\n\0\0`
-//
-//
-//
-// 4
-//
-// format
-//
-//  16
-//
-// the store's id
-//
-//
-//
-// 8
-//
-// number of the segment
-//
-//
-//
-// 8
-//
-// size of the segment
-//
-//
-//
-// 4
-//
-// CRC-32 of the fields above
-//
-// Bytes of a frame, which is padded with zeros:
-//
-//
-//
-//  4
-//
-// `1MRF`
-//
-//
-//
-// 4
-//
-// CRC-32 of the store's id and the segment's number (8 bytes), then of the whole frame after this field
-//
-//
-//
-// 8
-//
-// sequence number
-//
-//
-//
-// 4
-//
-// size of the records, with their lengths
-//
-//
-//
-// 4
-//
-// number of records; 0 if the log continues in the next segment
-//
-//
-//
-//
-//
-//  each record: its length, 4 bytes, and its bytes
+// - 4 bytes: `1MRF`
+// - 4 bytes: CRC-32 of the store's id, the segment's number (8 bytes) and the rest of the frame after this field
+// - 8 bytes: sequence number
+// - 4 bytes: total size of the records, including their length fields
+// - 4 bytes: number of records; 0 if the log continues in the next segment
+// - for each record: its length in 4 bytes, followed by its contents
 
 /** The format number of segments, frames and the records in them. */
 export const LOG_FORMAT = 1

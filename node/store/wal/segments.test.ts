@@ -186,7 +186,7 @@ describe('a log in segments', () => {
     for (let n = 0; n < 4; n++) await append(before, `old ${n}`)
     const files = new MemoryFiles()
     await begin(files)
-    // The old frames have the same sequence numbers and positions, but lie under the head of another segment.
+    // The old frames have matching sequence numbers and positions, but now follow the header of a different segment.
     const reused = old.read(1).slice()
     const log = await resume(files)
     for (let n = 0; n < 12; n++) await append(log, 'x'.repeat(40))
@@ -240,7 +240,8 @@ describe('a log that was damaged', () => {
         const read = readOf(spoilt)
         const where = `segment ${segment} byte ${at}`
         if (isLast) expect([all, all.slice(0, -1)], where).toContainEqual(read)
-        // Damage in unused bytes has no effect: the rest of the head's page, of a full segment, and of the current one.
+        // Damage to unused bytes has no effect. Such bytes follow the header in its page, and the last frame of each
+        // segment.
         else expect([isUsed(segment, at) ? null : all], where).toContainEqual(read)
       }
     }

@@ -39,7 +39,7 @@ export interface SegmentFiles {
 export interface SegmentLogOptions {
   /** Size of a segment. Default 16 MiB. */
   readonly segmentBytes: number
-  /** Size of the first segment, which is created while a new store waits. Default 1 MiB. */
+  /** Size of the first segment. A new store has to wait for this segment to be created. Default 1 MiB. */
   readonly firstSegmentBytes: number
 }
 
@@ -83,8 +83,9 @@ export class SegmentLogPlace implements LogPlace {
   }
 
   /**
-   * Like `begin`, for tables that refer to this position. Other segments are removed last, so that at least one always
-   * exists. A start that finds no tables then rejects the storage instead of treating it as new.
+   * Like `begin`, but starts the log at the position that existing tables refer to. Old segments are removed last, so
+   * that at least one segment always exists. If the next startup finds no tables, it then rejects the storage instead
+   * of treating it as new.
    */
   beginAt(storeId: Uint8Array, position: LogPosition, done: (log: WriteAheadLog) => void): void {
     const { segment } = position
@@ -221,13 +222,16 @@ interface Waiting {
   readonly durable: () => void
 }
 
-/** `position`: where the log continues. `bytes`: the size of its records so far. `last`: the highest existing segment. */
+/**
+ * Opens the log for appending at `position`. `bytes` is the total size of the records so far, and `last` is the highest
+ * existing segment.
+ */
 function openLog(means: Means, position: LogPosition, bytes: number, last: number): WriteAheadLog {
   const { files, storeId, soon, options } = means
   let framing = new Framing(storeId, position.segment)
   const waiting: Waiting[] = []
   const quiet: (() => void)[] = []
-  /** `isCreating`: whether the segment after the last one is being created. */
+  /** `isCreating` is true while the segment after `last` is being created. */
   let [isWriting, isFlushDue, isCreating] = [false, false, false]
 
   const flushSoon = (): void => {

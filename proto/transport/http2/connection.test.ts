@@ -35,7 +35,7 @@ const times = (count: number, make: (index: number) => Buffer) =>
 const FULL = frame(DATA, 0, 1, Buffer.concat([Buffer.of(0, 0, 0, 0x3f, 0xfb), Buffer.alloc(PAYLOAD_BYTES_MAX - 5)]))
 const WINDOW_FRAMES = STREAM_WINDOW_BYTES / PAYLOAD_BYTES_MAX
 
-/** Creates a server connection with the test as its client. `isRead`: whether the client reads the server's output. */
+/** Creates a server connection with the test as its client. If `isRead` is false, the client never reads the output. */
 function serve(isRead = true, profile?: ServerProfile) {
   const sent: Buffer[] = []
   const socket = new Duplex({

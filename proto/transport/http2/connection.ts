@@ -42,7 +42,7 @@ export interface ConnectionEvents {
   called?(headers: Headers, accept: (events: StreamEvents) => Stream): void
   /** No further stream can be opened. */
   retired?(): void
-  /** The last event. */
+  /** The connection has closed. No further events follow. */
   closed?(why: string): void
 }
 
@@ -61,7 +61,7 @@ export interface ServerProfile {
   readonly callsInAllMax: number
 }
 
-/** For Decree's own clients, which make two calls: one for requests, one for watches. */
+/** The profile for Decree's own clients, which make two calls: one for requests and one for watches. */
 const DIRECT: ServerProfile = { opening: OPENINGS.server, tableBytes: 0, callsMax: 16, callsInAllMax: 1_000 }
 
 /** Announces that the sender's dynamic header table has size 0. */
@@ -86,11 +86,12 @@ const FRAMES_PER_TURN_MAX = 256
 const DROPPED = 'Connection dropped'
 
 /**
- * One end of an HTTP/2 connection that carries gRPC streams, directly on a socket. A small message takes one system call, and
- * a fraction of the code that `node:http2` and grpc-js run for it.
+ * One end of an HTTP/2 connection that carries gRPC streams, implemented directly on a socket. A small message takes
+ * one system call, and runs far less code than with `node:http2` and grpc-js.
  *
- * With `node:http2` on both ends instead, 64 callers in 8 processes complete a sixth fewer transactions, and a leader cannot send
- * heartbeats during a long program. "What a frame costs" in docs/internals/performance.md has the measurement.
+ * Using `node:http2` on both ends lowers transaction throughput by a sixth (with 64 callers in 8 processes), and
+ * prevents a leader from sending heartbeats during a long program. See "What a frame costs" in
+ * docs/internals/performance.md.
  */
 export class Http2Connection implements Carrier {
   isReady = false
@@ -139,8 +140,8 @@ export class Http2Connection implements Carrier {
   }
 
   /**
-   * Starts using the socket. The client's opening must already have been sent. On a server, it must have been checked
-   * but not consumed.
+   * Starts using the socket. The client's HTTP/2 connection preface must already have been sent. On a server,
+   * the preface must have been checked but not consumed.
    */
   attach(socket: Socket): void {
     this.#socket = socket
@@ -221,7 +222,8 @@ export class Http2Connection implements Carrier {
   }
 
   #endIfDone(): void {
-    // Destroying the socket could lose the last responses. The other end closes it when it has read them.
+    // Only half-close the socket, because destroying it could lose the last responses. The peer closes the connection
+    // after reading them.
     if (this.#isRetired && !this.#isClosed && this.#streams.size === 0) this.#socket?.end()
   }
 

@@ -10,7 +10,7 @@ const NEXT_MS = 250
 /** Starts TLS, if enabled, on a new connection, and returns the socket to use. */
 export type Secure = (socket: Socket, isAbandoned: () => boolean) => Promise<Socket>
 
-/** A connection on which the client's opening has been sent, and a response can be read. */
+/** A connection on which `OPENINGS.client` has been sent, and the server's response is ready to be read. */
 export interface Dialed {
   readonly socket: Socket
   /** The underlying TCP socket. Without TLS, this is `socket` itself. */

@@ -82,7 +82,10 @@ function settingsFrame(settings: readonly (readonly [id: number, value: number])
   return frame(SETTINGS, 0, 0, payload)
 }
 
-/** Without a dynamic table, each header block can be decoded or skipped independently. */
+/**
+ * Settings that both ends send. They disable the dynamic header table, so that each header block can be decoded or
+ * skipped independently.
+ */
 const COMMON = [
   [HEADER_TABLE_SIZE, 0],
   [INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES],

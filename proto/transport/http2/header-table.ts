@@ -29,7 +29,7 @@ export class HeaderTable {
   #capacityBytes: number
   #bytes = 0
 
-  /** `bytesMax`: the size of the dynamic table that this end has announced. */
+  /** `bytesMax` is the dynamic table size that this end has announced. */
   constructor(bytesMax = 0) {
     this.#bytesMax = bytesMax
     this.#capacityBytes = bytesMax

@@ -22,7 +22,7 @@ describe('headers', () => {
   })
 
   it('refer to earlier ones until the table evicts them', () => {
-    // Room for two entries of 34 bytes.
+    // The table fits two entries of 34 bytes.
     const table = new HeaderTable(70)
     expect(decode('40 0161 0131 40 0162 0132', table)).toEqual({ a: '1', b: '2' })
     expect(decode('bf 7e 0133', table)).toEqual({ a: '1', b: '3' })

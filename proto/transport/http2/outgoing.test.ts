@@ -81,7 +81,7 @@ describe('a call to another implementation of HTTP/2', () => {
   it('carries headers that need several frames, and every character', async () => {
     const token = 't'.repeat(40_000)
     const characters = Array.from({ length: 256 }, (_, code) => code).filter((code) => code > 32 && code !== 127)
-    // Frequent letters make it worth compressing.
+    // Append a letter with a short Huffman code, so that the server finds the header worth compressing.
     const text = `${String.fromCharCode(...characters)}${'e'.repeat(2_000)}`
     const server = serving((stream, { authorization }) => stream.respond({ text, got: authorization }))
     const { seen } = call(await connectTo(server, credentialsFor({ tls: null, token })))
@@ -206,7 +206,7 @@ describe('a call to another implementation of HTTP/2', () => {
     let pings = 0
     const server = serving(echo).on('session', (session) => session.on('ping', () => (pings += 1)))
     const connection = await connectTo(server)
-    // By then, a connection without responses would have been closed.
+    // If the pings went unanswered, the connection would be closed before the third ping.
     await vi.waitFor(() => expect(pings).toBe(3), { timeout: 20_000 })
     expect(connection.isUsable).toBe(true)
   })

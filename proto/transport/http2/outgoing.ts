@@ -34,7 +34,7 @@ export class OutgoingConnection {
   readonly #headers: Headers
   #carrier: Socket | undefined
 
-  /** `address`: `host:port`. `credentials`: from `credentialsFor`. */
+  /** `address` has the form `host:port`. `credentials` must come from `credentialsFor`. */
   constructor(address: string, credentials: ChannelCredentials, events: Omit<ConnectionEvents, 'called'> = {}) {
     const access = accessBy(credentials)
     const { authorization } = access
@@ -85,8 +85,9 @@ export class OutgoingConnection {
   }
 
   /**
-   * Calls the method at `path`. Messages wait until the connection is ready. `proxiedBytes` returns the number of bytes that the call
-   * has received, if the connection is ready and may lead to a proxy.
+   * Calls the method at `path`. Messages are queued until the connection is ready. If the connection is ready and may
+   * go through a proxy, `proxiedBytes` returns the number of bytes that the call has received; otherwise it returns
+   * undefined.
    */
   call(path: string, events: CallEvents): OutgoingCall & { proxiedBytes(): number | undefined } {
     let how: Status | undefined
@@ -130,7 +131,10 @@ function statusIn({ 'grpc-status': code, 'grpc-message': message = '', ':status'
   return { code: Number(code), details: unescapeText(message) }
 }
 
-/** gRPC's usual mapping, such as 404 to UNIMPLEMENTED, would attribute the response to the node. */
+/**
+ * Maps a proxy's HTTP status to UNAVAILABLE. gRPC's usual mapping, such as 404 to UNIMPLEMENTED, would make the
+ * response appear to come from the node.
+ */
 function proxyStatus(httpStatus: number): Status {
   return { code: status.UNAVAILABLE, details: `Received HTTP status code ${httpStatus}`, httpStatus }
 }

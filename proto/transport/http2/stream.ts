@@ -92,7 +92,7 @@ export class Stream {
   #isPaused = false
   #isClosed = false
 
-  /** `isKnown`: whether the peer opened the stream. */
+  /** `isKnown` is true if the peer opened the stream. */
   constructor(carrier: Carrier, id: number, window: number, isKnown: boolean, events: StreamEvents) {
     this.#carrier = carrier
     this.id = id
@@ -155,7 +155,10 @@ export class Stream {
     if (this.#other === 'open') this.#events.headers?.(headers, isLast)
   }
 
-  /** `counted`: the size of the payload with its padding. Returns the number of messages that it completes. */
+  /**
+   * Handles a DATA payload, and returns the number of messages that it completes. `counted` is the payload's size
+   * including padding.
+   */
   receiveData(source: Buffer, start: number, end: number, counted: number): number {
     if (this.#other !== 'open') return 0
     this.bytesRead += end - start
@@ -250,7 +253,7 @@ export class Stream {
     else if (this.#own === 'ended' && this.#other === 'ignored') this.#close('', NO_ERROR)
   }
 
-  /** `reset`: the error code to send to the peer, or null if no reset is needed. */
+  /** `reset` is the error code to send to the peer, or null if no reset is needed. */
   #close(why: string, reset: number | null): void {
     if (this.#isClosed) return
     this.#isClosed = true
