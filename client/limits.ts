@@ -11,11 +11,13 @@ export const LIMITS = {
   requestBytesMax: 7 * MiB,
   /** Maximum size of a frame with several requests. Small frames let the server start on the first ones sooner. */
   frameBytesMax: 1 * MiB,
-  /** Maximum number of requests in flight. Calls that wait in the client can be cancelled with a known outcome. */
+  /**
+   * Maximum number of requests in flight. Further calls queue in the client, where cancelling them has a known outcome.
+   */
   inFlightMax: 4_096,
   /** The limit on requests in flight is never reduced below this, however overloaded the server is. */
   inFlightMin: 16,
-  /** Maximum size of all requests in flight, which are kept to be sent again. One larger request is sent alone. */
+  /** Maximum total size of the requests in flight, which are retained for retries. A larger request is sent alone. */
   inFlightBytesMax: 16 * MiB,
   /** Default timeout of a call. */
   timeoutMs: 5_000,
@@ -24,9 +26,11 @@ export const LIMITS = {
    * expires.
    */
   tokenMs: 10_000,
-  /** Interval of the reports to the leader about the client's distance from each node. See `Nearness`. */
+  /** How often the client reports its latency to each node to the leader. See `Nearness`. */
   nearnessMs: 3_000,
-  /** Maximum timeout that a request gives to the server. A call with a later deadline is sent again. */
+  /**
+   * Maximum timeout sent to the server with a request. If the call's deadline is later, the request is then retried.
+   */
   serverTimeoutMsMax: 600_000,
   /**
    * If a connection takes longer than this, the client resolves the server's name again and starts over. The time
@@ -58,7 +62,10 @@ export const LIMITS = {
   patienceMs: 2_000,
   /** Behind a proxy, a stream with pending requests is probed after this time without data from the node. */
   proxyProbeMs: 1_000,
-  /** After this time the stream is replaced. The time for uploading its pending requests at `slowBytesPerMs` is added. */
+  /**
+   * Behind a proxy, a stream is replaced after this time without data from the node, plus the time needed to upload its
+   * pending requests at `slowBytesPerMs`.
+   */
   proxySilentMs: 3_000,
   /** After a proxy has responded with status 429, no stream is opened through it for this time. */
   proxyRateLimitMs: 500,
@@ -72,7 +79,10 @@ export const LIMITS = {
    * How long requests to an unreachable leader are forwarded through another server before the leader is tried again.
    */
   passOnMs: 30_000,
-  /** Interval of attempts to return to the first server of the list, if it forwards requests and another is in use. */
+  /**
+   * How often the client tries to switch back to the first server in its list. Applies only if that server forwards
+   * requests to the leader.
+   */
   homeMs: 1_000,
   /**
    * How long an idle client waits to open a new stream after its last one closes. It needs a stream to learn of new
@@ -90,8 +100,8 @@ export const LIMITS = {
    */
   searchLastMs: 20,
   /**
-   * A call that has had no effect so far is not sent again with less than this time left: its outcome would only become
-   * uncertain.
+   * A call that has had no effect is not retried with less than this time left, because a retry that times out would
+   * make the outcome unknown.
    */
   lastSendMs: 50,
   /**
@@ -100,24 +110,26 @@ export const LIMITS = {
    */
   brokenMs: 200,
   /**
-   * How long the client asks for the outcome of a call whose caller gave up. Until then the cluster keeps the result.
+   * How long the client keeps querying the outcome of a call that timed out or was cancelled. The cluster retains the
+   * result during that time.
    */
   doubtMs: 60_000,
-  /** Maximum number of calls whose outcome is asked for, and of known outcomes. The oldest are dropped first. */
+  /** Maximum number of pending outcome queries, and of stored outcomes. The oldest are dropped first. */
   doubtsMax: 1_000,
-  /** A larger outcome is kept without its values. The cluster does the same. */
+  /** An outcome larger than this is stored without its values, both in the client and in the cluster. */
   doubtBytesMax: 16 * KiB,
   /**
-   * How long `change` waits for the function of one caller before it continues with other callers of the same key. The
-   * time doubles with each conflict of that caller, up to 32 times this.
+   * How long `change` waits for one caller's callback before it continues with other callers for the same key. The wait
+   * doubles each time that caller has a conflict, up to a factor of 32.
    */
   changeWaitMs: 10,
-  /** `change` ends a batch of callers at a value larger than this. */
+  /** `change` adds no more callers to a batch once the value exceeds this size. */
   changeBytesShared: 16 * KiB,
-  /** How long other transactions wait for a retry after a conflict on the same key. */
+  /** While a transaction retries after a conflict, other transactions on the same key wait for at most this long. */
   turnMsMax: 100,
   /**
-   * Maximum backoff after a conflict. The first is at most two response times; the bound doubles with each conflict.
+   * Maximum backoff after a conflict. The backoff limit starts at twice the response time and doubles with each
+   * conflict.
    */
   conflictLastMs: 1_000,
   /** Maximum number of entries that a page of a scan asks for. The cost limit of programs may allow fewer. */
@@ -130,13 +142,16 @@ export const LIMITS = {
   loadEntriesMax: 500,
   /** `load` starts a new transaction when the entries reach this size. */
   loadBytes: 256 * KiB,
-  /** The number of transactions that `load` has in progress. They keep the cluster busy, and need little memory. */
+  /** Maximum number of concurrent `load` transactions: enough to keep the cluster busy while using little memory. */
   loadsInFlightMax: 8,
-  /** Maximum number of watches of a connection. The server has the same limit for a call. */
+  /** Maximum number of watches per connection. The server has the same limit per gRPC call. */
   watchesMax: 10_000,
   /** A watch buffers this many bytes for a slow reader. It fetches further changes when the reader has caught up. */
   watchBytesMax: 4 * MiB,
-  /** The buffered batches are merged if there are this many or the buffer is full, and the oldest has waited `watchLagMs`. */
+  /**
+   * A watch merges its buffered batches when their number reaches this limit or the buffer is full, provided that the
+   * oldest batch has waited for `watchLagMs`.
+   */
   watchBatchesMax: 1_000,
   watchLagMs: 200,
   /** Watches switch to another server after this much silence. A healthy server sends something every second. */
@@ -152,11 +167,11 @@ export const LIMITS = {
   watchRetryLastMs: 1_000,
   /** Maximum number of different notes that a process emits as warnings. It remembers each one, so as not to repeat it. */
   noteWarningsMax: 100,
-  /** How many stored programs a connection remembers as writing. Forgetting one costs a round trip. */
+  /** A connection remembers up to this many stored programs that write. Calling a forgotten one costs a round trip. */
   knownWritersMax: 10_000,
 } as const
 
-/** Options of every channel of grpc-js to a server. */
+/** Options for every grpc-js channel to a server. */
 export const CHANNEL_OPTIONS = {
   ...CONNECTION_OPTIONS,
   'grpc.max_send_message_length': LIMITS.messageBytesMax,

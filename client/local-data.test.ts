@@ -30,7 +30,7 @@ test('a directory of openLocal is saved, and restored in another one', async () 
   expect(await again.get('k')).toEqual([2n ** 60n, 'x'])
   await again.put('other', 1)
   await again.close()
-  // Repeating a restore that is complete changes nothing; another backup is refused.
+  // Repeating a completed restore changes nothing. Restoring a different backup is rejected.
   expect(await runClient(['restore', file, '--directory', second])).toMatchObject({ status: 0 })
   await runClient(['backup', file, '--directory', second])
   const refused = await runClient(['restore', file, '--directory', second])

@@ -28,7 +28,7 @@ export async function openLocalData(directory: string) {
       if (answer?.why === '') return answer.restored
       throw invalid(answer?.why ?? 'the store was closed')
     },
-    /** A session that runs programs on the data. Close it before the data. */
+    /** Opens a session that runs programs on the data. Close the session before calling `close`. */
     connect: () => connectSession({ servers: ALONE }, undefined, cluster.dial),
     close: () => cluster.close(),
   }

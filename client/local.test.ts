@@ -50,7 +50,7 @@ function agreement(cluster: Cluster): Promise<boolean> {
   })
 }
 
-/** Concurrent callers, each of which appends to its own key. Lost or repeated writes show in the text. */
+/** Concurrent callers that each append to their own key. The final strings reveal lost or duplicated writes. */
 class Load {
   readonly #db: Database
   readonly #appended = [0, 0, 0, 0, 0, 0, 0, 0]
@@ -527,7 +527,7 @@ describe('a storage of the program', () => {
     for (const node of cluster.nodes) {
       await cluster.add()
       await cluster.remove(node)
-      // Otherwise the connection may know only nodes that are gone by then.
+      // Without this request, the connection might end up knowing only nodes that have been removed.
       await db.put('k', 'v')
     }
     await (await cluster.leader()).kill()

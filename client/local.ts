@@ -27,7 +27,10 @@ export interface ClusterOptions {
    * In-memory data survives node stops and crashes, but is lost when the cluster closes.
    */
   readonly directory?: string
-  /** Instead of `directory`: the storage of the node at an address, such as `node-1:50051`. Called once for each node. */
+  /**
+   * An alternative to `directory`. Called once per node with its address, such as `node-1:50051`, and returns the
+   * node's storage.
+   */
   readonly storage?: (address: string) => Storage
   /** The network between the nodes. Default: in memory. */
   readonly network?: Network
@@ -83,7 +86,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   const used = directory === undefined ? initial : addressesIn(directory)
   const isStored = directory !== undefined || storage !== undefined
   const addresses = isStored ? ((await storedMembers(used, placeOf, storage !== undefined)) ?? initial) : initial
-  // `used` covers the directories of removed nodes. Custom storages can only be probed by address.
+  // With directories, `used` already includes the addresses of removed nodes. Custom storage cannot be listed, so each
+  // address has to be probed.
   const isUsed = async (address: string) =>
     storage !== undefined && (await storedMembers([address], placeOf, false)) !== null
   const { network = createMemoryNetwork(), history = false } = options

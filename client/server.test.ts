@@ -91,7 +91,7 @@ describe('a server started from code', () => {
       message: expect.stringMatching(/^This node was removed .* start it with join\.$/),
     })
     expect(await db.get('k')).toBe('v')
-    // Its port is free again.
+    // The first server has released its port.
     const other = createServer().listen(Number(first.address.split(':')[1]), first.address.split(':')[0])
     await once(other, 'listening')
     other.close()

@@ -30,7 +30,10 @@ const HTTP_PORTS_TRIED = 20
 /** The polling interval while waiting for the node to serve HTTP, in milliseconds. */
 const HTTP_POLL_MS = 50
 
-/** `npm start` and `decree-start`: three nodes and a prompt. Exit status: 0 done, 1 failed, 2 wrong usage. */
+/**
+ * The entry point of `npm start` and `decree-start`, which run three nodes and a prompt. Exits with 0 on success, 1 on
+ * failure and 2 on a usage error.
+ */
 async function main(): Promise<void> {
   const command = new Command(START_COMMAND)
     .description('Starts three nodes on this machine and opens the prompt.')

@@ -232,7 +232,7 @@ function tooDeep(path: string): DecreeError {
   return new DecreeError('limit_exceeded', message)
 }
 
-/** Whether the object has no prototype or that of object literals. Each realm has its own `Object.prototype`. */
+/** Whether the object's prototype is null or the `Object.prototype` of any realm. */
 export function isPlain(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype === null || prototype === Object.prototype) return true
@@ -253,9 +253,11 @@ function shownPath(path: string): string {
 const PATH_SHOWN_MAX = 60
 
 /**
- * `T` if the library accepts it as a value, otherwise `never` at the parts that are not storable, such as functions. It
- * exists for objects that are described by an `interface`: TypeScript does not assign them to `Input`, because an
- * interface can be extended elsewhere. Members of objects can be undefined, as in JSON.
+ * Evaluates to `T` if the library accepts it as a value. Parts that cannot be stored, such as functions, become
+ * `never`. Object members may be undefined, as in JSON.
+ *
+ * This type is needed for objects described by an `interface`. TypeScript does not consider them assignable to `Input`,
+ * because an interface can be extended elsewhere.
  */
 export type Storable<T> = T extends Input
   ? T

@@ -154,7 +154,10 @@ export interface Literal extends Node {
   readonly slot: number
 }
 
-/** `$"text {value} text"`. There is at least one value, and one more text than values. The texts can be empty. */
+/**
+ * A template string, `$"text {value} text"`. `values` is never empty, and `texts` has one more element than `values`. A
+ * text may be the empty string.
+ */
 export interface Template extends Node {
   readonly type: 'template'
   readonly texts: readonly Literal[]
@@ -191,7 +194,7 @@ export interface Variable extends Node {
   readonly name: string
 }
 
-/** `name` has no `$`. */
+/** A reference to a parameter. `name` excludes the `$`. */
 export interface Parameter extends Node {
   readonly type: 'parameter'
   readonly name: string
@@ -247,7 +250,7 @@ export interface Conditional extends Node {
   readonly otherwise: Expression
 }
 
-/** `at` is the question mark. */
+/** One `condition ? value` arm of a conditional. `at` is the question mark. */
 export interface Choice extends Node {
   readonly condition: Expression
   readonly value: Expression

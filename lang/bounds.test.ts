@@ -289,7 +289,7 @@ describe('no text takes the parser long', () => {
 
   test('the deepest nesting takes at most five times as long as a flat list of as many tokens', () => {
     const depth = limits.nestingMax - 1
-    // One statement each, because repeated statements are parsed only once.
+    // Each program is one long statement, because repeated statements would be parsed only once.
     const parser = (item: string, count: number) => {
       const job = prepare(`x = [${`${item},`.repeat(count)}];`)
       if (!('shape' in job)) throw new Error('it was parsed immediately')

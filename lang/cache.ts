@@ -21,14 +21,17 @@ export interface CacheStats {
 }
 
 /**
- * A cache of compiled programs. Scanning a text takes microseconds; parsing takes milliseconds and is only needed for a
- * new shape. A repeated text is not even scanned.
+ * A cache of compiled programs, keyed by shape: the program's text with its literals replaced by placeholders. Scanning
+ * a text takes microseconds. Parsing takes milliseconds and is needed only for a new shape. A repeated text is not even
+ * scanned.
  *
- * Shapes are compared by their whole text. With hashes, a collision would run the wrong program.
+ * Shapes are compared in full rather than by hash, because a hash collision would run the wrong program.
  */
 export class ProgramCache {
   readonly #shapes: Lru<KnownShape>
-  /** The errors of invalid shapes. Finding one takes as long as parsing, and clients often repeat such programs. */
+  /**
+   * Cached errors of invalid shapes. Finding an error takes a full parse, and clients often resend invalid programs.
+   */
   readonly #faults: Lru<ShapeFault>
   readonly #texts: Lru<Program>
   #textHits = 0
@@ -107,7 +110,7 @@ export class ProgramCache {
     return this.#bind(text, this.#learn(scanned.shape, outcome), scanned)
   }
 
-  /** Throws a TokenError. */
+  /** Compiles a new shape and caches either the result or the error. Throws a TokenError. */
   #learn(key: string, outcome = parseShape({ type: 'parse', shape: key })): KnownShape {
     try {
       const known: KnownShape = { key, shape: shapeOfTree(treeOf(outcome)), lastText: null }
@@ -123,7 +126,10 @@ export class ProgramCache {
     }
   }
 
-  /** Caches modules immediately, and other texts when they occur twice in a row, because most texts with literals never recur. */
+  /**
+   * Binds a text's literals to its shape. A module's text is cached immediately. Any other text is cached only when it
+   * occurs twice in a row, because most texts with literals never recur.
+   */
   #bind(text: string, known: KnownShape, { literals }: Scanned): Program {
     const program = new BoundProgram(text, known.key, known.shape, literals)
     if (known.lastText === text || program.name !== undefined)
@@ -149,16 +155,16 @@ interface KnownShape {
 /** A shape's error does not depend on literals, so it applies to every text with that shape. */
 type ShapeFault = Pick<TokenError, 'code' | 'message' | 'at'>
 
-// These thresholds keep `prepare` below about 50 ms in a new process, where the parser is several times slower than later. Followers
-// suspect their leader after 150 ms.
+// These thresholds keep `prepare` below about 50 ms, even in a new process, where the parser is several times slower
+// until it warms up. If a leader blocks for 150 ms, its followers suspect that it has failed.
 
 /** A program of up to this many tokens is parsed immediately even if it is invalid, which takes two or three passes. */
 const SMALL_TOKENS_MAX = 50
 /** A valid program is parsed immediately if its distinct statements have up to this many tokens. */
 const PARSED_TOKENS_HERE_MAX = 150
-/** Repeated statements count too: copying and compiling this many tokens takes as long as parsing one. */
+/** Copying and compiling this many tokens of repeated statements takes as long as parsing one token. */
 const COPIED_PER_PARSED_TOKEN = 32
-/** The parser backtracks on nested brackets. */
+/** More deeply nested programs are parsed on another thread, because the parser backtracks on nested brackets. */
 const NESTING_HERE_MAX = 12
 
 /** Shares of the cache's memory. The rest is for errors. */

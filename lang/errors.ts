@@ -27,9 +27,10 @@ export interface LimitDetails {
 }
 
 /**
- * An error in a program, its parameters or its execution. The first line of `message` is one sentence, which ends with
- * the position if there is one. For compile errors, an excerpt of the program and a line with a caret follow. Nothing
- * was written.
+ * An error in a program, its parameters or its execution. The failed program has written nothing to the store.
+ *
+ * The first line of `message` is one sentence, which ends with the position if there is one. For compile errors, an
+ * excerpt of the program and a line with a caret follow.
  */
 export class LanguageError extends Error {
   override readonly name = 'LanguageError'
@@ -59,8 +60,8 @@ export class LanguageError extends Error {
 }
 
 /**
- * An internal error that refers to a token by its number, because the text is not available where it is thrown.
- * `blaming` converts it into a LanguageError.
+ * An internal error that refers to a token by its index, because the text is not available where it is thrown.
+ * `withSourcePositions` converts it into a LanguageError.
  */
 export class TokenError extends Error {
   readonly code: LanguageErrorCode
@@ -85,7 +86,7 @@ export class TokenError extends Error {
 
 /** An error that is found before the text is split into tokens. */
 export class TextFault extends TokenError {
-  /** In UTF-16 units; undefined if the error has no position. */
+  /** The offset in UTF-16 units, or undefined if the error has no position. */
   readonly offset: number | undefined
 
   constructor(
@@ -98,9 +99,9 @@ export class TextFault extends TokenError {
 }
 
 /**
- * Makes the error for an exceeded limit. `what` describes the amount, such as `a value of 2000000 bytes`; `asked` is
- * the amount in the limit's unit. `bound` differs from the language's limit if another one is configured. `advice` ends
- * the sentence.
+ * Builds the error for an exceeded limit. `what` describes the amount, such as `a value of 2000000 bytes`, and `asked`
+ * is the amount in the limit's unit. `bound` overrides the default value of the limit, and `advice` is appended to the
+ * message.
  */
 export function exceeded(
   name: Limit,

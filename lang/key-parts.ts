@@ -1,4 +1,4 @@
-// The encoding of parts in a key, which the library's `key` and the language's `key` share.
+// The encoding of multi-part keys, shared by the `key` function of the client library and that of the language.
 import { isWellFormed } from './text.ts'
 
 /** A part of a key. Ints have 64 bits. */
@@ -40,7 +40,7 @@ function encodePart(part: KeyPart): string {
   return part.replace(NUMBER.test(part) ? /^./ : /[%/\0]/g, escaped)
 }
 
-/** Made from the shortest decimal digits, as JavaScript shows them, so that no part gets longer than its number. */
+/** Encodes a non-integer from its shortest decimal form, as JavaScript prints it, to avoid unnecessary digits. */
 function encodeFraction(value: number): string {
   const [mantissa = '', exponent = '0'] = String(value).split('e')
   const [whole = '', decimals = ''] = mantissa.split('.')

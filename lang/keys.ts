@@ -3,7 +3,7 @@ import { limits } from './limits.ts'
 import type { Value } from './value.ts'
 import { compareKeys, typeName } from './values.ts'
 
-/** Why a value cannot be a key, as the end of a sentence; undefined if it can. */
+/** Returns why a value is not a valid key, such as "must not be empty", or undefined if it is valid. */
 export function keyProblem(value: Value): string | undefined {
   return value === '' ? 'must not be empty' : prefixProblem(value)
 }

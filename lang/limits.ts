@@ -7,54 +7,57 @@ const MiB = 1024 * KiB
  * amount.
  */
 export const limits = {
-  /** The text of a program. Scanning time is proportional to its size, and data belongs in parameters. */
+  /** Maximum size of a program's text. Scanning time grows with the size, and bulk data belongs in parameters. */
   programBytesMax: 64 * KiB,
   /**
-   * The tokens of a program: words, literals and punctuation. Parsing takes up to 45 µs per token, and other new
-   * programs wait in the meantime.
+   * Maximum number of tokens (words, literals and punctuation) in a program. Parsing takes up to 45 µs per token, and
+   * other new programs wait in the meantime.
    */
   programTokensMax: 8_000,
-  /** The source of a module. Nodes parse only one exported program at a time, with its helpers, under the limits above. */
+  /**
+   * Maximum size of a module's source. Nodes parse only one exported program at a time, together with its helpers, and
+   * the program limits above apply to that text.
+   */
   moduleBytesMax: 256 * KiB,
   moduleTokensMax: 32_000,
-  /** The exported programs of a module. Each one gets a copy of the helpers that it calls. */
+  /** Maximum number of exported programs in a module. Each gets a copy of the helpers that it calls. */
   exportsMax: 128,
-  /** The name of a module or of one of its programs. Names appear in keys, messages and traces. */
+  /** Maximum length of a module or program name. Names appear in keys, messages and traces. */
   nameLengthMax: 64,
-  /** The number of programs in a chain of calls, including the first. Each call uses the stack. */
+  /** Maximum number of programs in a call chain, including the first. Each call uses stack space. */
   callDepthMax: 16,
-  /**
-   * The combined syntax tree depth of the programs in a call chain, because evaluating each level also uses the stack.
-   */
+  /** Maximum combined syntax tree depth of the programs in a call chain. Each level also uses stack space. */
   callNestingMax: 600,
   /**
-   * The depth of brackets, blocks and prefix operators in a program. The parser and everything that walks the tree is
+   * Maximum nesting of brackets, blocks and prefix operators in a program. The parser and all tree walkers are
    * recursive, and the stack overflows at about 200 levels.
    */
   nestingMax: 64,
   /**
-   * The depth of lists and maps in a value. Each map takes three nested messages on the wire. The generated decoders
-   * accept 100 levels, and a value is up to five levels deep in its frame or record.
+   * Maximum nesting of lists and maps in a value. The generated decoders accept 100 levels of messages. Each map uses
+   * three of them, and the frame or record around the value uses up to five.
    */
   valueNestingMax: 31,
-  /** The elements of one list or map. Iterating over them blocks the event loop. */
+  /** Maximum number of elements in a list or map. Iterating over them blocks the event loop. */
   elementsMax: 100_000,
-  /** All parameters of a request. They must fit into one message together with the program. */
+  /** Maximum total size of a request's parameters. They must fit into one message together with the program. */
   parametersBytesMax: 3 * MiB,
   /**
-   * The size of a key in UTF-8. A key has at least 1 byte and no U+0000. The storage engine limits keys too, and keys
-   * are compared often.
+   * Maximum size of a key in UTF-8. The storage engine also limits key size, and keys are compared often. A key must
+   * not be empty or contain U+0000.
    */
   keyBytesMax: 1 * KiB,
-  /** A value that is stored or built. Each write replaces a whole value, so larger data should be split. */
+  /** Maximum size of a stored or computed value. Each write replaces a whole value, so larger data should be split. */
   valueBytesMax: 2 * MiB,
-  /** All writes of a transaction. They must fit into one decree together with the result. */
+  /** Maximum total size of a transaction's writes. They must fit into one decree together with the result. */
   patchBytesMax: 3.5 * MiB,
-  /** The result of a transaction, `reads` and `value` together. It must fit into one message. */
+  /** Maximum size of a transaction's result, including both `reads` and `value`. It must fit into one message. */
   resultBytesMax: 3.5 * MiB,
-  /** The entries of one `scan`, which are all in memory at once. To read more, continue with `after`. */
+  /** Maximum number of entries per `scan`, all of which are held in memory. To read more, continue with `after`. */
   scanEntriesMax: 4_000,
-  /** The cost of one execution (see `costs`), so that none blocks the event loop for more than about 20 ms. */
+  /**
+   * Maximum cost of one execution (see `costs`), so that no program blocks the event loop for more than about 20 ms.
+   */
   costMax: 100_000,
 } as const
 
@@ -70,15 +73,15 @@ export const costs = {
   step: 1,
   /** The fixed cost of a function call, excluding work that grows with its arguments. */
   call: 4,
-  /** Calling a program of a module also costs 1 for this many parameters and variables of that program. */
+  /** Calling a module's program costs one extra unit for every this many parameters and variables that it has. */
   variablesPerUnit: 8,
   /**
-   * Also applies to `exists`, `version`, `revision` and `expires`, and to a `get` in the text that did not run, because
-   * its value is part of the result too.
+   * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`. It is also charged for a `get`
+   * in the text that did not run, because its value is still part of the result.
    */
   get: 25,
   /**
-   * Added to the step of the first `put` or `delete` of a key that was not read, because the old entry must be read.
+   * The extra cost of the first `put` or `delete` of a key that was not read, because the old entry must be fetched.
    */
   untouched: 18,
   /**
@@ -92,7 +95,7 @@ export const costs = {
   /** Reading this many bytes of a value from the store costs 1. */
   bytesReadPerUnit: 256,
   /**
-   * The cost of opening one level of a stored list or map, as a multiple of the cost of reading it. Released versions
+   * The cost of decoding one level of a stored list or map, as a multiple of the cost of reading it. Released versions
    * charged four times the read cost for the whole value, so a higher weight would reject programs that they accepted.
    */
   openedWeight: 3,

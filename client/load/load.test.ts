@@ -22,7 +22,7 @@ async function count(prefix: string): Promise<number> {
   return entries
 }
 
-/** Versions above 0 mean that an entry was written twice. */
+/** Returns the keys with a version above 0, which means that they were written more than once. */
 async function versionsAbove0(keys: readonly string[]): Promise<readonly string[]> {
   const found: string[] = []
   for (let n = 0; n < keys.length; n += 400) {

@@ -12,7 +12,7 @@ export interface Item {
   readonly pair: Row
   /** The estimated size of the value, erring on the high side. */
   readonly bytes: number
-  /** In ms since 1970; null if it never expires. */
+  /** The expiry time in ms since 1970, or null if the entry never expires. */
   readonly expiresMs: number | null
 }
 
@@ -25,7 +25,7 @@ export interface Part {
   readonly items: readonly Item[]
 }
 
-/** Divides a part of two or more items. */
+/** Splits a part in half. The part must contain at least two items. */
 export function halves({ range: [from, to], items }: Part): readonly Part[] {
   const half = Math.ceil(items.length / 2)
   const middle = items[half]?.index ?? to
@@ -62,7 +62,7 @@ const PUTS = 'for key, value in $entries { put key value; }'
 
 const TIMED_PUTS = 'expired = 0; for key, value in $entries { put key value ttl $ttl; }'
 
-/** An entry that has expired is left out, because a `put` would replace one that may still be needed. */
+/** Skips expired entries, because a `put` would overwrite a stored entry that may still be needed. */
 const EXPIRING_PUTS = `
 next = 0;
 expired = 0;
@@ -78,7 +78,7 @@ for key, value in $entries {
 /** The statement that returns the number of entries skipped by `EXPIRING_PUTS`. */
 export const RETURN_EXPIRED = 'return expired;'
 
-/** `ttlMs` applies to all entries. */
+/** Builds the statements that write `items`. If `ttlMs` is given, it applies to every entry. */
 export function putsOf(items: readonly Item[], ttlMs?: number): Puts {
   const rows = items.map(({ pair }) => pair)
   const puts = (statements: string, more: Puts['parameters']): Puts => {

@@ -17,14 +17,14 @@ export function openWriter(
   stop: AbortController,
 ) {
   const inFlight = new Set<Promise<void>>()
-  /** The parts that are not completely written. One that has failed stays here. */
+  /** The parts that have not been completely written, including those that failed. */
   const unwritten = new Set<Part>()
-  /** The keys in flight. A part waits for earlier ones that have one of its keys, so that the last entry wins. */
+  /** The keys being written. A part waits for earlier parts that share a key with it, so that the last entry wins. */
   const busyKeys = new Set<string>()
   const progress = { stored: 0, resumed: 0, rejected: 0 }
   let hasSent = false
 
-  /** The error with which the load fails. Its outcome is that of the whole load. */
+  /** Converts an error into the load's error, whose `outcome` describes the whole load. */
   const failure = ({ code, message, outcome, retryAfterMs, readable, subject, cause }: DecreeError): DecreeError => {
     const details = { retryAfterMs, readable, subject, cause }
     return new DecreeError(code, message, { outcome: hasSent ? 'unknown' : outcome, ...details })
@@ -43,7 +43,7 @@ export function openWriter(
     options.onProgress?.({ ...progress })
   }
 
-  /** Returns how many entries had expired; null if some of the part was stored before. */
+  /** Writes a part. Returns the number of expired entries, or null if some of the part was already stored. */
   const send = async (part: Part): Promise<number | null> => {
     hasSent = true
     const puts = putsOf(part.items, options.ttlMs)

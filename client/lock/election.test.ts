@@ -22,7 +22,7 @@ afterAll(async () => {
   vi.useRealTimers()
 })
 
-/** Collects what `leader` shows until the signal fires. */
+/** Collects the values that `leader` yields until `stop` is called. */
 function follow(name: string): { readonly seen: (Leader | null)[]; stop(): Promise<unknown> } {
   const seen: (Leader | null)[] = []
   const controller = new AbortController()

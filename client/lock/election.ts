@@ -9,7 +9,7 @@ import { type LockStore, takeTurn, valueIn } from './place.ts'
 
 /** The leader of an election. */
 export interface Leader<T = Value> {
-  /** The value that it was elected with. */
+  /** The value that the leader passed to `elect`. */
   readonly value: T
   /** The leader's fencing token, which is higher than that of every earlier leader. */
   readonly token: bigint

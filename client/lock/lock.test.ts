@@ -300,7 +300,7 @@ describe('the signal of a lock', () => {
     await passing(db.delete(held.place))
     await pass(ttlMs / 3 + 5)
     expect(held.signal.reason).toMatchObject({ code: 'timeout', message: expect.stringContaining('was lost') })
-    // A renewal does not bring it back.
+    // A renewal does not recreate the queue entry.
     await pass(ttlMs)
     expect(await places()).toEqual([])
   })

@@ -53,13 +53,13 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     if (leaving !== undefined) return leaving
     clearTimeout(renewal)
     clearTimeout(expiry)
-    // The request is sent after this turn of the event loop, when the listeners of the signal have run.
+    // The request is sent after this turn of the event loop, so the signal's listeners run before the lock is released.
     leaving = place.leave(place.leftMs)
     end.abort(reason)
     return leaving
   }
   const lose = (message: string, cause?: DecreeError): void => {
-    // `release` reports the error, if the caller calls it.
+    // A failure to leave the queue is ignored here. A later call to `release` reports it.
     stop(new DecreeError('timeout', `${what} ${message}`, { cause })).catch(() => undefined)
   }
   const renewLater = (): void => {

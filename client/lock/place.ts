@@ -12,7 +12,7 @@ import { LEAD, lockProgram, RENEW, RESIGN, UNLOCK } from './programs.ts'
 
 /** The database methods that locks use. */
 export interface LockStore {
-  /** The result has no `reads`. */
+  /** Runs a program. The result omits `reads`. */
   run(text: string, parameters: Parameters, options: CallOptions): Promise<Result>
   outcome(requestId: string, options: CallOptions): Promise<Ended>
   watch(prefix: string, options: WatchOptions): AsyncIterable<WatchBatch>
@@ -32,13 +32,14 @@ interface Taken {
   readonly ahead: Ahead
 }
 
-/** The place directly ahead; empty if there is none. */
+/** The entry directly ahead in the lock's queue, as a list that is empty if there is none. */
 type Ahead = readonly (readonly [key: string, owner: Value])[]
 
 type LockRequest = readonly [text: string, parameters: Parameters]
 
 /**
- * How long a caller that gives up waits for its place to be deleted. Without a connection, the place expires instead.
+ * How long a caller that stops waiting allows for deleting its queue entry. If the cluster is unreachable, the entry
+ * expires instead.
  */
 const LEAVE_MS = 1_000
 
@@ -81,7 +82,10 @@ export function takeTurn(
   })
 }
 
-/** Runs `wait` with a signal that also fires after `timeoutMs`, so that a timeout leaves the queue as a cancellation does. */
+/**
+ * Runs `wait` with a signal that also fires after `timeoutMs`, so that the caller leaves the queue on a timeout just as
+ * on a cancellation.
+ */
 async function untilTimeout<T>(
   name: string,
   { timeoutMs, signal }: LockTerms,
@@ -226,7 +230,8 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
     if (result.status === 'committed') place.revision = result.revision
   }
 
-  // `LOCK` publishes nothing, so a candidate renews the place immediately.
+  // `LOCK` does not publish a candidate's value. It therefore does not count as a renewal for a candidate, which then
+  // runs `LEAD` immediately.
   if (candidacy === undefined) renewed(takenAtMs, ahead, result)
   return place
 }

@@ -24,7 +24,7 @@ const WITHOUT_READS = { reads: false }
 
 const DELETE = 'existed = exists $key; delete $key; return existed;'
 
-/** Uses a scan, because a `get` would also send the value to the caller. */
+/** Updates a key's TTL. Reads the value with a scan, because a `get` would also send it to the caller. */
 const TOUCH = `
 for key, value in scan $key limit 1 {
   if key == $key { put key value ttl $ttl; return true; }

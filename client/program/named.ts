@@ -16,8 +16,8 @@ export interface ModuleOptions {
 }
 
 /**
- * Returns the text to send for a call. A call by name is sent as text too, because servers without stored programs reject
- * such a text, while they would ignore a new field. Throws `invalid_argument`.
+ * Returns the program text to send for a call. A call by name is also sent as text, because servers that do not support
+ * stored programs reject that text, whereas they would silently ignore a new protocol field. Throws `invalid_argument`.
  */
 export function callText(program: string | ModuleProgram): string {
   if (typeof program !== 'string') {
@@ -36,7 +36,7 @@ export function definedArguments(args: object): Parameters {
   return Object.fromEntries(Object.entries(args).filter(([, value]) => value !== undefined)) as Parameters
 }
 
-/** Sets the `program` of a `DecreeError`, if the program with this text has a name. */
+/** Adds the program's name to a `DecreeError`, if `text` is a named program. */
 export function withProgramName(error: unknown, text: string): unknown {
   const program = programName(text)
   return error instanceof DecreeError && program !== undefined ? copyError(error, { program }) : error

@@ -12,7 +12,7 @@ export interface NoteWarningsOption {
   readonly noteWarnings?: boolean | undefined
 }
 
-/** The number of characters of a program that identify it, and that a warning shows. */
+/** Programs are identified by their first `KEY_LENGTH` characters. Warnings show the first `SHOWN_LENGTH`. */
 const KEY_LENGTH = 2_000
 const SHOWN_LENGTH = 120
 

@@ -54,7 +54,7 @@ export function program(strings: TemplateStringsArray, ...values: readonly Input
   return made
 }
 
-/** The results of `program`. Their shape does not identify them, because an ordinary map can have the same fields. */
+/** The objects created by `program`. They cannot be recognized by shape, because a map can have the same fields. */
 const templates = new WeakSet<object>()
 
 function isTemplate(value: Input): boolean {

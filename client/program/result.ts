@@ -45,7 +45,7 @@ export type CallResult<Returned = Value> = { readonly notes?: readonly Note[] } 
   | { readonly status: 'committed'; readonly revision: bigint; readonly complete: true; readonly value: Returned }
   /** The transaction committed, but the cluster no longer held its large result when a retry asked for it. */
   | { readonly status: 'committed'; readonly revision: bigint; readonly complete: false; readonly value: null }
-  /** A signature does not declare the type of abort values. */
+  /** `value` is untyped because a program's signature does not declare the type of its abort values. */
   | { readonly status: 'aborted'; readonly complete?: undefined; readonly value: Value }
 )
 

@@ -86,7 +86,7 @@ export interface Page extends State {
   readonly entries: readonly FoundEntry[]
 }
 
-/** Whether the range needs the scan clauses that were added to the language most recently. */
+/** Whether the range needs the `from`, `to` or `reverse` clause, which older servers do not support. */
 function isBounded({ from, to, reverse }: Bounds): boolean {
   return from !== undefined || to !== undefined || reverse === true
 }

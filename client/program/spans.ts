@@ -18,7 +18,7 @@ const ERROR = 2
 let provider: TracerProvider | undefined
 let tracer: Tracer | undefined
 
-/** Undefined if the application does not use OpenTelemetry. */
+/** Returns the tracer, or undefined if the application does not use OpenTelemetry. */
 function currentTracer(): Tracer | undefined {
   const { [REGISTRY]: registry } = globalThis as { readonly [REGISTRY]?: { readonly trace?: TracerProvider } }
   if (registry?.trace !== provider) {
@@ -67,7 +67,7 @@ export function traced<T>(
   })
 }
 
-/** Returns undefined if the text is not a valid program. The server reports the error. */
+/** Returns the program without its literals, or undefined if it is invalid. The server reports that error. */
 function shownText(text: string): string | undefined {
   try {
     return withoutLiterals(text)

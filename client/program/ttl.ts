@@ -48,7 +48,7 @@ export function checkTtlOption({ ttlMs }: TtlOption = {}): void {
   if (ttlMs !== undefined && ttlMs !== null) checkTtl(ttlMs)
 }
 
-/** Awaits a library program that uses `ttl`. */
+/** Awaits a library program that uses `ttl`. Throws `version_mismatch` if the servers do not support `ttl`. */
 export function needingTtl<T>(call: Promise<T>): Promise<T> {
   return requireFeature('keys that expire, and for locks', call)
 }

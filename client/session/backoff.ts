@@ -16,7 +16,9 @@ export class Backoff {
   #failuresInARow = 0
   #timer: NodeJS.Timeout | undefined
 
-  /** `wake` sends the call, or returns false if that is pointless. */
+  /**
+   * `wake` resends a call, and returns false if it sent nothing. `isSearching` returns whether the leader is unknown.
+   */
   constructor(wake: (call: SessionCall) => boolean, isSearching: () => boolean) {
     this.#wake = wake
     this.#isSearching = isSearching

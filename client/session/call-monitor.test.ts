@@ -6,7 +6,7 @@ import { Stream } from './stream.ts'
 
 const OWNER = { acked: () => 1, onAccepted: () => {}, answered: () => {}, onMembers: () => {}, onStreamError: () => {} }
 
-/** A call of this size that has waited for a server since time 0, and the number of bytes received from that server. */
+/** Creates a call of the given size that was sent at time 0, and a counter of the bytes received from its server. */
 function waiting(bytes: number) {
   const line = { arrived: 0 }
   const open = () => ({ write: () => {}, cancel: () => {} })

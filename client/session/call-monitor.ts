@@ -20,9 +20,9 @@ export function monitorOf(
   let dueMs = Number.POSITIVE_INFINITY
   /** When a call was last sent to another server because its own was silent. */
   let probedAtMs = Number.NEGATIVE_INFINITY
-  /** When a call was last sent to the home server while another server was in use. */
+  /** When a call was last sent to `routes.home` while another server was in use. */
   let homeAtMs = Number.NEGATIVE_INFINITY
-  /** The number of that call. */
+  /** The request number of the call sent at `homeAtMs`. */
   let homeNumber = 0
   let isClosed = false
 
@@ -37,8 +37,8 @@ export function monitorOf(
     const now = performance.now()
     for (const stream of routes.all) stream.checkActivity(now)
     let waiting: SessionCall | undefined
-    // No call started after now can count as silent any sooner. In a process with few calls, each check costs as much
-    // as a call.
+    // Calls that start later need no check before this time. Checks are kept infrequent because, in a mostly idle
+    // process, each one costs as much as a call.
     let nextMs = now + LIMITS.silenceMs
     for (const call of calls) {
       if (now >= call.deadlineMs) {
@@ -87,7 +87,7 @@ export function monitorOf(
     begin(deadlineMs: number): void {
       if (isClosed || (timer !== undefined && deadlineMs >= dueMs)) return
       const now = performance.now()
-      // Otherwise the first check would mistake data that arrived before this call for a sign of life.
+      // Record earlier activity now, so that the first check does not mistake old data for a sign of life.
       if (timer === undefined) for (const stream of routes.all) stream.checkActivity(now)
       lookAt(Math.min(now + LIMITS.silenceMs, deadlineMs), now)
     },
@@ -117,7 +117,7 @@ export function isSilent(call: SessionCall, now: number): boolean {
   const waitedMs = now - call.sentAtMs
   const silenceMs = LIMITS.silenceMs + takingInMs(call)
   if (waitedMs < silenceMs || hasRecentResponse(call, now)) return false
-  // The slowest server may be far away.
+  // Allow for the usual response time of the slowest server, which may be far away.
   const usualMs = Math.max(...Array.from(call.askedOn, ({ waitMs }) => waitMs.value))
   return waitedMs >= silenceMs + usualMs
 }

@@ -42,14 +42,14 @@ export interface CallStart {
   readonly reject: (error: DecreeError) => void
 }
 
-/** One logical call. It may send several copies of its request. */
+/** One logical call. Its request may be sent several times, and each transmission is called a "copy". */
 export class SessionCall implements CallStart {
   readonly kind: RequestKind
   readonly bytes: number
   readonly mayWrite: boolean
   readonly resolve: (answer: Conclusion) => void
   readonly reject: (error: DecreeError) => void
-  /** On the `performance.now()` clock, like all of a call's timestamps. */
+  /** The deadline, on the `performance.now()` clock like all of a call's timestamps. */
   readonly deadlineMs: number
   /** The time from the beginning of the call to its deadline. */
   readonly allowedMs: number
@@ -92,12 +92,12 @@ export class SessionCall implements CallStart {
     this.session = start.session
   }
 
-  /** Whether a copy waits for a response. */
+  /** Whether any copy of the request is awaiting a response. */
   get isUnderWay(): boolean {
     return this.askedOn.length > 0
   }
 
-  /** Records that no copy waits on the stream any more. Returns false if none did. */
+  /** Records that the call no longer awaits a response on `stream`. Returns false if it was not awaiting one. */
   answered(stream: Stream): boolean {
     const index = this.askedOn.indexOf(stream)
     if (index >= 0) this.askedOn.splice(index, 1)

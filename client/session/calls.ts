@@ -88,7 +88,7 @@ export class Calls implements Iterable<SessionCall> {
     chunk.calls[place] = other
   }
 
-  /** Returns false if the call is not there. */
+  /** Removes a call. Returns false if it was not found. */
   delete(call: SessionCall): boolean {
     return call.number === 0 ? this.#waiting.delete(call) : this.#remove(call)
   }
@@ -109,7 +109,8 @@ export class Calls implements Iterable<SessionCall> {
     chunk.calls[place] = undefined
     chunk.size -= 1
     this.#numbered -= 1
-    // Keep the chunk for the next number. Otherwise a client with few calls would allocate a chunk per call.
+    // Keep an empty chunk if the next number belongs to it. Otherwise a client with few concurrent calls would allocate
+    // a chunk per call.
     const index = indexOf(call.number)
     if (chunk.size === 0 && index !== indexOf(this.#nextNumber)) this.#chunks.delete(index)
     return true

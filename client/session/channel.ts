@@ -7,18 +7,18 @@ import type {
 } from '../../proto/gen/decree/v1/store.ts'
 import type { DecreeError } from '../errors.ts'
 
-/** How a line ended. */
+/** Why a stream to a server (a `Line`) closed. */
 export interface Ending {
   readonly error: DecreeError
   /** This server is incompatible, so there is no point in trying it again. */
   readonly fatal: boolean
   /** Whether any data may have reached the server. False if no connection was established. */
   readonly arrived: boolean
-  /** A proxy has rejected the data of the line as too large. */
+  /** Whether a proxy rejected the stream's data as too large. */
   readonly isTooLarge?: boolean
 }
 
-/** What a server announces when it accepts a line. */
+/** What a server announces when it accepts a stream. */
 export interface Greeting {
   /** The server forwards requests to the leader instead of sending redirects. */
   readonly passesOn: boolean
@@ -32,30 +32,31 @@ export interface Greeting {
   readonly members: Membership | undefined
 }
 
-/** The events of a line. None is emitted during a call of `open` or `write`. */
+/** The events of a session stream. They are never emitted synchronously from `open` or `write`. */
 export interface LineEvents {
-  /** The server has accepted the line, so it is a Decree node of a compatible version. */
+  /** Called when the server accepts the stream, which proves that it is a Decree node of a compatible version. */
   taken(greeting: Greeting): void
   received(frame: ServerFrame): void
-  /** The last event of the line. */
+  /** Called when the stream closes. No events follow. */
   ended(ending: Ending): void
 }
 
-/** The events of a line for watches. None is emitted during a call of `watch` or `write`. */
+/** The events of a watch stream. They are never emitted synchronously from `watch` or `write`. */
 export interface WatchEvents {
   received(response: WatchResponse): void
-  /** The last event of the line. */
+  /** Called when the stream closes. No events follow. */
   ended(ending: Ending): void
 }
 
 /** One stream to a server, with ordered frames in both directions. It carries session frames by default. */
 export interface Line<Frame = ClientFrame> {
   write(frame: Frame): void
-  /** Closes the line. Pending responses are lost. */
+  /** Closes the stream. Pending responses are lost. */
   cancel(): void
   /**
-   * The number of bytes received on this line alone, if its connection may lead to an HTTP/2 proxy. Other data on such a connection
-   * may come from the proxy or from another node. Undefined if the connection is not ready, or leads directly to a node.
+   * Returns the number of bytes received on this stream alone. Behind an HTTP/2 proxy, other data on the connection may
+   * come from the proxy or from another node. Returns undefined if the connection is not ready or is known to lead
+   * directly to a node.
    */
   proxiedBytes?(): number | undefined
 }
@@ -67,7 +68,7 @@ export interface Channel {
   /** Schedules the function that flushes queued requests. By default it runs after the current event loop callback. */
   readonly soon?: (write: () => void) => void
   open(events: LineEvents): Line
-  /** Opens a line for watches, which does not depend on the line for requests. */
+  /** Opens a watch stream, which is independent of the session stream. */
   watch(events: WatchEvents): Line<WatchRequest>
   /** Connects in advance, and again whenever the connection is lost. */
   connect?(): void

@@ -47,14 +47,14 @@ export class ClusterSession {
     this.open()
   }
 
-  /** The session was opened. Returns the calls that waited for it, in order. */
+  /** Records the id of the new session, and returns the calls that were waiting for it, in order. */
   opened(id: number): readonly SessionCall[] {
     this.id = id
     this.ids.add(id)
     return this.#takeWaiting()
   }
 
-  /** Forgets the call, which is settled or can be sent. */
+  /** Stops tracking a call that has settled or no longer has to wait. */
   remove(call: SessionCall): void {
     if (call === this.#opening) this.#opening = undefined
     if (this.#waiting.size > 0) this.#waiting.delete(call)

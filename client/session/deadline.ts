@@ -40,7 +40,8 @@ export class Deadline {
   }
 
   /**
-   * Whether there is time for another attempt after `restMs`. If the deadline cut it off, its outcome would be unknown.
+   * Whether there is time for another attempt after waiting `restMs`. An attempt that is interrupted by the deadline
+   * has an unknown outcome.
    */
   hasTime(restMs = 0): boolean {
     return performance.now() + restMs + LIMITS.lastSendMs < this.#endMs

@@ -39,7 +39,7 @@ test('what nearly all answers take is learned from each', () => {
   const flow = answers(new Flow(), 1_000, 80)
   expect(flow.answerMs).toBeGreaterThan(79)
   expect(flow.answerMs).toBeLessThan(81)
-  // A call without a response counts too.
+  // Calls that get no response also raise the response time estimate.
   for (let n = 0; n < 200; n += 1) flow.overloaded(1_000, 100, 1_400)
   expect(flow.answerMs).toBeGreaterThan(380)
   answers(flow, 1_000, 20)

@@ -54,7 +54,7 @@ export class Flow {
   overloaded(sentAtMs: number, inFlight: number, nowMs: number): void {
     this.#learn(Math.max(this.#meanMs, nowMs - sentAtMs))
     this.#calm = 0
-    // Calls from before the last cut say nothing about its effect, so they do not cut the limit again.
+    // A call sent before the last reduction cannot show whether that reduction was enough, so it causes no further one.
     if (sentAtMs < this.#cutAtMs) return
     this.#limit = Math.max(LIMITS.inFlightMin, Math.min(this.#limit, inFlight) * CUT)
     this.#cutAtMs = nowMs

@@ -139,14 +139,20 @@ export function explain(address: string, cause: Status | undefined, isTaken = tr
   }
 }
 
-/** The HTTP statuses that a proxy will send again for every stream of this client, because they concern its identity or its headers. */
+/**
+ * HTTP statuses that are not worth retrying. They concern the client's identity or headers, so the proxy would return
+ * them for every stream.
+ */
 const PERMANENT: ReadonlyMap<number | undefined, ErrorCode> = new Map([
   [401, 'not_allowed'],
   [403, 'not_allowed'],
   [431, 'protocol_error'],
 ])
 
-/** A proxy forwards requests as it receives them, so no status proves that they did not reach a node. */
+/**
+ * Converts a proxy's HTTP error to an `Ending`. Proxies forward requests as they arrive, so the requests may have
+ * reached a node whatever the status is.
+ */
 function explainHttpStatus(address: string, cause: Status, wasSent: boolean): Ending {
   const code = PERMANENT.get(cause.httpStatus)
   const error = new DecreeError(code ?? 'unreachable', `${address}: ${describeConnectError(cause.details)}`, { cause })

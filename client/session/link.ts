@@ -67,7 +67,10 @@ export class Link {
     for (const connection of this.#connections) connection.close()
   }
 
-  /** Each connection resolves the server's name again, as it may have moved. */
+  /**
+   * Returns a usable connection, opening one if needed. Each new connection resolves the server's name again, in case
+   * its address has changed.
+   */
   #connected(): OutgoingConnection {
     if (this.#latest?.isUsable === true) return this.#latest
     const connection: OutgoingConnection = new OutgoingConnection(this.#address, this.#credentials, {
@@ -94,8 +97,8 @@ export class Link {
   }
 
   /**
-   * `failure` is the reason that connecting failed. If it is undefined, the connection had been established, so calls
-   * may reconnect immediately.
+   * Starts the reconnect backoff. `failure` is the reason that connecting failed. If it is undefined, the connection
+   * had been established, so calls may reconnect without waiting for the backoff.
    */
   #pause(failure: string | undefined): void {
     if (this.#isClosed) return

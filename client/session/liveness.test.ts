@@ -6,7 +6,7 @@ beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
 /**
- * Returns the times at which a silent line is probed and abandoned, while its connection receives other data at the
+ * Returns the times at which a silent stream is probed and abandoned, while its connection receives other data at the
  * given rate.
  */
 function silentLine(bytesPerMs: number) {

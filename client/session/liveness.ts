@@ -12,8 +12,9 @@ const CHECK_MS = 500
 const PROBE = { number: 0, timeoutMs: 0, kind: undefined } as const
 
 /**
- * Detects a node that hangs behind an HTTP/2 proxy. The proxy answers pings itself and keeps the connection alive, so only data on
- * the line shows that the node is running. If requests are pending and the line is silent, a probe is sent on the same line.
+ * Detects a node that hangs behind an HTTP/2 proxy. The proxy answers pings itself and keeps the connection alive, so
+ * only data on the stream shows that the node is running. If requests are pending and the stream is silent, a probe is
+ * sent on the same stream.
  */
 export class Liveness {
   readonly #line: Line
@@ -31,7 +32,10 @@ export class Liveness {
   /** How long the probe may wait behind earlier requests on a slow network. */
   #uploadMs = 0
 
-  /** `onSilent` is called when the node has not responded to a probe in time. `connectionBytes` counts the data of all lines. */
+  /**
+   * `onSilent` is called when the node has not responded to a probe in time. `connectionBytes` returns the bytes
+   * received on all streams of the connection.
+   */
   constructor(line: Line, onSilent: () => void, connectionBytes: () => number) {
     this.#line = line
     this.#onSilent = onSilent
@@ -39,7 +43,7 @@ export class Liveness {
     if (line.proxiedBytes !== undefined) this.#timer = setInterval(() => this.#check(), CHECK_MS).unref()
   }
 
-  /** Records that a request of this size was written to the line. */
+  /** Records that a request of this size was written to the stream. */
   sent(bytes: number): void {
     this.#inTransit.push(bytes)
   }
@@ -62,7 +66,7 @@ export class Liveness {
     this.#arrivedBytes += otherBytes
     if (!isSilent) this.#silence = new Silence()
     else if (this.#silence.ms < LIMITS.proxyProbeMs) {
-      // Other data must not postpone the probe, because it may also delay the response to the probe.
+      // Send the probe on time even if other streams are busy, because their data may delay its response as well.
       this.#silence.add(CHECK_MS, 0)
       if (this.#silence.ms >= LIMITS.proxyProbeMs) this.#probe()
     } else {

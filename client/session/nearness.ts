@@ -8,9 +8,8 @@ const TIMES = 3
 const ANSWER_MS_MAX = 2_000
 
 /**
- * Reports to the leader how far this process is from each node, if a server has asked for that. It reports every few
- * seconds while there are calls. The cluster uses the reports to move its leader close to the callers. Failures are
- * ignored.
+ * Reports this process's latency to each node to the leader, if a server has asked for that. Reports are sent every few
+ * seconds while there are calls. The cluster uses them to move its leader close to the clients. Failures are ignored.
  */
 export class Nearness {
   readonly #credentials: ChannelCredentials
@@ -32,7 +31,7 @@ export class Nearness {
     this.#leader = address
   }
 
-  /** The server has accepted a stream. */
+  /** Called when the server accepts a stream. Reads the list of nodes to measure from the response headers. */
   taken(headers: Metadata): void {
     const [nodes] = headers.get(HEADERS.nodes)
     if (nodes !== undefined && this.#nodes.length === 0) this.#nodes = String(nodes).split(',')
@@ -83,7 +82,10 @@ export class Nearness {
     reporter.report({ calls, distances }, new Metadata(), options, () => undefined)
   }
 
-  /** The shortest of several round trips, because delays only ever add to the distance. Infinity without a response. */
+  /**
+   * Returns the shortest of several round-trip times, which is the one least distorted by delays. Returns Infinity if
+   * the node does not respond.
+   */
   async #measure(address: string): Promise<number> {
     const client = this.#clients.get(address) ?? new StoreClient(address, this.#credentials, CHANNEL_OPTIONS)
     this.#clients.set(address, client)
@@ -97,7 +99,7 @@ export class Nearness {
         shortest = Math.min(shortest, performance.now() - fromMs)
       }
     } catch {
-      // A node that does not respond is not asked again for now.
+      // Skip the remaining measurements of a node that does not respond.
     }
     return shortest
   }

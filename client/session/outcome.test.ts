@@ -7,7 +7,7 @@ import { Store } from '../testing/store.ts'
 afterEach(closeAll)
 
 const isProgram = ({ request }: Met) => request.kind?.$case === 'program' && !isGreeting(request)
-/** A program that writes, as `put` does. Reads have numbers too, but get a response. */
+/** A program that writes, like `db.put`. In these tests, reads also use request numbers, but do get a response. */
 const WRITE = 'put "k" get "k" + 1; return "done";'
 
 /** Executes programs, or ignores them, but never responds to them. */

@@ -110,7 +110,7 @@ async function connectThroughProxy() {
   return { node, proxy, db }
 }
 
-/** The checks for silence run on intervals. */
+/** Fakes `setInterval`, which drives the client's liveness checks. */
 const fakeIntervals = () => vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
 
 describe('a node behind a proxy', () => {

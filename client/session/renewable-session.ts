@@ -68,7 +68,7 @@ export class RenewableSession implements Connection {
     for (const session of [this.#session, ...this.#former]) session.close()
   }
 
-  /** `renewals` counts the new tokens that have been rejected. */
+  /** Runs a program, and retries with a new token if the current one is rejected. `renewals` counts those retries. */
   async execute(program: Program, mayWrite: boolean, options: CallOptions = {}, renewals = 0): Promise<ProgramResult> {
     const beganMs = performance.now()
     // The next token is usually available before the current one expires, so no call is rejected. If fetching it fails,

@@ -34,7 +34,10 @@ export class Routes {
     this.leader = first
   }
 
-  /** The first server that the caller named, if it forwards requests. It should be the nearest one. */
+  /**
+   * The preferred ("home") server: the first one in the caller's list, provided that it forwards requests. Callers are
+   * expected to list the nearest server first.
+   */
   get home(): Stream | undefined {
     const [first] = this.all
     return first?.passesOn && this.#named.has(first.address) ? first : undefined
@@ -53,8 +56,8 @@ export class Routes {
   }
 
   /**
-   * `stream` does not lead or cannot be reached. If it was the presumed leader, the next server takes its place;
-   * servers whose connection failed in the last 200 ms are skipped.
+   * Records that a server is not the leader or is unreachable. If it was the presumed leader, the next server in the
+   * ring replaces it, skipping servers whose connection failed in the last 200 ms.
    */
   leave(stream: Stream): void {
     if (stream !== this.leader) return
@@ -75,7 +78,8 @@ export class Routes {
   /** Applies a member list announced by a server. */
   learn({ address, passesOn }: Stream, members: Membership): void {
     const { version, addresses } = members
-    // A forwarding server may be reachable from networks where the members are not.
+    // Ignore the list from a forwarding server that is not a member, because the client may be on a network from which
+    // the members are unreachable.
     const isOutside = passesOn && !addresses.includes(address) && !this.#listed.has(address)
     if (version <= this.#members.version || addresses.length === 0 || isOutside) return
     this.#members = members
@@ -86,7 +90,7 @@ export class Routes {
     this.#forgetFormer()
   }
 
-  /** The stream to a server has ended. */
+  /** Called when the stream to a server has closed. */
   lost(stream: Stream): void {
     this.leave(stream)
     this.#forgetFormer()

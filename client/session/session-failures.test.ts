@@ -121,7 +121,7 @@ describe('finding the leader', () => {
     await db.run('put "c" 1;')
     abort.abort()
     expect(await first).toMatchObject({ code: 'cancelled' })
-    // If an answer is late on a busy machine, the client rightly sends copies.
+    // Compare sets, because the client correctly resends a request if its response is late on a busy machine.
     expect(new Set(next.programs.map(({ number }) => number))).toEqual(new Set([4, 5]))
   })
 })
@@ -151,7 +151,7 @@ describe('broken streams', () => {
     const far = await serve(answerAfter(2 * LIMITS.silenceMs))
     const farther = await serve(answerAfter(4 * LIMITS.silenceMs))
     const db = await join(far, farther)
-    // On a busy machine an answer can be late. Then it is right to ask another server.
+    // On a busy machine a response can be late, in which case the client correctly tries another server.
     let late = 0
     const put = async () => {
       const fromMs = performance.now()
@@ -159,7 +159,7 @@ describe('broken streams', () => {
       if (performance.now() - fromMs >= 3 * LIMITS.silenceMs) late += 1
     }
     await put()
-    // An immediate error says nothing about the distance of the server.
+    // An immediate error response must not lower the estimate of the server's latency.
     const { behave } = far
     far.behave = ({ reply }) => reply(failed('syntax_error', 'no'))
     await failure(db.run('put "a" 1;'))

@@ -145,14 +145,14 @@ export class Session implements StreamOwner {
   }
 
   acked(session: number): number {
-    // For sessions of other clients this is unknown.
+    // The client cannot know which requests of another client's session have settled, so it acknowledges none.
     return session === 0 || this.#cluster.ids.has(session) ? this.#calls.settledBelow : 0
   }
 
   onAccepted({ address }: Stream): void {
     this.#onServer?.({ status: 'found', address })
     this.#onConnect()
-    // A redirect or failover to another server then need not wait for the connection.
+    // Connect to all servers now, so that a later redirect or failover need not wait for a connection.
     for (const { channel } of this.routes.all) channel.connect?.()
   }
 
@@ -160,7 +160,7 @@ export class Session implements StreamOwner {
     const call = this.#calls.get(response.number)
     const { kind } = response
     if (call === undefined) {
-      // Another copy was answered first. If this response comes from the home server in time, calls can go there again.
+      // Another copy was answered first. If this is a timely response from the home server, switch back to that server.
       if (kind?.$case === 'committed' && this.#monitor.isBack(stream, response.number)) this.#leads(stream)
       return
     }
@@ -201,9 +201,10 @@ export class Session implements StreamOwner {
     for (const call of this.#calls) {
       if (!call.answered(stream)) continue
       if (!arrived) call.forgetCopy()
-      // Servers that are slow to reject are tried in turn, so one of them always has a copy.
+      // If servers are slow to reject the client, the call is sent to each in turn and always has a copy in flight.
+      // Track the rejections, so that the call fails once all servers have rejected it.
       const isRefused = fatal && call.refused(stream, this.routes.all)
-      // Another server still has a copy.
+      // Keep waiting if a copy is still in flight to another server.
       if (call.isUnderWay && !isRefused) continue
       if (fatal) this.#fail(call, failureOf(call, error.code, error.message, error))
       else if (call.number === oversized) this.#fail(call, tooLargeForProxy(call, error))
@@ -212,7 +213,7 @@ export class Session implements StreamOwner {
     if (fatal) this.#onConnect(error)
   }
 
-  /** Throws if the call cannot be made. The caller's promise is then rejected with that error. */
+  /** Starts a call. Throws if it cannot be started, which rejects the caller's promise. */
   #begin(start: CallStart, { timeoutMs = LIMITS.timeoutMs, signal }: CallOptions): void {
     checkTimeout(timeoutMs)
     if (this.isClosed) throw new DecreeError('closed', 'the connection is closed')
@@ -271,7 +272,7 @@ export class Session implements StreamOwner {
     stream.send({ session: call.session ?? 0, request, bytes: call.bytes })
   }
 
-  /** Returns false if the call is settled or it is too late to send it. */
+  /** Resends a call. Returns false if the call has settled or is too close to its deadline. */
   #sendAgain(call: SessionCall): boolean {
     if (!this.#calls.has(call)) return false
     const isLate = isTooLate(call)
@@ -310,7 +311,7 @@ export class Session implements StreamOwner {
   }
 
   #timedOut(call: SessionCall): void {
-    // Counts as overload only if the leader responds to other calls. A silent leader has failed or is cut off.
+    // A timeout indicates overload only if the leader responds to other calls. A silent leader is down or partitioned.
     if (call.isAdmitted && this.routes.isLeaderKnown && hasRecentResponse(call, performance.now()))
       this.#window.overloaded(call)
     this.#fail(call, timeoutOf(call, this.routes.all))
@@ -363,7 +364,7 @@ export class Session implements StreamOwner {
     // Only first attempts are measured, because a repeated call may get a recorded result, which comes sooner.
     if (call?.tries === 0) stream.waitMs.add(stream.heardAtMs - call.sentAtMs)
     const { isLeaderKnown, leader, home } = this.routes
-    // While the home server is in use, a response from another server does not change that.
+    // Keep using the home server even if another server responds.
     if (!isLeaderKnown || (leader !== stream && leader !== home)) this.#follow(stream.address)
   }
 
@@ -401,7 +402,7 @@ export class Session implements StreamOwner {
     call.resolve(error.code === 'cancelled' ? { $case: 'not_executed' } : { $case: 'failed', error })
   }
 
-  /** The server does not know the session of the call, and did not execute this copy. */
+  /** Handles `session_expired`, which means that the server did not know the session and did not execute this copy. */
   #expired(call: SessionCall, message: string): void {
     if (call.session === this.#cluster.id) this.#cluster.id = 0
     call.forgetCopy()
@@ -409,7 +410,7 @@ export class Session implements StreamOwner {
     this.#resendInNewSession(call)
   }
 
-  /** Sends the call in another session or in none, unless a copy is still in flight. */
+  /** Detaches the call from its session, and queues it again unless it is still in flight or backing off. */
   #resendInNewSession(call: SessionCall): void {
     call.session = undefined
     call.isBare = false

@@ -2,9 +2,11 @@ import { STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
 import { LIMITS } from '../limits.ts'
 
 /**
- * Measures one period in which a line receives nothing. The line's data may be queued behind data for the other line on
- * the same connection, so the time that a slow network would need for that data is discounted. The queue holds at most
- * one flow-control window. Data beyond that is not discounted, because behind a proxy it may come from another node.
+ * Measures how long a stream has received nothing.
+ *
+ * The stream's data may be queued behind data for the other stream on the same connection, so the time that a slow
+ * network would need for that data is subtracted. At most one flow-control window can be queued. Nothing is subtracted
+ * for data beyond that, because behind a proxy it may come from another node.
  */
 export class Silence {
   #ms = 0

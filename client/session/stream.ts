@@ -19,7 +19,7 @@ export interface Outgoing {
 
 /** The events of a stream. */
 export interface StreamOwner {
-  /** All requests of the session with lower numbers are settled. Called when a frame is written. */
+  /** Returns the number below which all requests of the session have settled. Called when a frame is written. */
   acked(session: number): number
   /** The server has accepted the stream, so it is a Decree node of a compatible version. */
   onAccepted(stream: Stream): void
@@ -40,7 +40,7 @@ export interface StreamOwner {
 export class Stream {
   readonly address: string
   readonly channel: Channel
-  /** Whether the server forwards requests to the leader. It says so when it accepts a stream. */
+  /** Whether the server forwards requests to the leader, as announced in its greeting. */
   passesOn: boolean
   /** Until when the server is asked to forward requests, on the `performance.now()` clock. */
   #forwardUntilMs = Number.NEGATIVE_INFINITY
@@ -63,11 +63,14 @@ export class Stream {
   #arrived = 0
   #waiting: Outgoing[] = []
   /**
-   * Whether a proxy has rejected a stream as too large. Its limit applies to all requests of a stream together. From then on, each
-   * stream carries a single request until its first response, so that a rejection identifies the request that cannot pass.
+   * Whether a proxy has rejected a stream as too large. The proxy's limit applies to the total size of a stream's
+   * requests. Once this is set, each new stream carries a single request until its first response, so that another
+   * rejection identifies the oversized request.
    */
   #isSizeLimited = false
-  /** The number of that request, while the other requests wait for the first response. */
+  /**
+   * The number of the request that was sent alone because of `#isSizeLimited`. Other requests wait for its response.
+   */
   #soleRequest: number | undefined
 
   constructor(address: string, channel: Channel, owner: StreamOwner) {
@@ -123,7 +126,7 @@ export class Stream {
 
   send(outgoing: Outgoing): void {
     if (this.#waiting.push(outgoing) > 1) return
-    // `nextTick` runs after the callers of all calls that have just been settled, so their next calls join the frame.
+    // `nextTick` runs after the continuations of the calls that just settled, so their follow-up calls share the frame.
     const { soon = nextTick } = this.channel
     soon(() => this.#write())
   }
@@ -139,7 +142,7 @@ export class Stream {
   }
 
   #write(): void {
-    // The line may have ended since `send`. The first frame of a new line carries `hello`.
+    // The stream may have closed since `send`. The first frame of a new stream carries `hello`.
     if (this.#waiting.length === 0 || this.#soleRequest !== undefined) return
     const fresh = this.#line === undefined
     const line = this.#line ?? this.#open()
@@ -195,7 +198,7 @@ export class Stream {
   #received(line: Line, frame: ServerFrame): void {
     if (line !== this.#line) return
     this.heardAtMs = performance.now()
-    // Otherwise `checkActivity` would mistake these bytes for new data.
+    // Record the byte count, so that `checkActivity` does not mistake this frame for new data.
     this.#arrived = this.arrivedBytes
     this.lastError = undefined
     this.#liveness?.answered(frame.responses.length)
@@ -212,14 +215,14 @@ export class Stream {
   }
 
   #ended(line: Line, ending: Ending): void {
-    // A line may report that it has closed after it was abandoned.
+    // Ignore the event if it comes from a stream that was already abandoned.
     if (line !== this.#line) return
     this.#line = undefined
     this.#liveness?.close()
     this.#brokeAtMs = performance.now()
     this.lastError = ending.error
     if (ending.fatal) this.passesOn = false
-    // Requests that were not written yet are treated like those that were.
+    // Drop the unwritten requests. The owner handles them as if they had been written and lost.
     this.#waiting = []
     const oversized = ending.isTooLarge ? this.#soleRequest : undefined
     this.#soleRequest = undefined
@@ -256,7 +259,7 @@ class Least {
   #young = Number.POSITIVE_INFINITY
   #count = 0
 
-  /** 0 if there is no measurement. */
+  /** The minimum, or 0 if there are no measurements. */
   get value(): number {
     const least = Math.min(this.#old, this.#young)
     return Number.isFinite(least) ? least : 0

@@ -29,15 +29,18 @@ export function unary<R>(
 }
 
 /**
- * Changes UNIMPLEMENTED to UNAVAILABLE if it comes from a proxy, which may have a route to the node again in a moment. grpc-js derives
- * that status from HTTP status 404, and Envoy sends it without a message. A node always adds a message.
+ * Changes UNIMPLEMENTED to UNAVAILABLE if it comes from a proxy, whose route to the node may be missing only briefly.
+ * There are two such cases: grpc-js maps HTTP status 404 to UNIMPLEMENTED, and Envoy sends UNIMPLEMENTED without a
+ * message. A node always includes a message.
  */
 export function correctMissingRoute(error: ServiceError): ServiceError {
   if (error.code !== status.UNIMPLEMENTED || (error.details !== '' && isGrpcRejection(error))) return error
   return Object.assign(error, { code: status.UNAVAILABLE, details: error.details || 'Received HTTP status code 404' })
 }
 
-/** Whether a gRPC server has sent this status instead of a response. Otherwise grpc-js may have derived it from a proxy's HTTP status. */
+/**
+ * Whether the error status was sent by a gRPC server. If not, grpc-js may have derived it from a proxy's HTTP status.
+ */
 export function isGrpcRejection({ metadata }: ServiceError): boolean {
   return metadata.get('content-type').some((type) => String(type).startsWith('application/grpc'))
 }

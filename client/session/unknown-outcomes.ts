@@ -93,7 +93,7 @@ function withoutMuch(answer: Conclusion): Conclusion {
   return { $case: 'committed', value: { ...answer.value, ...nothing, reads: [], complete: false } }
 }
 
-/** The values of a response are views, which would keep its whole frame in memory. */
+/** Copies a result's values. They are views into the response frame, and would keep the whole frame in memory. */
 function copied<Result extends ProgramResult>(result: Result): Result {
   const { reads, value } = result.value
   const copies = reads.map((read) => ({ key: read.key, value: read.value && unshared(read.value) }))

@@ -22,12 +22,12 @@ export class Window {
     return this.#queue.size === 0
   }
 
-  /** The call got a response. */
+  /** Records that the call received a response. */
   answered({ isAdmitted, sentAtMs }: SessionCall): void {
     if (isAdmitted) this.#flow.answered(performance.now() - sentAtMs, this.#queue.size > 0)
   }
 
-  /** The server refused the call because of overload, or did not respond in time. */
+  /** Records that the server rejected the call because of overload, or did not respond in time. */
   overloaded({ sentAtMs }: SessionCall): void {
     this.#flow.overloaded(sentAtMs, this.#count, performance.now())
   }
@@ -96,7 +96,7 @@ export class Window {
     return this.#leave(call)
   }
 
-  /** A call always has room if no other is in flight, however large it is. */
+  /** Whether the call fits in the window. A call of any size fits in an empty window. */
   #hasRoom({ bytes }: SessionCall): boolean {
     if (this.#count === 0) return true
     return this.#count < this.#flow.limit && this.#bytes + bytes <= LIMITS.inFlightBytesMax

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { float, type Input } from '../value.ts'
 
-/** The same values in every run. */
+/** fast-check options with a fixed seed, so that every run generates the same values. */
 export const SEEDED = { seed: 1, numRuns: 400 } as const
 
 /** Strings with tricky characters, and with lengths around each threshold at which the codecs switch strategy. */

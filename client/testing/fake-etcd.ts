@@ -99,5 +99,5 @@ export class FakeEtcd {
   }
 }
 
-/** The methods above need no cluster. */
+/** A placeholder for the cluster, which the methods above do not use. */
 const NONE = undefined as never

@@ -39,7 +39,7 @@ export type Behaviour = (met: Met) => void
 export class FakeServer {
   readonly address: string
   readonly frames: ClientFrame[] = []
-  /** The number of requests without a kind, by which clients test whether the server is alive. They are not in `frames`. */
+  /** The number of liveness probes (requests without a kind) received. Probes are not recorded in `frames`. */
   probes = 0
   behave: Behaviour = obey
   /** The only valid access token, or undefined if none is required. */
@@ -48,7 +48,7 @@ export class FakeServer {
   behaveWatched: WatchBehaviour | undefined
   /** Whether the server announces that it forwards requests. */
   passesOn = false
-  /** Whether it announces that it forwards requests when asked to. */
+  /** Whether the server announces that it can forward requests on demand. */
   canPassOn = false
   /** The member addresses that the server announces, if any. */
   members: readonly string[] = []
@@ -190,7 +190,7 @@ export function redirect(address: string, proposed = false): NonNullable<Respons
   return { $case: 'redirect', value: { address, leader: '', proposed } }
 }
 
-/** `retryAfterMs` 0 means no hint. */
+/** Builds a failure response. A `retryAfterMs` of 0 means that no retry delay is suggested. */
 export function failed(
   code: string,
   message: string,

@@ -92,7 +92,7 @@ export class Store {
 
 const compiled = new Map<string, ReturnType<typeof compile>>()
 
-/** Parsing takes far longer than most tests, and the library sends the same few programs again and again. */
+/** Caches compiled programs, because parsing takes far longer than most tests and the same few programs recur. */
 function compileOnce(text: string): ReturnType<typeof compile> {
   const program = compiled.get(text) ?? compile(text)
   compiled.set(text, program)

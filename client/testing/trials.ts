@@ -6,7 +6,7 @@ import { Store } from './store.ts'
 /** Calls library functions and checks their results. `name` is unique to each invocation and is used in the keys. */
 export type Trial = (db: Database, name: string) => Promise<unknown>
 
-/** Runs the trial on a server that executes programs, but loses the response to every second one. Needs `closeAll`. */
+/** Runs the trial on a server that executes programs but drops every second response. Call `closeAll` afterwards. */
 export async function withLostResponses(trial: Trial): Promise<void> {
   const store = new Store()
   const db = await join(await serve(store.obeyLosing))
@@ -19,7 +19,7 @@ export async function withNewLeader(trials: readonly Trial[]): Promise<void> {
   await using db = await cluster.connect()
   let hasNewLeader = false
   const loops = trials.map(async (trial, index) => {
-    // One more round begins after the change.
+    // Run one more full round after the leader change.
     for (let round = 0, isLast = false; !isLast; round += 1) {
       isLast = hasNewLeader
       await trial(db, `${index} ${round}`)

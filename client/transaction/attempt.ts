@@ -40,7 +40,9 @@ export class Attempt implements Transaction {
   readonly #request: Request
   readonly reads: ReadSet
   readonly #gets = new Map<string, Promise<FoundEntry>>()
-  /** All entries whose values were read; an absent key has a null value. They tell `put` which numbers are floats. */
+  /**
+   * All entries whose values were read, with a null value for an absent key. `put` uses them to keep floats as floats.
+   */
   readonly #held = new Map<string, FoundEntry>()
   /** The owners of the keys that were read after a delete; undefined for a key without an owner. */
   readonly #owners = new Map<string, string | undefined>()
@@ -58,7 +60,8 @@ export class Attempt implements Transaction {
 
   get(key: string, options?: unknown): Promise<Value> {
     const value: Promise<Value> = withCallerStack(this.#get(key, options)).catch((error: unknown) => {
-      // Prevents an unhandled rejection if the caller ignores the promise. An earlier listener would hide the caller's stack.
+      // Prevent an unhandled rejection if the caller ignores the promise. The handler is attached only now, because
+      // attaching it earlier would remove the caller from the async stack trace.
       value.catch(() => undefined)
       throw error
     })
@@ -73,7 +76,9 @@ export class Attempt implements Transaction {
     this.#writes.add(key, encodeInPlaceOf(replaced?.value, value, '$value'), options?.ttlMs)
   }
 
-  /** Puts the result of `compute`, which gets the current value if this transaction has read it, and otherwise null. */
+  /**
+   * Puts the result of `compute`, which receives the key's current value, or null if this transaction has not read it.
+   */
   putComputed(key: string, compute: (replaced: Value) => Promise<Input>, options?: TtlOption): Promise<void> {
     const replaced = this.#held.has(key) ? this.#get(key) : Promise.resolve(null)
     const pending = replaced
@@ -123,7 +128,7 @@ export class Attempt implements Transaction {
   /** Makes all further reads and writes fail. */
   end(): void {
     this.#isOver = true
-    // These puts will fail. `commit` reports the mistake, so they need not crash the process as unhandled rejections.
+    // Puts that were not awaited will now fail. `commit` reports that mistake, so suppress their unhandled rejections.
     for (const pending of this.#pendingPuts) pending.catch(() => undefined)
   }
 
@@ -133,7 +138,7 @@ export class Attempt implements Transaction {
     if (this.#pendingPuts.size > 0) {
       throw invalid('the function returned before a put of a collection had finished; await the put')
     }
-    // All reads are of one state, so a transaction without writes is already serializable at that state.
+    // All reads come from one snapshot, so a read-only transaction is serializable without further validation.
     if (this.#writes.latest.size === 0) return true
     return this.reads.isUnchanged(await commit(this.#request, this.reads.check, this.#writes.ordered))
   }
@@ -166,7 +171,7 @@ export class Attempt implements Transaction {
     const stored = await this.reads.addKey(key, () => readKey(this.#request, encodeValue(key, '$key')))
     if (stored === null) throw this.#conflict()
     const { value = NULL_VALUE, revision } = stored
-    // A view would keep the responses to other calls in memory for as long as the transaction runs.
+    // Copy the value. A view would keep the whole response frame in memory for as long as the transaction runs.
     const entry = { key, value: unshared(value), revision }
     this.#held.set(key, entry)
     return entry
@@ -234,8 +239,8 @@ export class Attempt implements Transaction {
 }
 
 /**
- * Whether any delete occurred while the key still had its stored owner. Deleting the key or putting it with `ttlMs`
- * detaches it.
+ * Whether the transaction may have deleted the key's owner while the key was still attached to it. Deleting the key, or
+ * putting it with `ttlMs`, detaches it from its owner.
  */
 function mayHaveLostOwner(key: string, { own, deleteCount }: EarlierWrites): boolean {
   const write = own.get(key)

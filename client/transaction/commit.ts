@@ -41,7 +41,8 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
 }
 
 /**
- * `keeping` is the program text that writes keys while preserving their expiry. If it is empty, no expiry is preserved.
+ * Builds the commit program. `keeping` is the program text that writes keys while preserving their expiry. If it is
+ * empty, no expiry is preserved.
  */
 function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKept = (_key: string) => keeping !== '') {
   const lasting: Row[] = []
@@ -59,7 +60,7 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
     else if ((ttlMs === undefined || staysInOrder) && isKept(name)) kept.push([key, value])
     else lasting.push([key, value])
   }
-  // Servers that do not know `ttl` and `expires` accept the program without these parts.
+  // Omit the unused parts, so that servers without support for `ttl` and `expires` accept the program.
   const parts = [
     reads,
     withRows(LASTING, 'lasting', lasting),

@@ -33,7 +33,7 @@ export async function readOwners(request: Request, keys: readonly string[]): Pro
     if (!(error instanceof DecreeError)) throw error
     if (error.code === 'unknown_name' || error.code === 'syntax_error') return []
     if (error.code !== 'limit_exceeded' || keys.length === 1) throw error
-    // The cost of `entry` grows with the size of the value.
+    // Retry in two halves. Large values can exceed the cost limit, because the cost of `entry` grows with their size.
     const half = Math.ceil(keys.length / 2)
     return [...(await readOwners(request, keys.slice(0, half))), ...(await readOwners(request, keys.slice(half)))]
   }

@@ -37,7 +37,7 @@ for range in $ranges {
 `
 const CHECK = checkBy('entries = scan (range.prefix) after (range.after) limit (range.limit);')
 
-/** Used only when necessary, because older servers do not support all of these keywords. */
+/** The check for scans with `from`, `to` or `reverse`. It is used only when needed, since older servers reject it. */
 const CHECK_WITH_BOUNDS = checkBy(`
   if range.reverse {
     entries = scan (range.prefix) from (range.from) to (range.to) after (range.after) reverse limit (range.limit);
@@ -61,7 +61,7 @@ export class ReadSet {
   /** The number of reads that were added, and the number that the last successful check covered. */
   #added = 0
   #checked = 0
-  /** Reads are added one at a time. */
+  /** The tail of a promise chain that validates reads one at a time. */
   #turn: Promise<unknown> = Promise.resolve()
 
   constructor(request: Request) {
@@ -74,8 +74,8 @@ export class ReadSet {
     const stored = await read()
     const { revision, at, isExact } = stored
     this.#keys.set(key, revision)
-    // If the read came after the common state but the key was last written before it, the key had the same value in
-    // that state. This does not hold for an absent key, which may have been deleted in between.
+    // If the key was read after `state` but last written before it, then it had the same value in `state`. This does
+    // not hold for an absent key, which may have been deleted in between.
     const isOlder = (state: State) =>
       (state === before || (state.isExact && at > state.at)) && revision > 0n && revision <= state.at
     return (await this.#accept({ at, isExact }, isOlder)) ? stored : null

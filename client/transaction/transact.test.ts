@@ -65,7 +65,7 @@ describe('a transaction', () => {
       const entries: unknown[] = []
       for await (const { key, value, revision } of tx.scan('p/')) {
         entries.push([key, value, revision > 0n])
-        // Appears only in scans that begin later.
+        // This write is visible only to scans that begin after it.
         tx.put('p/h', 2)
       }
       const parts = [{ after: 'p/a', limit: 2 }, { limit: 1 }, { limit: 0 }, { after: 'p/g' }]

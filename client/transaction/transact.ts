@@ -42,7 +42,7 @@ export async function transact<T>(
       attempt.end()
       if (await attempt.commit()) return value
     } catch (error) {
-      // The function read values that are outdated, so its error is ignored and it runs again.
+      // If `work` read stale values, ignore its error and retry.
       if (!attempt.isChanged) throw error
     } finally {
       attempt.end()
@@ -83,8 +83,8 @@ export async function getMany(
 }
 
 /**
- * Queues by name, for work that would conflict if it ran in parallel. A turn ends after `turnMsMax` at the latest,
- * because its holder may be waiting for another turn.
+ * Named queues that serialize work which would conflict if it ran in parallel. A turn lasts at most `turnMsMax`, to
+ * avoid a deadlock if its holder is waiting for another turn.
  */
 export class ConflictQueues {
   /** For each queue, resolves when its last turn is over. */

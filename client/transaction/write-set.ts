@@ -18,7 +18,10 @@ export interface Write {
 export class WriteSet {
   readonly #ordered = new Set<Write>()
   readonly #latest = new Map<string, Write>()
-  /** The first delete of each key. A transaction cannot attach keys to an owner, so further deletes remove no other keys. */
+  /**
+   * The first delete of each key. Later deletes of that key cannot remove any more owned keys, because a transaction
+   * cannot attach keys to an owner.
+   */
   readonly #deletes = new Map<string, Write>()
 
   add(key: string, value: WireValue, ttlMs: Ttl): void {

@@ -14,7 +14,7 @@ class Link {
   /** The batch at this position; undefined at the end of the list. */
   span: Span | undefined
   arrivedMs = 0
-  /** The list continues at this link of another list. */
+  /** If set, the list was joined to another list and continues at that link. */
   forward: Link | undefined
   /** The result of the latest merge that began here, for other readers at this position. */
   merged: Span | undefined
@@ -46,7 +46,7 @@ export class Backlog {
   /** The totals of the list at this reader's position. */
   #taken: { count: number; bytes: number }
 
-  /** Begins at the end of the list. */
+  /** Creates an empty backlog, positioned at the end of the list. */
   constructor(list: BatchList) {
     this.#list = list
     this.#link = list.end
@@ -109,8 +109,8 @@ function isOverdue({ span, arrivedMs }: Link, nowMs: number): boolean {
 }
 
 /**
- * Merges the batches up to the end of the list, or up to where another reader's recent merge has ended. Lagging readers thus
- * meet at the same position, and share the next merge.
+ * Merges the batches up to the end of the list, or up to where another reader's recent merge ended. Stopping there
+ * brings lagging readers to the same position, so that they can share the next merge.
  */
 function mergeFrom(first: Link, nowMs: number): Span | undefined {
   if (first.merged !== undefined && !isOverdue(follow(first.merged.next), nowMs)) return first.merged

@@ -6,7 +6,7 @@ import type { WholeBatch } from './parts.ts'
 
 /** The decoded changes of batches that several watches share. Applications only get copies, which they may modify. */
 const DECODED = new WeakMap<WholeBatch, readonly WatchChange[]>()
-/** A change can be in several merged batches. Large ones are therefore also cached individually. */
+/** Large changes are also cached individually, because the same change can appear in several merged batches. */
 const DECODED_LARGE = new WeakMap<KeyChange, WatchChange>()
 const LARGE_BYTES = 512
 
@@ -53,7 +53,7 @@ function copyChange({ key, value, version, revision, previous }: WatchChange): W
   return withJson(previous === undefined ? copy : { ...copy, previous: copyValue(previous) })
 }
 
-/** Several times faster than either decoding the value again or `structuredClone`. */
+/** Deep-copies a value. This is several times faster than decoding it again or using `structuredClone`. */
 function copyValue(value: Value): Value {
   if (typeof value !== 'object' || value === null) return value
   if (Array.isArray(value)) return value.map(copyValue)

@@ -14,31 +14,34 @@ export interface Fed {
   readonly prefix: string
   /** Deliver changes after this revision. */
   readonly after: number
-  /** The cluster that issued this revision, if known. */
+  /** The cluster that issued the revision `after`, if known. */
   cluster: string | undefined
   /** See `WatchBegin` in store.proto. */
   readonly exact?: boolean
   readonly previous?: boolean
   received(part: WatchBatch): void
-  /** There are no changes up to this revision other than those received. */
+  /** Called when all changes up to `revision` are known to have been received. */
   progressed(revision: number): void
-  /** The rest of an unfinished batch will not come. */
+  /** Called when the stream is interrupted. The remaining parts of an incomplete batch will not arrive. */
   interrupted(): void
-  /** The watch cannot be served. It must be removed. */
+  /** Called when the watch cannot be served. The implementation must remove the watch from the feed. */
   end(error: DecreeError): void
 }
 
 /** Status notifications from a feed. */
 export interface FeedEvents {
-  /** The server has stopped serving watches, or never started. The feed tries other servers. */
+  /** Called when a server fails to serve the watches. The feed then tries other servers. */
   lost(error: DecreeError): void
-  /** A server has started serving the watches and sent its first response. */
+  /** Called when a server has started serving the watches and sent its first response. */
   served(): void
 }
 
 interface Begun {
   readonly fed: Fed
-  /** The number of the response that completed the last batch. Infinity before the first and within a batch. */
+  /**
+   * The sequence number of the response that completed the watch's last batch. It is Infinity before the first batch
+   * and while a batch is incomplete.
+   */
   idleSince: number
   /** How many times the watch has been rejected since its last batch. */
   refusals: number
@@ -66,7 +69,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   let isServed = false
   /** How many times the feed as a whole has been rejected since it was last served. */
   const together = { refusals: 0 }
-  /** Counts the responses of all lines. */
+  /** The number of responses received, across all streams. */
   let responses = 0
   /** The latest revision reported in a response, and the number of that response. */
   let progress = { revision: 0, response: 0 }
@@ -74,7 +77,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   let asked: ((revision: number) => void)[] = []
   const toAsk: typeof asked = []
   let failures = 0
-  /** The cluster of the latest line. */
+  /** The cluster id that a server reported most recently. */
   let latestCluster: string | undefined
   /** The timer for trying the next server, or for the next check of the current one. */
   let timer: NodeJS.Timeout | undefined
@@ -124,7 +127,10 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     lookAfter(server, new Silence())
   }
 
-  /** Behind a proxy, other data on the connection may come from a node other than the one serving the watches. */
+  /**
+   * Returns the bytes received from the node that serves the watches. Behind a proxy, only the watch stream counts,
+   * because other data on the connection may come from another node.
+   */
   const arrivedFrom = (server: Stream): number => line?.proxiedBytes?.() ?? server.arrivedBytes
 
   /** Abandons the server once it has been silent for too long. A stall of this process counts as only one interval. */
@@ -151,7 +157,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       events?.served()
     }
     for (const part of batches) {
-      // A value may stay in a backlog for a long time, and must not keep the whole response in memory.
+      // Copy the values, so that one that stays in a backlog for long does not keep the whole response in memory.
       for (const change of part.changes) {
         change.value &&= unshared(change.value)
         if (change.previous?.value !== undefined) change.previous.value = unshared(change.previous.value)
@@ -249,7 +255,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       return all.size >= LIMITS.watchesMax
     },
 
-    /** Asks the server for its revision. `report` is not called if too many requests wait. */
+    /** Asks the server for its revision. If too many such requests are queued, `report` is never called. */
     requestProgress(report: (revision: number) => void): void {
       if (toAsk.length < LIMITS.watchesMax) toAsk.push(report)
       flushSoon()

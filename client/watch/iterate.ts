@@ -52,7 +52,7 @@ function iterationOf(watching: Watching): AsyncIterableIterator<WatchBatch, void
   return iteration
 }
 
-/** One error can end many watches. Each gets a copy, whose stack trace includes the functions that await it. */
+/** Throws a copy of the error, which many watches may share, so that the stack trace shows this watch's callers. */
 function rethrowWithCaller(error: unknown): never {
   throw error instanceof DecreeError ? copyError(error) : error
 }

@@ -43,7 +43,7 @@ describe('a watch in this process', () => {
       await cluster.remove(node)
       await count()
     }
-    // Nothing is missing, because the watch was awaited after each put, and nothing comes twice.
+    // Every value arrives exactly once. None is merged away, because the watch was awaited after each put.
     expect(told).toEqual(Array.from({ length: n }, (_, index) => index + 1))
   })
 

@@ -25,7 +25,7 @@ export async function snapshotEntries(
   const answer = await request({ text: '', parameters: [] })
   if (answer.$case !== 'committed') throw unexpectedResponse('an empty program')
   const feed = openFeed(session)
-  // The node that serves the watch may be behind the leader.
+  // The node that serves the watch may lag behind the leader, so retry until its snapshot is recent enough.
   for (;;) {
     const { revision, changes } = await firstBatch(feed, prefix)
     if (revision < answer.value.revision) continue

@@ -18,7 +18,7 @@ export interface WatchOptions {
 /** The new state of a key. */
 export interface WatchChange<T = Value> {
   readonly key: string
-  /** Null if the key was deleted. */
+  /** The new value, or null if the key was deleted. */
   readonly value: T | null
   /** The number of puts since the one that created the key. */
   readonly version: bigint
@@ -35,7 +35,7 @@ export interface WatchChange<T = Value> {
 export interface WatchBatch<T = Value> {
   /** Applying the changes yields the state as of this revision. Pass it as `after` to resume later. */
   readonly revision: bigint
-  /** At most one for each key. */
+  /** The changes, with at most one per key. */
   readonly changes: readonly WatchChange<T>[]
   /** True if the batch combines several transactions. It then contains only the latest state of each changed key. */
   readonly merged: boolean

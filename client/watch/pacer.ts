@@ -14,7 +14,7 @@ const RENEWAL_BYTES = 64 * 1024
 
 interface Turn {
   readonly startMs: number
-  /** The size of the batches that were delivered, and of those that have arrived. */
+  /** The bytes delivered (`bytes`) and received (`arrivedBytes`) in this turn. */
   bytes: number
   arrivedBytes: number
 }
@@ -31,13 +31,13 @@ export class Pacer {
 
   /** Runs the delivery immediately if this turn's budget allows, and otherwise in a later turn. */
   add(delivery: Delivery): void {
-    // Deliveries that were queued earlier are waiting for the next turn already.
+    // If the queue was not empty, this turn's budget is used up and the next turn is already scheduled.
     if (this.#queue.push(delivery) === 1 && !this.#isDelivering) this.#deliver()
   }
 
   /**
-   * Records the arrival of a batch. One turn can read megabytes from the sockets, which should not pile up for fast
-   * readers.
+   * Records the arrival of a batch, and resets the budget every `RENEWAL_BYTES`. A single turn can read megabytes from
+   * the sockets, so without the reset even fast readers would fall behind.
    */
   arrived(bytes: number, nowMs: number): void {
     if (this.#turn === null) return

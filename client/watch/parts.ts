@@ -5,7 +5,7 @@ import { valueBytes } from '../session/call.ts'
 export interface WholeBatch {
   /** Applying the batch yields the state as of this revision. */
   readonly revision: number
-  /** One per key, in the order in which they arrived. */
+  /** One change per key, in order of arrival. */
   readonly changes: readonly KeyChange[]
   readonly merged: boolean
   readonly reset: boolean
@@ -31,7 +31,7 @@ export class Parts {
   /** Returns the whole batch if this is its last part. */
   add({ revision, changes, merged, reset, more, again }: Part): WholeBatch | undefined {
     if (again) this.clear()
-    // The usual case: a transaction, which changes each key once.
+    // Fast path: a complete batch from a single transaction has no duplicate keys.
     if (!merged && !reset && !more && this.#changes.size === 0) {
       let bytes = 0
       for (const change of changes) bytes += changeBytes(change)
@@ -41,13 +41,13 @@ export class Parts {
     this.#reset ||= reset
     for (const change of changes) {
       this.#bytes += changeBytes(change)
-      // Deleting it first moves a key that has changed again to the end.
+      // Delete before setting, so that a key that has changed again moves to the end of the map.
       this.#changes.delete(change.key)
       this.#changes.set(change.key, change)
     }
     if (more) return undefined
     const all = [...this.#changes.values()]
-    // After a merge, the value that the last transaction replaced may be one that the reader has never received.
+    // Drop `previous` after a merge, because it may be an intermediate value that the reader never received.
     const latest = this.#merged || this.#reset ? all.map(withoutPrevious) : all
     const whole = {
       revision,

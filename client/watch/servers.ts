@@ -30,7 +30,7 @@ export function serversOf(connection: Pick<Connection, 'routes'>) {
       refusals.clear()
     },
 
-    /** The server has failed. Returns an error if all known servers are incompatible. */
+    /** Records that a server has failed. Returns an error if all known servers are incompatible. */
     lost(server: Stream, { error, fatal }: Ending): DecreeError | undefined {
       tried.add(server)
       if (fatal) refusals.set(server, error)

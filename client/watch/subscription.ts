@@ -12,7 +12,7 @@ export interface Subscriber {
   readonly backlog: Backlog
   /** Whether the application is waiting for a batch. */
   readonly isAwaited: boolean
-  /** The backlog has grown. */
+  /** Called when a batch has been added to the backlog. */
   wake(): void
   end(error: DecreeError): void
 }
@@ -26,7 +26,10 @@ export interface Interest {
 /** Backlogs are checked only once per this many bytes received, because the check visits every subscriber. */
 const CHECK_BYTES = LIMITS.watchBytesMax / 64
 
-/** Maps a batch that the server sent to several watches to the subscription that the other recipients merge into. */
+/**
+ * For each batch that the server sent to several watches, the subscription that received it first. The other recipients
+ * merge into that subscription.
+ */
 const FIRST_RECEIVERS = new WeakMap<WatchBatch, Subscription>()
 
 /**
@@ -72,13 +75,13 @@ export class Subscription implements Fed {
     this.#serve()
   }
 
-  /** A subscriber has taken all batches, and must be woken by the next one. */
+  /** Called when a subscriber has drained its backlog and must be woken by the next batch. */
   request(): void {
     this.#isAwaited = true
     if (this.#state === 'paused') this.#serve()
   }
 
-  /** Ends the watch on the server if this was the last subscriber. */
+  /** Removes a subscriber, and cancels the server-side watch if no subscribers remain. */
   leave(subscriber: Subscriber): void {
     this.subscribers.delete(subscriber)
     if (this.subscribers.size === 0) this.#pause()
@@ -142,7 +145,7 @@ export class Subscription implements Fed {
       if (!subscriber.isAwaited && subscriber.backlog.bytes - leastBytes >= LIMITS.watchBytesMax)
         this.#detach(subscriber)
     }
-    // A batch of any size must reach a reader that waits for it.
+    // Never pause while a reader is waiting for the incoming batch, however large that batch is.
     const isNextAwaited = all.some(({ isAwaited, backlog }) => isAwaited && backlog.count === 0)
     if (!isNextAwaited && leastBytes + this.#parts.bytes >= LIMITS.watchBytesMax) this.#pause()
   }

@@ -314,7 +314,7 @@ async function joined(count: number) {
 }
 
 describe('a slow reader', () => {
-  /** A watch that nobody reads yet. */
+  /** Starts a watch without reading from it. */
   async function unread() {
     const nodes = await nodesAt('a:1')
     const iterator = nodes.db.watch('k', { after: 1 })[Symbol.asyncIterator]()
@@ -466,7 +466,8 @@ describe('watches of the same prefix', () => {
         expect(brief(await take(n))).toBe(`${last} k=${last} merged`)
         if (n === 0) write()
       }
-      // In the second round, the readers start together: there is one merge, and the batches of `write` arrive.
+      // In the second round, the readers start at the same position, so the count covers one shared merge plus the
+      // batches from `write`.
       if (round === 2) expect(added).toHaveBeenCalledTimes(4 * LIMITS.watchBatchesMax)
       added.mockRestore()
     }
@@ -598,7 +599,7 @@ describe('the server of the watches', () => {
     const [silent] = nodes.calls
     await vi.advanceTimersByTimeAsync(2_900)
     expect(silent?.isOver).toBe(false)
-    // Responses to pings do not count.
+    // Ping responses do not count as activity.
     nodes.arrivedBytes += 20
     await vi.advanceTimersByTimeAsync(100 + LIMITS.watchLookMs + LIMITS.retryFirstMs)
     await settle()
@@ -655,7 +656,7 @@ describe('the server of the watches', () => {
       'watches require Decree 0.2.0; none of these servers supports them: a:1, b:1, c:1',
     ])
     expect(nodes.calls.length).toBe(6)
-    // The servers may have been updated.
+    // A new watch tries the servers again, since they may have been upgraded.
     collect(nodes.db.watch('k', { after: 1 }))
     await settle()
     expect(nodes.calls.length).toBe(7)

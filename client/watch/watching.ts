@@ -57,8 +57,8 @@ export class Watching implements Subscriber {
   }
 
   /**
-   * Resolves with the next batch, or with undefined after the end. Rejects once if the watch has failed. Batches without
-   * changes are left out, except for one with `reset`.
+   * Resolves with the next batch, or with undefined once the watch has ended. If the watch fails, one call rejects.
+   * Empty batches are skipped unless they have `reset` set.
    */
   next(): Promise<WholeBatch | undefined> {
     return new Promise((resolve, reject) => {
@@ -67,7 +67,10 @@ export class Watching implements Subscriber {
     })
   }
 
-  /** Ends the watch for its reader, and drops its batches. One reader gets the error, if there is one; all others see the end. */
+  /**
+   * Stops the watch and drops its buffered batches. If `error` is given, one call to `next` rejects with it. All other
+   * calls resolve with undefined.
+   */
   end(error?: DecreeError): void {
     if (this.#hasEnded) return
     this.#hasEnded = true

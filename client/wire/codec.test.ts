@@ -133,7 +133,8 @@ describe('the decoder', () => {
       wire[at % wire.length]! ^= bits
       const decoded = attempt(() => decodeValue(wire))
       if (decoded instanceof Error) expect(decoded).toMatchObject({ code: 'protocol_error' })
-      // The generated decoder lets a field overrun its message, so it is only a reference for bytes that it would write.
+      // The generated decoder accepts a field that overruns its message, so compare with it only for input that
+      // round-trips through the generated codec.
       const expected = attempt(() => (hex(wireOf(kindOf(wire))) === hex(wire) ? valueFor(kindOf(wire)) : undefined))
       if (expected !== undefined && !(expected instanceof Error)) expect(decoded).toEqual(expected)
     })

@@ -10,7 +10,8 @@ const INSERTION_SORT_MAX = 16
 /** The object's own enumerable keys, in key order. */
 export function sortedKeys(map: object): readonly string[] {
   const keys = Object.keys(map)
-  // The default order is much faster to sort by, and differs only for surrogates. That leaves little for the second sort.
+  // The default sort is much faster and differs from key order only for surrogates, so the second sort has little to
+  // do.
   if (keys.length > INSERTION_SORT_MAX) return keys.sort().sort(compareKeys)
   for (let next = 1; next < keys.length; next++) {
     const key = keys[next] ?? ''
@@ -30,7 +31,10 @@ export class PairSorter {
   /** Where the pairs of all unfinished maps begin, outermost map first. Only the first `count` are in use. */
   readonly #starts: number[] = []
   count = 0
-  /** Set by any comparison of equal keys. Every sort must compare those, because they end up as neighbours. */
+  /**
+   * Set when two keys compare equal. This finds every duplicate, because a sort must compare the keys that end up
+   * adjacent.
+   */
   #hasDuplicate = false
 
   constructor(output: Output) {
@@ -71,7 +75,10 @@ export class PairSorter {
     }
   }
 
-  /** Leading pairs that are in place stay there. The others are assembled after the map, and then moved back. */
+  /**
+   * Moves the pairs into sorted order. Leading pairs that are already in place are not moved. The rest are assembled in
+   * scratch space after the map and then copied back.
+   */
   #rearrange(first: number, begin: number): void {
     const output = this.#output
     const bytes = output.reserve(output.length - begin)
@@ -99,7 +106,7 @@ export class PairSorter {
 function compareKeysAt(bytes: Buffer, pairA: number, pairB: number): number {
   const keyA = contentsStart(bytes, pairA)
   const keyB = contentsStart(bytes, pairB)
-  // A pair with an empty key has no field for it.
+  // An empty key is encoded by omitting the key field.
   if (bytes[keyA] !== ValuePairTag.key || bytes[keyB] !== ValuePairTag.key)
     return Number(bytes[keyA] === ValuePairTag.key) - Number(bytes[keyB] === ValuePairTag.key)
   let a = contentsStart(bytes, keyA)

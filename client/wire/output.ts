@@ -33,7 +33,7 @@ export class Output {
     for (; at < end; at++) bytes[at - start + to] = bytes[at] ?? 0
   }
 
-  /** Returns a copy of the contents. A short one shares its memory with other buffers, as with `Buffer.from`. */
+  /** Returns a copy of the contents. A short copy comes from Node's shared buffer pool, as with `Buffer.from`. */
   copy(): Buffer {
     const { bytes, length } = this
     const copy = Buffer.allocUnsafe(length)

@@ -78,12 +78,15 @@ export class ValueReader {
     return this.bytes.readDoubleLE(this.start)
   }
 
-  /** The selection, which shares its memory with the value. */
+  /** Returns the selected bytes without copying them. */
   view(): Buffer {
     return this.bytes.subarray(this.start, this.end)
   }
 
-  /** Selects the last wanted field of a message and returns its tag. Without one, selects nothing and returns 0. */
+  /**
+   * Selects the last field of a message that matches `isWanted`, and returns its tag. If no field matches, selects an
+   * empty range and returns 0.
+   */
   #last(from: number, limit: number, isWanted: (tag: number) => boolean): number {
     let found: number | undefined
     for (let at = from; at < limit; at = this.end) if (isWanted(this.#field(at, limit))) found = at
@@ -133,7 +136,7 @@ export class ValueReader {
     this.end = end
   }
 
-  /** Exact up to `SAFE_VARINT_BYTES`. */
+  /** Decodes a varint. The result is exact for varints of up to `SAFE_VARINT_BYTES` bytes. */
   #varint(from: number): number {
     let byte = this.bytes[from] ?? 0
     let sum = byte & 0x7f
@@ -191,5 +194,5 @@ const FIXED_32 = 5
 const VARINT_BYTES_MAX = 10
 /** A varint of this length has 49 bits, so it is always a safe integer. */
 const SAFE_VARINT_BYTES = 7
-/** Protects the call stack. Servers send much shallower values. */
+/** The nesting limit, which prevents a stack overflow. Servers send much shallower values. */
 const DEPTH_MAX = 100

@@ -2,9 +2,9 @@ import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { Output } from './output.ts'
 
-/** Returns the value that `write` writes. A small value shares its memory with other buffers, as with `Buffer.from`. */
+/** Runs `write` and returns the encoded value. Small values come from Node's shared buffer pool. */
 export function writeValue(write: (writer: ValueWriter) => void): WireValue {
-  // A getter of the application may encode another value while this one is being written.
+  // This function must be reentrant, because a getter on an application's object may encode another value.
   const writer = idle ?? new ValueWriter()
   idle = undefined
   try {
@@ -29,7 +29,7 @@ export function stringValue(text: string): WireValue {
   return value
 }
 
-/** Writes the fields of `decree.v1.Value`, with the same bytes as generated code. */
+/** Writes the fields of `decree.v1.Value`, producing the same bytes as the generated encoder. */
 export class ValueWriter extends Output {
   /** Begins a length-delimited field. Returns the position of its contents, which `close` needs. */
   open(tag: number): number {
@@ -38,7 +38,10 @@ export class ValueWriter extends Output {
     return this.length
   }
 
-  /** Ends a field by filling in its length. `open` has left one byte for that, so long contents are moved. */
+  /**
+   * Finishes a field by filling in its length. `open` reserves one byte, so the contents are shifted if more are
+   * needed.
+   */
   close(start: number): void {
     const length = this.length - start
     if (length < 0x80) this.bytes[start - 1] = length

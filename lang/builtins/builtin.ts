@@ -3,7 +3,7 @@ import type { Spend } from '../values.ts'
 
 /** What a built-in function needs from the execution that calls it. */
 export interface CallContext {
-  /** Charges for data-dependent work before it is done. Throws to prevent the work. */
+  /** Charges for data-dependent work before it is done. Throws if the work would exceed the cost limit. */
   readonly spend: Spend
   /** Milliseconds since 1970. Constant during an execution. */
   readonly nowMs: number

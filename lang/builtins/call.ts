@@ -28,19 +28,19 @@ export class BuiltinCall {
     return new Meter(this.context.spend)
   }
 
-  /** Call before building a string or bytes of this size. Checks the size and reports the cost. */
+  /** Checks the size limit and charges for a string or bytes value. Call this before building the value. */
   build(bytes: number): void {
     this.checkBytes(bytes)
     this.weigh(bytes)
   }
 
-  /** Call before building a list of this size. `weight` is the weight of each element. */
+  /** Checks the size limit and charges `weight` per element. Call this before building a list. */
   buildElements(count: number, weight: number): void {
     this.checkCount(count)
     this.weigh(count * weight)
   }
 
-  /** Call before building a map of this size from another one. */
+  /** Checks the size limit and charges for `count` entries. Call this before building a map from `source`. */
   buildEntries(count: number, source: ReadonlyMap<string, Value>): void {
     this.checkCount(count)
     this.weigh(entriesWeight(count) + collisionWeight(source))
@@ -67,12 +67,12 @@ export class BuiltinCall {
     return key
   }
 
-  /** See `CallContext`. */
+  /** Validates the key and calls `CallContext.entry`. */
   entry(key: Value): Value {
     return this.context.entry(this.key(key), this.#at)
   }
 
-  /** See `CallContext`. */
+  /** Validates the key and calls `CallContext.keysOwnedBy`. */
   owned(key: Value, page?: OwnedPage): Value {
     return this.context.keysOwnedBy(this.key(key), this.#at, page)
   }

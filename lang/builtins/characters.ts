@@ -1,6 +1,7 @@
 /** Returns the UTF-16 code units of a string. Indexing directly into concatenated or sliced strings is slow. */
 export function unitsOf(text: string): Uint16Array {
-  // Small buffers are pooled. A separate allocation per string would take longer than most uses of the code units.
+  // Use a Buffer because small ones are pooled. A separate allocation would usually cost more than processing the
+  // string.
   const { buffer, byteOffset } = Buffer.from(text, 'utf16le')
   return new Uint16Array(buffer, byteOffset, text.length)
 }

@@ -24,7 +24,10 @@ function digest(data: string | Uint8Array, call: BuiltinCall): string {
   return createHash('sha256').update(data).digest('hex')
 }
 
-/** A string that only equal values share. Long ones are replaced by their digest, because V8 does not hash their contents. */
+/**
+ * Returns a string that is the same for two values only if they are equal. A long fingerprint is replaced by its
+ * digest, because V8 does not hash the contents of long strings.
+ */
 function fingerprint(value: Value, depth: number, call: BuiltinCall): string {
   call.checkDepth(depth)
   const text = serialize(value, depth, call)

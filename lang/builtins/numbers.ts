@@ -106,13 +106,19 @@ function rounded(x: Value, toInteger: (float: number) => number, call: BuiltinCa
   return typeof number === 'bigint' ? number : toWhole(toInteger(number), call)
 }
 
-/** The fractional part of a float is exact, and so is the comparison. Adding 0.5 before truncating could round. */
+/**
+ * Rounds half away from zero. Compares the fractional part, which is exact, because adding 0.5 before truncating could
+ * introduce a rounding error.
+ */
 function nearest(float: number): number {
   const whole = Math.trunc(float)
   return Math.abs(float - whole) >= 0.5 ? whole + Math.sign(float) : whole
 }
 
-/** Rounds the digits that the float is printed with. `toFixed` rounds 1.005 down, because its binary value is slightly smaller. */
+/**
+ * Rounds a float's printed decimal form, so that 1.005 becomes 1.01. `toFixed` would round it down, because its binary
+ * value is slightly smaller.
+ */
 function roundDecimal(float: number, places: number): number {
   const [mantissa = '', exponent] = Math.abs(float).toExponential().split('e')
   const digits = mantissa.replace('.', '')
@@ -127,7 +133,7 @@ function toWhole(float: number, call: BuiltinCall): bigint {
   return inRange(BigInt(float), call, float)
 }
 
-/** `written` is the number that the error shows. */
+/** Returns the integer, or throws `overflow` if it exceeds 64 bits. The error message shows `written`. */
 function inRange(integer: bigint, call: BuiltinCall, written: bigint | number = integer): bigint {
   const int = toInt(integer)
   if (int === 'overflow') throw call.overflow(`${written} is beyond the range of a 64-bit int`)

@@ -51,7 +51,7 @@ function compareNumbers(a: bigint | number, b: bigint | number, meter: Meter): n
 }
 
 function compareBytes(a: Uint8Array, b: Uint8Array, meter: Meter): number {
-  // Native code compares several bytes at once, so each weighs less.
+  // Native code compares several bytes at a time, so the charge per byte is lower.
   meter.add(weights.call + Math.min(a.byteLength, b.byteLength) / 8)
   return Buffer.compare(a, b)
 }

@@ -39,7 +39,7 @@ const slice = define(
       call.buildElements(length, weights.element)
       return x.slice(start, stop)
     }
-    // A copy, because a view would keep the whole buffer in memory.
+    // Copy the bytes, because a view would keep the whole buffer in memory.
     call.build(length)
     const part = new Uint8Array(length)
     part.set(x.subarray(start, start + length))
@@ -86,7 +86,7 @@ function containsElement(list: readonly Value[], value: Value, call: BuiltinCall
   return false
 }
 
-/** Visits only the characters between each index and the end from which it counts. */
+/** Slices by character index. To locate an index, it walks from the start, or from the end if the index is negative. */
 function sliceString(text: string, from: bigint, to: bigint | undefined, call: BuiltinCall): string {
   const start = unitOf(text, from, call)
   const stop = to === undefined ? text.length : unitOf(text, to, call)
@@ -107,7 +107,7 @@ function offsetOf(index: bigint, length: number): number {
   return index < 0n ? length - count : count
 }
 
-/** The distance of an index from the end that it counts from, at most `length`. */
+/** Returns the absolute value of `index`, capped at `length`. */
 function distance(index: bigint, length: number): number {
   const count = index < 0n ? -index : index
   return count < BigInt(length) ? Number(count) : length

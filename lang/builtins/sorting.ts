@@ -39,7 +39,7 @@ function sorted(list: readonly Value[], call: BuiltinCall): readonly Value[] {
   return [...list].sort(order)
 }
 
-/** Elements without a value under `k` come first, in the order of the list. */
+/** Sorts by the field or index `k`. Elements in which it is null or missing come first, in their original order. */
 function sortedBy(list: readonly Value[], k: Value, call: BuiltinCall): readonly Value[] {
   if (typeof k !== 'string' && typeof k !== 'bigint') throw call.wrongType('k', 'a string or int', k)
   const without: Value[] = []

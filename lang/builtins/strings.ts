@@ -62,7 +62,7 @@ const replace = define('replace(s, a, b)', 's with every a replaced by b', ([s =
 
 export const strings = [upper, lower, trim, split, join, starts, ends, replace]
 
-/** One character can become up to three, and characters beyond ASCII take longer. */
+/** Converts case. Non-ASCII text costs more, because it is slower to convert and one character can expand to three. */
 function inCase(text: string, convert: (text: string) => string, call: BuiltinCall): string {
   call.weigh(text.length)
   const isAscii = Buffer.byteLength(text) === text.length

@@ -49,7 +49,10 @@ export function entriesWeight(count: number): number {
   return count * (count <= SMALL_ENTRIES ? weights.entry : weights.scatteredEntry)
 }
 
-/** The additional weight of copying maps with very long keys. V8 hashes such strings by length, so it may compare each with all others. */
+/**
+ * Returns the extra weight of copying maps with very long keys. V8 hashes such strings by length alone, so it may have
+ * to compare every long key with every other.
+ */
 export function collisionWeight(...maps: readonly ReadonlyMap<string, unknown>[]): number {
   let count = 0
   let units = 0

@@ -30,7 +30,7 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
     if (apply === null) return right
     frame.step(at)
     const result = apply(old, right, at, frame.spend)
-    // Appending to an absent value is the usual way to begin a string in bare statements.
+    // Outside modules, `+=` on null is the usual way to start a string, so it is exempt from the null check.
     if (old !== null || frame.isStrict) checkSum(old, right, result, frame, at)
     return result
   }
@@ -74,7 +74,7 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
   }
 }
 
-/** A step with the value of its index, or the name of its member. */
+/** One evaluated step of an assignment's path. `key` is the index or the member name. */
 interface Part {
   readonly key: Value
   readonly at: number

@@ -6,7 +6,7 @@ import type { Frame } from '../runtime/frame.ts'
 import type { Value } from '../value.ts'
 import type { Compile, Evaluate, Routine } from './evaluate.ts'
 
-/** Thrown by `abort` in a module, to unwind the callers. The frame contains the value. */
+/** Thrown by `abort` in a module to unwind the call stack. The abort value is stored in the frame. */
 export const ABORTED = new Error('the program has aborted')
 
 /** Compiles a call of another program of the module. */
@@ -31,8 +31,8 @@ export function compileRoutineCall({ args, at }: CallExpression, routine: Routin
 }
 
 /**
- * A list or map that a loop passes repeatedly is checked only once. It cannot have changed, because a value that has been passed is
- * shared, and shared values are never changed in place.
+ * Checks an argument's type. The last result is cached, so that a list or map passed repeatedly in a loop is checked
+ * only once. This is safe because passing a value marks it as shared, and shared values are never mutated.
  */
 function checkArgument(value: Value, expectation: Expectation, frame: Frame): Value {
   if (typeof value !== 'object' || value === null) return conform(value, expectation, frame.spend)
@@ -44,7 +44,7 @@ function checkArgument(value: Value, expectation: Expectation, frame: Frame): Va
   return checked
 }
 
-/** Adds the check of the declared result type, if there is one, to the value that a program returns at the token `at`. */
+/** Wraps a return expression in a check of the declared result type, if any. Errors point to the token `at`. */
 export function compileResult(value: Evaluate, { result }: Declaration, at: number): Evaluate {
   if (result === null) return value
   const expectation = { type: result, subject: 'the result', at, isExact: false }

@@ -51,7 +51,7 @@ test('what is changed in place gives what copies give', () => {
         const text = `${before} ${statements.map((each) => each[form]).join(' ')} ${after}`
         return outcomeOf(text)
       })
-      // Copies cost more.
+      // Copying costs more, so skip cases in which the copying form exceeds a limit.
       fc.pre(copied !== 'limit_exceeded')
       expect(changed).toEqual(copied)
     }),

@@ -5,7 +5,7 @@ import type { Value } from '../value.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
 import type { CallOfChange } from './in-place.ts'
 
-/** Returns the new value of the variable in `slot`. */
+/** Compiles `x = f(x, …)` for the variable in `slot`. The value is updated in place if nothing else references it. */
 export function compileChange({ value: { name, args, at } }: CallOfChange, slot: number, compile: Compile): Evaluate {
   const builtin = builtins.get(name)
   if (builtin?.change === undefined) throw new Error(`${name} changes nothing, although the checker has seen it`)
@@ -35,7 +35,9 @@ export function own(frame: Frame, slot: number, value: Value): Value {
   return value
 }
 
-/** Reads a variable whose value may be owned. */
+/**
+ * Compiles a read that may alias the variable's value. It clears the ownership mark, so the next update makes a copy.
+ */
 export function share(slot: number): Evaluate {
   return (frame) => {
     frame.owned[slot] = undefined

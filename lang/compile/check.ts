@@ -57,9 +57,9 @@ export interface Facts {
   /** The parameters that the text uses, each with the token of its first use. */
   readonly parameters: ReadonlyMap<string, number>
   readonly parameterNames: ReadonlySet<string>
-  /** The parameters that are used as a key, each with the token. */
+  /** Maps each parameter that is used as a key to the token of its first such use. */
   readonly keyParameters: ReadonlyMap<string, number>
-  /** The parameters that are used as the prefix of a scan, each with the token. */
+  /** Maps each parameter that is used as a scan prefix to the token of its first such use. */
   readonly prefixParameters: ReadonlyMap<string, number>
   /** The slots of literals that are the key of a `get`. */
   readonly literalReads: readonly number[]
@@ -68,7 +68,7 @@ export interface Facts {
   /** The literals that are used as a key, and those used as the prefix of a scan. */
   readonly keyLiterals: readonly LiteralPlace[]
   readonly prefixLiterals: readonly LiteralPlace[]
-  /** The same literals and parameters, each with the kind of access to its key. Includes branches that never run. */
+  /** Every literal or parameter used as a key or prefix, with the kind of access. Includes branches that never run. */
   readonly keyUses: readonly KeyUse[]
   /** The kinds of access to computed keys. Includes branches that never run. */
   readonly computedKeys: ReadonlySet<KeyUse['right']>
@@ -119,7 +119,7 @@ class Checker {
   /** The tokens of variables that are used as a key or as the prefix of a scan. */
   readonly #keyUses = new Set<number>()
   readonly #module: ModuleScope | undefined
-  /** The names of the enclosing comprehensions, innermost last. */
+  /** The variables of the enclosing comprehensions, innermost last. */
   readonly #locals: { readonly name: string; readonly index: number }[] = []
   /** The number of loops around a statement. */
   #loops = 0

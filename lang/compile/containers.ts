@@ -7,7 +7,7 @@ import { type Opened, opened, type Value } from '../value.ts'
 import { isList, isMap, type Spend, spendBytes, typeName, valueUnder } from '../values.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
 
-/** `[item, …]`. */
+/** Compiles a list literal, `[item, …]`. */
 export function compileList({ items, at }: ListNode, compile: Compile): Evaluate {
   const compiled = items.map(compile)
   const cost = items.length * costs.step
@@ -19,7 +19,7 @@ export function compileList({ items, at }: ListNode, compile: Compile): Evaluate
   }
 }
 
-/** `{key: value, …}`. Keys and values are evaluated in the order of the text. */
+/** Compiles a map literal, `{key: value, …}`. Keys and values are evaluated in source order. */
 export function compileMap({ entries, at }: MapNode, compile: Compile): Evaluate {
   const compiled = entries.map((entry) => ({ key: compile(entry.key), value: compile(entry.value), keyAt: entry.at }))
   const cost = entries.length * costs.step
@@ -46,7 +46,7 @@ interface Found {
 
 function ordered(entries: Found[], spend: Spend): ReadonlyMap<string, Value> {
   const map = new Map<string, Value>()
-  // The sort is stable, so of two equal keys the error names the second one in the text.
+  // The sort is stable, so a duplicate-key error points to the second occurrence in the source.
   const weigh = (weight: number) => spendBytes(weight, spend)
   for (const { key, value, at } of entries.sort((a, b) => compareStrings(a.key, b.key, weigh))) {
     if (map.has(key)) throw new TokenError('invalid_argument', `this map has the key "${abbreviate(key)}" twice`, at)
@@ -55,7 +55,7 @@ function ordered(entries: Found[], spend: Spend): ReadonlyMap<string, Value> {
   return map
 }
 
-/** `target[index].name…`, evaluated from left to right. `target` is compiled already. */
+/** Compiles `target[index].name…`, which is evaluated from left to right. `target` is already compiled. */
 export function compilePath({ steps }: Path, target: Evaluate, compile: Compile): Evaluate {
   const compiled = steps.map((step) => (step.type === 'index' ? { ...step, index: compile(step.index) } : step))
   return (frame) => {
@@ -76,7 +76,7 @@ export function compilePath({ steps }: Path, target: Evaluate, compile: Compile)
   }
 }
 
-/** `target[index]`. */
+/** Evaluates `target[index]`. */
 export function elementOf(target: Opened, index: Value, at: number, spend: Spend): Value {
   if (isList(target)) {
     if (typeof index === 'bigint') return elementAt(target, index, at)
@@ -100,7 +100,7 @@ function elementAt(list: readonly Value[], index: bigint, at: number): Value {
   throw new TokenError('invalid_argument', `the index ${index} is out of range: ${bounds}${advice}`, at)
 }
 
-/** `target.name`. */
+/** Evaluates `target.name`. */
 export function memberOf(target: Opened, name: string, at: number, spend: Spend): Value {
   if (isMap(target)) return valueUnder(target, name, spend)
   throw new TokenError(

@@ -16,9 +16,12 @@ export type Compile = (part: Expression) => Evaluate
 /** A compiled program of a module. */
 export interface Routine {
   readonly declaration: Declaration
-  /** The number of its parameters and variables. */
+  /** The total number of the program's parameters and variables. */
   readonly slots: number
-  /** Runs the program and returns its result. `args` must have the declared types, and is reused for the variables. */
+  /**
+   * Runs the program and returns its result. The arguments must have the declared types. The `args` array is reused to
+   * store the program's variables.
+   */
   run(frame: Frame, args: Value[]): Value
 }
 

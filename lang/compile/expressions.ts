@@ -140,7 +140,7 @@ function localSlot(at: number, { variables, locals }: Scope): number {
 
 function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   const { left, right } = comparison
-  // Comparing a stored value with a literal `null` or `""` is the usual way to test for absence.
+  // Do not warn about comparing a stored value with a literal `null` or `""`, which is the usual test for absence.
   const isComputed = ({ type }: Expression) => type !== 'literal' && type !== 'constant'
   const hasParameter = left.type === 'parameter' || right.type === 'parameter'
   const comparesInput = hasParameter || (scope.parameters.size > 0 && isComputed(left) && isComputed(right))

@@ -2,6 +2,8 @@ import type { Assignment, CallExpression } from '../ast.ts'
 import { builtins } from '../builtins/index.ts'
 
 /**
+ * Whether the assignment can update its variable in place.
+ *
  * Implemented naively, `x = append(x, y)`, `x += [y]` and `x[k] = y` would copy the list or map on every loop
  * iteration. Instead, only the first update copies. The variable then owns the copy, and later updates mutate it in
  * place. Any other read of the variable may create an alias, so the next update copies again.

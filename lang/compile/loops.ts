@@ -6,7 +6,7 @@ import { opened, type Value } from '../value.ts'
 import { isList, isMap, typeName } from '../values.ts'
 import type { Compile, Evaluate, EvaluateBool } from './evaluate.ts'
 
-/** `[item for names in each if condition]`. The names have consecutive slots, from `firstSlot`. */
+/** Compiles `[item for names in each if condition]`. The variables use consecutive slots, starting at `firstSlot`. */
 export function compileComprehension(
   { item, names, each, at }: Comprehension,
   firstSlot: number,
@@ -32,7 +32,10 @@ export function compileComprehension(
   }
 }
 
-/** What a loop with this number of names iterates over. Values are immutable, so the loop body cannot change it. */
+/**
+ * Returns the items to iterate over in a loop with `names` variables. Values are immutable, so the loop body cannot
+ * change the items.
+ */
 export function itemsOf(source: Value, names: number, at: number): Iterable<Value> {
   const value = opened(source)
   if (isList(value)) return value

@@ -18,7 +18,7 @@ export const OPERATIONS = {
   '%': remainder,
 } as const satisfies Readonly<Record<string, Operation>>
 
-/** `first + term - term …`, evaluated from left to right. */
+/** Compiles a chain such as `first + term - term …`, which is evaluated from left to right. */
 export function compileChain({ first, terms }: Sum | Product, compile: Compile): Evaluate {
   const start = compile(first)
   // The closures below must not capture `first`, or they would keep it in memory.
@@ -41,7 +41,10 @@ export function compileChain({ first, terms }: Sum | Product, compile: Compile):
   }
 }
 
-/** Applies the rules for null in a concatenation: an error in modules, and tracking for notes and `delete scan` elsewhere. */
+/**
+ * Handles a null operand in a concatenation. In a module, it is an error. Elsewhere it is recorded, for warnings and
+ * for the safety check of `delete scan`.
+ */
 export function checkSum(left: Value, right: Value, sum: Value, frame: Frame, at: number): void {
   if (typeof sum !== 'string' && !(sum instanceof Uint8Array)) return
   if (frame.isStrict && (left === null || right === null)) {
@@ -83,7 +86,7 @@ export function minus(operand: Evaluate, at: number): Evaluate {
   }
 }
 
-/** `&&` and `||`: evaluates operands until one is `deciding`, which is then the result. */
+/** Implements `&&` and `||`. Evaluates operands until one equals `deciding`, which is then the result. */
 export function decide(deciding: boolean, operands: readonly EvaluateBool[], at: number): Evaluate {
   return (frame) => {
     for (const operand of operands) {
@@ -94,7 +97,7 @@ export function decide(deciding: boolean, operands: readonly EvaluateBool[], at:
   }
 }
 
-/** `??`: returns the first operand that is not null. */
+/** Implements `??`, which returns the first operand that is not null. */
 export function coalesce(operands: readonly Evaluate[], at: number): Evaluate {
   return (frame) => {
     for (const operand of operands) {
@@ -106,7 +109,7 @@ export function coalesce(operands: readonly Evaluate[], at: number): Evaluate {
   }
 }
 
-/** `a ? b : c`: returns the value of the first choice whose condition is true. */
+/** Implements `a ? b : c`, which returns the value of the first choice whose condition is true. */
 export function choose(
   choices: readonly { readonly condition: EvaluateBool; readonly value: Evaluate; readonly at: number }[],
   otherwise: Evaluate,

@@ -63,14 +63,17 @@ function compileBound(part: Expression | null, role: string, compile: Compile): 
   }
 }
 
-/** `after` is the last key of an earlier scan, so it limits the range at the end from which the scan begins. */
+/**
+ * Builds a scan's range. `after` is the last key of an earlier scan. It raises the lower bound of a forward scan, or
+ * lowers the upper bound of a reverse scan.
+ */
 function rangeOf(prefix: string, from: string, to: string, after: string, isReverse: boolean): ScanRange {
   if (after === '') return [prefix, from, to, isReverse]
   if (!isReverse) return [prefix, later(from, `${after}\0`), to]
   return [prefix, from, to === '' || compareKeys(after, to) < 0 ? after : to, isReverse]
 }
 
-/** The maximum number of entries of a scan. */
+/** Validates the `limit` of a scan and converts it to a number. */
 function countOf(value: Value, at: number): number {
   if (typeof value !== 'bigint') {
     throw new TokenError('type_error', `the limit of a scan must be an int, not ${typeName(value)}`, at)

@@ -4,7 +4,7 @@ import { toText } from '../builtins/conversions.ts'
 import { costs } from '../limits.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
 
-/** `$"text {value} text"`. */
+/** Compiles a template string, `$"text {value} text"`. */
 export function compileTemplate({ texts, values, at }: Template, compile: Compile): Evaluate {
   const slots = texts.map(({ slot }) => slot)
   const placeholders = values.map((value) => ({ evaluate: compile(value), at: value.at }))

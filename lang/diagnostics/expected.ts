@@ -7,12 +7,13 @@ export function failureOf(match: MatchResult): { readonly offset: number; readon
   const expected = new Set(failed.getRightmostFailures().map(String))
   const offset = failed.getRightmostFailurePosition()
   if (expected.has('not a wordPart')) {
-    // Ohm stopped inside a word that begins with a keyword, as `boolean` does, which hides all other alternatives.
+    // Ohm failed inside a word that starts with a keyword, such as `boolean`, and so reports no other alternatives.
+    // Mask the keyword and match again.
     const masked = `${failed.input.slice(0, offset - 1)}_${failed.input.slice(offset)}`
     return failureOf(failed.matcher.grammar.match(masked, failed.startExpr.factors[0].ruleName))
   }
   for (const what of SPACES) expected.delete(what)
-  // The end of a block or program can replace a semicolon, which is not worth mentioning.
+  // The end of a block or program is accepted in place of a semicolon, but the message mentions only the semicolon.
   if (expected.has('";"')) for (const what of ['"}"', END]) expected.delete(what)
   return { offset, expected }
 }
@@ -45,7 +46,10 @@ interface Failed {
   getRightmostFailures(): readonly unknown[]
 }
 
-/** A group is what a rule expects where it fails on the text. Larger groups come first. */
+/**
+ * Named groups of tokens, as `[name, rule, text]`. A group consists of the tokens that the grammar rule expects when it
+ * fails to match the sample text. Larger groups come first.
+ */
 const GROUPS = [
   ['an expression', 'Expression', ''],
   ['a value', 'Postfix', ''],
@@ -54,7 +58,7 @@ const GROUPS = [
   ['a type', 'Type', ''],
   ['a statement', 'Statement', ''],
   ['an operator', 'Coalesce', 'null ;'],
-  // Comparisons do not chain.
+  // Comparisons do not chain, so fewer operators are expected after a comparison.
   ['an operator', 'Coalesce', 'null < null ;'],
 ] as const
 
@@ -62,5 +66,5 @@ let groups: readonly { readonly name: string; readonly members: readonly string[
 
 const END = 'end of input'
 const SPACES = ['a space', 'a comment', '" "', '"\\t"', '"\\n"', '"\\r"', '"\\u0001"']
-/** Tokens that could continue what is already complete. They are listed only if nothing else is expected. */
+/** Tokens that optionally extend a complete construct. They are listed only if nothing else is expected. */
 const OPTIONAL = new Set([END, ...'( ? for ttl from to after reverse limit'.split(' ').map((token) => `"${token}"`)])

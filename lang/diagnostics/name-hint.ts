@@ -2,7 +2,7 @@ import { builtins } from '../builtins/index.ts'
 import { all } from '../parse/words.ts'
 import { suggestion } from './suggestion.ts'
 
-/** The end of the message about an unknown function. */
+/** Returns a hint to append to an unknown-function error. */
 export function adviceOnFunction(name: string): string {
   const equivalent = FUNCTIONS.get(name.toLowerCase())
   if (equivalent !== undefined) return `; write ${builtins.get(equivalent)?.signature ?? equivalent}`
@@ -10,14 +10,14 @@ export function adviceOnFunction(name: string): string {
   return suggestion(name, builtins.keys(), name.length < 6 ? 1 : 2) || '; see docs/reference/functions.md'
 }
 
-/** The end of the message about an unknown variable that is a constant in other languages, or an empty string. */
+/** Returns a hint for an unknown variable that is a constant in other languages, such as `nil`, or an empty string. */
 export function adviceOnConstant(name: string): string {
   const lower = name.toLowerCase()
   if (['null', 'undefined', 'none', 'nil'].includes(lower)) return '; write null'
   return lower === 'true' || lower === 'false' ? `; write ${lower}` : ''
 }
 
-/** Common names of functions that have an equivalent. */
+/** Maps function names from other languages to their Decree equivalents. */
 const FUNCTIONS: ReadonlyMap<string, string> = new Map([
   ...all('len', ['length', 'size', 'count']),
   ...all('slice', ['substr', 'substring']),

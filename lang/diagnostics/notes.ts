@@ -13,7 +13,7 @@ export interface Note {
   readonly position: Position
 }
 
-/** Runs the checks of a shape on one of its texts. Returns the first notes, in the order of the text. */
+/** Runs the lint checks on a program text. Returns the first `NOTES_MAX` notes, in source order. */
 export function notesOf(text: string, checks: readonly Check[], literals: readonly Value[]): readonly Note[] {
   const source = new Source(text, literals)
   for (const check of checks) check(source)
@@ -26,7 +26,10 @@ export function notesOf(text: string, checks: readonly Check[], literals: readon
   })
 }
 
-/** Python's `n // 2`. Comments are not part of the shape, so every text needs this check. */
+/**
+ * Detects Python's floor division, `n // 2`, which starts a comment in Decree. Comments are not part of a program's
+ * cached shape, so this check must run on every text.
+ */
 function floorDivision(source: Source): void {
   const { text } = source
   if (!text.includes('//') || !FLOOR_DIVISION.test(text)) return
@@ -43,5 +46,5 @@ const FLOOR_DIVISION = /[\w)\]] ?\/\/ ?\d+;?[ \t]*$/m
 
 const NO_NOTES: readonly Note[] = []
 
-/** With more notes than this, individual ones would be overlooked. */
+/** The maximum number of notes per program. In a longer list, individual notes would be overlooked. */
 const NOTES_MAX = 10

@@ -21,7 +21,7 @@ export function syntaxFault(text: string, match: MatchResult, tokens: Tokens): T
   const hint = syntaxHint([...span(at - CONTEXT_TOKENS), '@', ...span(at)].join(' '), expected)
   const what = describeToken(found, expected)
   if (!expected.has('"="')) {
-    // At a separator or closing bracket, something is just missing.
+    // An error at a separator or closing bracket is a simple omission, so there is no need to point to the syntax tour.
     const advice = hint ?? (/^[;,)\]}]?$/.test(found) ? undefined : TOUR)
     const sentence = `expected ${describeExpected(expected)}, found ${what}`
     return new TokenError('syntax_error', advice === undefined ? sentence : `${sentence}; ${advice}`, at)
@@ -39,7 +39,7 @@ export function syntaxFault(text: string, match: MatchResult, tokens: Tokens): T
   return new TokenError('syntax_error', `this statement cannot continue with ${what}; ${hint ?? TOUR}`, at)
 }
 
-/** Writes a token as `syntaxHint` expects it, whether it comes from a text or from a shape. */
+/** Converts a token from a program text or a shape to the form that `syntaxHint` expects. */
 function normalize(token: string): string {
   if (token === MARKS.head || /^\$["'].*\{$/s.test(token)) return '"{'
   if (token === MARKS.middle || /^\}.*\{$/s.test(token)) return '}{'

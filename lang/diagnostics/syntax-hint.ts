@@ -35,7 +35,7 @@ export function statementHint(word: string, isInModule: boolean): string {
   return nearest !== undefined && nearest[0] === lower[0] ? `did you mean ${nearest}?` : TOUR
 }
 
-// Each kind of position is recognized by something that the grammar accepts only there.
+// Each constant identifies a syntactic position by a token that the grammar expects only at that position.
 const ANYWHERE = ''
 const STATEMENT = '"abort"'
 const DECLARATION = '"program"'

@@ -3,7 +3,7 @@ import { positionAt } from '../source.ts'
 import { isWellFormed } from '../text.ts'
 import { abbreviate } from './shown.ts'
 
-/** The errors in single characters and literals. Offsets are in UTF-16 units. */
+/** Builds the errors for invalid characters and literals. Offsets are in UTF-16 units. */
 
 /** The error for a character that cannot begin a token. */
 export function strangeCharacter(text: string, at: number): TextFault {
@@ -29,8 +29,8 @@ function nameOf(character: string, code: string): readonly [what: string, advice
 }
 
 /**
- * `start` is the offset of the string. `suspect` is that of an earlier string with a line break, which may be the one
- * that lacks its closing quote.
+ * The error for an unterminated string that begins at `start`. `suspect` is the offset of an earlier string that
+ * contains a line break, and may be where the closing quote is really missing.
  */
 export function unclosedString(text: string, start: number, suspect: number | undefined): TextFault {
   const sentence = 'this string has no closing quote'
@@ -42,7 +42,7 @@ export function unclosedString(text: string, start: number, suspect: number | un
   return syntax(`${sentence}; or the string that begins in line ${line} was meant to end there`, start)
 }
 
-/** `at` is the offset of the backslash. */
+/** The error for an invalid escape sequence. `at` is the offset of the backslash. */
 export function noEscape(text: string, at: number): TextFault {
   const character = String.fromCodePoint(text.codePointAt(at + 1) ?? 0)
   if (character === 'u') return syntax('\\u needs four hexadecimal digits', at)
@@ -50,7 +50,7 @@ export function noEscape(text: string, at: number): TextFault {
   return syntax(`${written} is not a valid escape; for a backslash write \\\\ (the escapes are ${ESCAPES})`, at)
 }
 
-/** `written` is the invalid text in place of a number. */
+/** The error for a malformed number, whose source text is `written`. */
 export function noNumber(written: string, at: number): TextFault {
   const reason = PADDED.test(written)
     ? 'it begins with 0'
@@ -64,7 +64,7 @@ export function unclosedComment(at: number): TextFault {
   return syntax('this comment has no closing */', at)
 }
 
-/** `what` describes the text that contains a lone surrogate. */
+/** The error for a lone surrogate. `what` describes the text that contains it. */
 export function halfCharacter(what: string, at: number): TextFault {
   return syntax(`${what} contains half of a surrogate pair, which is not a character`, at)
 }

@@ -56,7 +56,7 @@ export class JsonPieces {
     const pieces: JsonPiece[] = []
     const fault = this.#isOver ? 'unexpected text after the JSON value' : 'the file ends within this value'
     this.#cut(this.#text.length, pieces, fault)
-    // A file that was cut off between two pieces looks complete otherwise.
+    // Detect a file that was truncated between two elements, which would otherwise look complete.
     const isCut = pieces.length === 0 && this.#level === 1 && !this.#isOver
     return isCut ? [{ line: this.#line, text: '', fault: 'the file ends before its last bracket' }] : pieces
   }

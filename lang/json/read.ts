@@ -49,7 +49,7 @@ export function readJson<Made>(text: string, reading: Reading<Made>): Read<Made>
   return new JsonReader(text, reading).document()
 }
 
-/** JSON.parse would round long ints, lose the difference between 1 and 1.0, and drop duplicate keys. */
+/** A custom parser, because `JSON.parse` rounds large ints, conflates 1 and 1.0, and drops duplicate keys. */
 class JsonReader<Made> {
   readonly #scanner: JsonScanner
   readonly #reading: Reading<Made>

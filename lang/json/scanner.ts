@@ -30,7 +30,7 @@ export class JsonScanner {
     return END
   }
 
-  /** Skips white space, and then `sign` if it is next. Returns whether it was. */
+  /** Skips white space, then consumes `sign` if it comes next. Returns whether `sign` was consumed. */
   skip(sign: number): boolean {
     if (this.next() !== sign) return false
     this.at += 1
@@ -125,7 +125,10 @@ export class JsonScanner {
   }
 }
 
-/** Accepts only base64 as `writeJson` writes it. Node would skip invalid characters and padding silently. */
+/**
+ * Decodes canonical base64, as `writeJson` writes it, and returns undefined for any other text. Node's decoder alone
+ * would silently ignore invalid characters and padding.
+ */
 export function decodeBase64(base64: string): Uint8Array | undefined {
   const bytes = Buffer.from(base64, 'base64')
   return bytes.toString('base64') === base64 ? bytes : undefined

@@ -7,13 +7,13 @@ import { limits } from '../limits.ts'
 /** A program of a module that has passed all checks. */
 export interface CheckedProgram {
   readonly declaration: Declaration
-  /** The facts about its own statements, without those of its callees. */
+  /** The analysis of the program's own statements, excluding its callees. */
   readonly facts: Facts
-  /** The programs that it calls directly, by name. */
+  /** The program's direct callees, by name. */
   readonly callees: ReadonlyMap<string, CheckedProgram>
   /** The number of programs in the longest chain of calls that begins with this one. */
   readonly depth: number
-  /** The greatest sum of the depths of the syntax trees in such a chain. */
+  /** The maximum combined syntax tree depth of any call chain that starts at this program. */
   readonly nesting: number
 }
 

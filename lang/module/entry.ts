@@ -78,13 +78,13 @@ export class EntryPoint {
     }
   }
 
-  /** The keys that follow from the arguments alone. */
+  /** Returns the keys that can be predicted from the arguments, without reading the store. */
   knownKeys(given: Arguments, literals: readonly Value[]): readonly string[] {
     const args = this.#parameters.map(({ name }) => given.get(name))
     return predictKeys(this.#program, args, literals)
   }
 
-  /** Begins a message about the token `at` with this program's name, and that of the helper that contains the token. */
+  /** Prefixes a message with this program's name, and with the helper's name if the token `at` is inside a helper. */
   attribute(message: string, at: number | undefined): string {
     const helper = this.#helpers.find((each) => at !== undefined && each.at <= at && at <= each.end)
     return `${this.name}${helper === undefined ? '' : `, in ${helper.name}`}: ${message}`

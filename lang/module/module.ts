@@ -27,7 +27,7 @@ export interface ExportedProgram extends Signature {
   readonly doc: string
   /** False if neither the program nor any that it calls contains a write. */
   readonly canWrite: boolean
-  /** A module that exports only this program and contains the helpers that it needs. Every token keeps its line and column. */
+  /** The source of a module that contains only this program and its helpers. Every token keeps its line and column. */
   readonly text: string
 }
 
@@ -68,10 +68,10 @@ function extract(entry: CheckedProgram, source: ModuleSource): ExportedProgram {
   return { name, parameters, result: resultOf(entry.declaration), doc: source.docBefore(at), canWrite, text }
 }
 
-/** `module name;` */
+/** The three tokens of the header `module name;`. */
 const HEADER: TokenRange = [0, 2]
 
-/** An exported program that is only needed as a helper loses the word `export`. */
+/** Returns a declaration's token range, without the `export` keyword if the program is included only as a helper. */
 function rangeOf({ at, end, isExported }: Declaration, isEntry: boolean): TokenRange {
   return [isExported && !isEntry ? at + 1 : at, end]
 }

@@ -36,6 +36,6 @@ export function programName(text: string): string | undefined {
   const exported = tokens.filter(
     (_, at) => tokens[at - 1] === 'program' && tokens[at - 2] === 'export' && /^[;}]$/.test(tokens[at - 3] ?? ''),
   )
-  // The text may be invalid, and a literal must not be reported as a name.
+  // Validate the name with `calledName`, because in an invalid text these tokens could be literals.
   return exported.length === 1 ? calledName(`call ${tokens[1]}.${exported[0]}`) : undefined
 }

@@ -104,6 +104,6 @@ function isPart(part: Known): part is string | bigint | number {
   return typeof part === 'string' ? part.length <= limits.keyBytesMax : keyPartProblem(part) === undefined
 }
 
-/** The prediction stops after this many nodes, because calls and loops can multiply their number. */
+/** The prediction stops after visiting this many syntax tree nodes, because calls and loops can multiply the visits. */
 const STEPS_MAX = 5_000
 const KEY_UNITS_PER_STEP = 8

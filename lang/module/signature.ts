@@ -5,7 +5,7 @@ export interface Signature {
   /** The name within the module. */
   readonly name: string
   readonly parameters: readonly Field[]
-  /** Null if the program returns nothing. */
+  /** The result type, or null if the program returns nothing. */
   readonly result: Type | null
 }
 

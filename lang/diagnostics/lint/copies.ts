@@ -6,7 +6,7 @@ import { keyCodeOf } from './code-of.ts'
 import { type Change, DataFlow, type Use } from './data-flow.ts'
 import type { Context, ModuleScope } from './rule.ts'
 
-/** Finds changes to a variable whose author expected them to reach the store, or the value that was copied. */
+/** Finds updates to a copy that were probably meant to change the stored entry or the original value. */
 export function lostChanges(body: Block, { scope, variables, suspect }: Context): void {
   if (variables.size === 0) return
   const flow = new DataFlow(body, scope)
@@ -15,7 +15,7 @@ export function lostChanges(body: Block, { scope, variables, suspect }: Context)
     const { name, steps, at } = change.assignment
     if (reported.has(name)) continue
     const uses = flow.uses.get(name) ?? []
-    // A local counter may be advanced once more than necessary.
+    // Allow a redundant final increment of a local counter.
     if (steps.length === 0 && uses.length > 0 && sourceOf(change)?.type === 'literal') continue
     const observes = ({ from, to }: Use) => from < at && at <= to
     if (!uses.some(observes)) {
@@ -59,23 +59,26 @@ function sourceOf({ origin }: Change): Expression | undefined {
   return origin.value.type === 'logic' ? origin.value.operands[0] : origin.value
 }
 
-/** `u = get k; u.n += 1`. Setting a field, or adding up in a loop, is an ordinary way to build a result. */
+/**
+ * Whether the change modifies a field of a stored value, as in `u = get k; u.n += 1`. Overwriting a field or
+ * accumulating in a loop does not count, because both are normal ways to build a result.
+ */
 function isUpdateOfStoredField(change: Change): boolean {
   const { name, steps, operator, value } = change.assignment
   if (steps.length === 0 || change.isRepeated || sourceOf(change)?.type !== 'get') return false
   if (operator !== '=') return true
-  // `u.n = u.n + 1`
+  // Also recognize the long form, `u.n = u.n + 1`.
   const first = value.type === 'sum' ? value.first : undefined
   if (first?.type !== 'path' || first.target.type !== 'variable' || first.target.name !== name) return false
   return fieldOf(steps) !== undefined && fieldOf(steps) === fieldOf(first.steps)
 }
 
-/** `a.b` for the steps of `u.a.b`; undefined if one of them is an index. */
+/** Returns the field path, such as `a.b` for `u.a.b`, or undefined if any step is an index. */
 function fieldOf(steps: readonly Step[]): string | undefined {
   return steps.every((step) => step.type === 'member') ? steps.map(({ name }) => name).join('.') : undefined
 }
 
-/** `return u` or `return u.n` */
+/** Whether the use only returns the variable or one of its fields, as in `return u` or `return u.n`. */
 function isReturned({ statement }: Use): boolean {
   if (statement.type !== 'return') return false
   const { value } = statement
@@ -83,7 +86,7 @@ function isReturned({ statement }: Use): boolean {
   return (isField ? value.target : value)?.type === 'variable'
 }
 
-/** Whether another program can receive the result, and store it. */
+/** Whether another program may call this program, and could therefore store its result. */
 function isHelper({ declaration, programs }: ModuleScope): boolean {
   if (!declaration.isExported) return true
   let called = calledNames.get(programs)
@@ -95,5 +98,5 @@ function isHelper({ declaration, programs }: ModuleScope): boolean {
   return called.has(declaration.name)
 }
 
-/** Avoids walking a module once for each of its programs. */
+/** Caches the names called in each module, so that a module is walked once instead of once per program. */
 const calledNames = new WeakMap<ReadonlyMap<string, Declaration>, ReadonlySet<string>>()

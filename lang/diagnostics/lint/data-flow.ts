@@ -5,7 +5,7 @@ import type { ModuleScope } from './rule.ts'
 /** An assignment that builds on the variable's value, such as `x.a = 1`, `x += 1` or `x = append(x, 1)`. */
 export interface Change {
   readonly assignment: Assignment
-  /** The last statement that certainly gave the variable a new value before. Undefined for a parameter, or if unknown. */
+  /** The last earlier statement that definitely overwrote the variable. Undefined for a parameter, or if unknown. */
   readonly origin: Assignment | For | undefined
   /** Whether a loop repeats the change without repeating its origin. */
   readonly isRepeated: boolean

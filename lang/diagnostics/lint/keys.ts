@@ -16,7 +16,7 @@ export function keys(node: TreeNode, context: Context): void {
   if (node.after?.type === 'literal') missingPrefix(node.prefix, node.after, context)
 }
 
-/** `get "user/" + $id` */
+/** Detects a computed key without parentheses, as in `get "user/" + $id`. */
 function partialKey({ first: read, terms: [next] }: Sum, context: Context): void {
   if (next?.operator !== '+' || (read.type !== 'get' && read.type !== 'version' && read.type !== 'expires')) return
   const values = read.key.type === 'variable' ? context.variables.get(read.key.name) : [read.key]
@@ -30,7 +30,10 @@ function partialKey({ first: read, terms: [next] }: Sum, context: Context): void
   })
 }
 
-/** `put key(id) -1` and `put key(id) [1]`. With a space, as in `put key (n) - 1`, the variable is intended. */
+/**
+ * Detects `put key(id) -1` and `put key(id) [1]`, where `key` looks like a call but is parsed as a variable. A space,
+ * as in `put key (n) - 1`, shows that the variable is intended.
+ */
 function ambiguousCall({ key, value }: Put, context: Context): void {
   if (key.type !== 'variable' || (value.type !== 'sum' && value.type !== 'path')) return
   const { name, at } = key
@@ -43,7 +46,7 @@ function ambiguousCall({ key, value }: Put, context: Context): void {
   })
 }
 
-/** `scan "user/*"` */
+/** Detects a wildcard in a scan prefix, as in `scan "user/*"`. */
 function wildcard({ prefix }: Scan, context: Context): void {
   const last = prefix.type === 'template' ? prefix.texts.at(-1) : prefix
   if (last?.type !== 'literal') return
@@ -53,7 +56,7 @@ function wildcard({ prefix }: Scan, context: Context): void {
   })
 }
 
-/** `scan "sale/" from "sale/02"` */
+/** Detects a bound that repeats the prefix, as in `scan "sale/" from "sale/02"`. */
 function repeatedPrefix(prefix: Literal, bound: Expression | null, context: Context): void {
   const first = bound?.type === 'sum' ? bound.first : bound?.type === 'template' ? bound.texts[0] : bound
   if (first?.type !== 'literal') return
@@ -64,7 +67,10 @@ function repeatedPrefix(prefix: Literal, bound: Expression | null, context: Cont
   })
 }
 
-/** `scan "event/" after "2026-03-01"`. An empty string means no bound. */
+/**
+ * Detects an `after` key that lacks the prefix, as in `scan "event/" after "2026-03-01"`. An empty string is allowed,
+ * because it means no bound.
+ */
 function missingPrefix(prefix: Literal, after: Literal, context: Context): void {
   context.suspect(after.at, (literals) => {
     const [start, key] = [String(literals[prefix.slot]), literals[after.slot]]

@@ -8,8 +8,8 @@ import type { ModuleScope } from './rule.ts'
 export type Kind = Exclude<TypeName, 'int' | 'float'> | 'number'
 
 /**
- * The type of an expression's value, or undefined if it depends on the data.
- * `literals` are those of the text.
+ * Returns the type of an expression's value, or undefined if it depends on the data. `literals` contains the values of
+ * the program's literals.
  */
 export function kindOf(
   expression: Expression,

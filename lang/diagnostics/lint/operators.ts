@@ -28,7 +28,7 @@ export function operators(node: TreeNode, context: Context): void {
   }
 }
 
-/** `get "n" ?? 0 + 1` and `x in get "list" ?? []` */
+/** Detects mistakes about the low precedence of `??`, as in `get "n" ?? 0 + 1` and `x in get "list" ?? []`. */
 function misplacedDefault({ operands: [left, right] }: Logic, context: Context): void {
   if (left === undefined || right === undefined) return
   if (left.type === 'comparison') {
@@ -66,7 +66,7 @@ function leftmostOperation(node: Expression): Operation | undefined {
   return node.type === 'logic' ? descend(node.operands[0], node.operator) : undefined
 }
 
-/** `if coupon ?? false`, with `coupon.percent` elsewhere. */
+/** Detects a map or list used as a condition, as in `if coupon ?? false` when `coupon.percent` appears elsewhere. */
 function truthiness(condition: Expression | null, operator: '==' | '!=', context: Context): void {
   if (condition?.type !== 'logic' || condition.operator !== '??') return
   const [value, fallback] = condition.operands
@@ -80,7 +80,7 @@ function truthiness(condition: Expression | null, operator: '==' | '!=', context
   )
 }
 
-/** `state == "new" || "open"` */
+/** Detects a value in place of a second comparison, as in `state == "new" || "open"`. */
 function incompleteCondition({ operands, operator }: Logic, context: Context): void {
   operands.forEach((operand, index) => {
     const previous = operands[index - 1]
@@ -94,7 +94,7 @@ function incompleteCondition({ operands, operator }: Logic, context: Context): v
   })
 }
 
-/** `revision "a" == null` */
+/** Detects a comparison of types that can never be equal, as in `revision "a" == null`. */
 function constantComparison({ left, operator, right, at }: Comparison, { scope, suspect }: Context): void {
   if (operator !== '==' && operator !== '!=') return
   if (kindOf(left, [], scope) === undefined || kindOf(right, [], scope) === undefined) return
@@ -108,7 +108,7 @@ function constantComparison({ left, operator, right, at }: Comparison, { scope, 
   })
 }
 
-/** `price * (90 / 100)` */
+/** Detects a division of int literals that truncates, as in `price * (90 / 100)`. */
 function integerDivision({ first, terms: [next] }: Product, context: Context): void {
   if (next?.operator !== '/' || first.type !== 'literal' || next.operand.type !== 'literal') return
   const { slot } = next.operand

@@ -35,7 +35,10 @@ export function placeholders(nodes: readonly TreeNode[], { variables, scope }: C
   return [...checks, missingDollar]
 }
 
-/** `$"user/${id}"`. Outside keys, the dollar sign is often a currency, as in `$"costs ${price}"`. */
+/**
+ * Detects a JavaScript-style placeholder in a template, as in `$"user/${id}"`. The check is more lenient outside keys,
+ * where `$` is often a currency sign, as in `$"costs ${price}"`.
+ */
 function strayDollar({ texts, at }: Template, isKey: boolean): Check {
   const beforeValues = texts.slice(0, -1)
   const pattern = isKey ? /\$$/ : /^[\w/:.-]*[/:]\$$/
@@ -46,8 +49,8 @@ function strayDollar({ texts, at }: Template, isKey: boolean): Check {
 }
 
 /**
- * Rewrites the placeholders of a string as those of a template. Returns undefined if there are none, or if one does not
- * name anything in the program: such a string may be a template for other software.
+ * Converts a string's placeholders to template syntax. Returns undefined if there are none, or if a placeholder does
+ * not name anything in the program, since the string may then be a template for other software.
  */
 function intendedTemplate(text: string, names: ReadonlySet<string>, isKey: boolean, sigil: string): string | undefined {
   let count = 0
@@ -62,9 +65,9 @@ function intendedTemplate(text: string, names: ReadonlySet<string>, isKey: boole
   return count > 0 && isCertain ? template : undefined
 }
 
-/** `{user}`, `{$user}` and `${user.id}`, but not `{{user}}`. */
+/** Matches `{user}`, `{$user}` and `${user.id}`, but not `{{user}}`. */
 const IN_VALUE = /\$?(?<!\{)\{\$?[A-Za-z_][\w.?[\]]*\}/g
-/** Also `$user`, and any expression in `${…}`. */
+/** Like `IN_VALUE`, but also matches `$user` and any expression in `${…}`. */
 const IN_KEY = new RegExp(String.raw`${IN_VALUE.source}|\$\{[^{}]+\}|\$[A-Za-z_]\w*`, 'g')
 
 const TEMPLATE_SHOWN_MAX = 60

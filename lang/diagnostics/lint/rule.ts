@@ -3,8 +3,9 @@ import type { Value } from '../../value.ts'
 import type { Source } from './source.ts'
 
 /**
- * Reports likely mistakes in one text. Rules see only the tree, which all texts of a shape share, so they defer whatever
- * depends on literals to a check. Checks run for every new text and must be fast when there is nothing to report.
+ * Reports likely mistakes in one program text. Lint rules see only the syntax tree, which is shared by texts that
+ * differ only in literals, so they defer anything that depends on literal values to a `Check`. Checks run for every new
+ * text and must be fast when there is nothing to report.
  */
 export type Check = (source: Source) => void
 
@@ -16,7 +17,7 @@ export interface ModuleScope {
 
 /** What a rule knows about the program. */
 export interface Context {
-  /** Undefined for bare statements. */
+  /** The enclosing module, or undefined for a program outside a module. */
   readonly scope: ModuleScope | undefined
   /** The values assigned to each variable. Null stands for an argument, an element in a loop, or a partial change. */
   readonly variables: ReadonlyMap<string, readonly (Expression | null)[]>

@@ -17,7 +17,10 @@ export class Source {
     if (sentence !== undefined) this.findings.push({ at, sentence })
   }
 
-  /** A token as written, with any spacing and comments after it. The first call scans the text, so test literals first. */
+  /**
+   * Returns a token's source text, including trailing white space and comments. The first call scans the whole program,
+   * so callers should do their cheaper tests on literals first.
+   */
   token(at: number): string {
     if (this.#tokens === undefined) {
       const starts: number[] = []
