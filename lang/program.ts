@@ -16,7 +16,7 @@ import type { Value } from './value.ts'
 /** A compiled program. It is stateless, so it can run any number of times. */
 export interface Program {
   readonly text: string
-  /** The qualified name of a module's program, such as `bank.transfer`. Bare statements have none. */
+  /** The qualified name of a module's program, such as `bank.transfer`. Undefined for a program outside a module. */
   readonly name?: string | undefined
   /** A key shared by all programs that differ only in literals, comments and spacing. It is not human-readable. */
   readonly shapeKey: string
@@ -33,7 +33,10 @@ export interface Program {
    * LanguageError as `run`.
    */
   checkNames(parameters: ReadonlyMap<string, Value>): void
-  /** Like `checkNames`, but also checks the values, and their types in a module. The errors do not depend on the state. */
+  /**
+   * Like `checkNames`, but also validates the values and, for a module's program, their declared types. The outcome
+   * does not depend on the database state.
+   */
   checkArguments(parameters: ReadonlyMap<string, Value>): void
   /**
    * Returns the keys known before execution, for callers that prefetch state: keys given as a literal or parameter, and
@@ -149,7 +152,7 @@ export class BoundProgram implements Program {
     return languageError(error, this.text, false)
   }
 
-  /** Returns nothing if a note about the text has the same position. */
+  /** Builds the note for a run-time warning. Returns an empty list if a compile-time note has the same position. */
   #runNote(at: number, sentence: string): readonly Note[] {
     this.#runNotes ??= new Map()
     const id = `${at} ${sentence}`

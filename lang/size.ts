@@ -21,12 +21,15 @@ export function decodedBytes(value: Value, bytesMax: number): number {
   return withValue(0, value, 0, bytesMax, true)
 }
 
-/** An upper bound for the ratio of `decodedBytes` to `valueBytes`. A small int under an empty key has 29 and 6 bytes. */
+/**
+ * An upper bound for the ratio of `decodedBytes` to `valueBytes`. For example, a map entry with an empty key and a
+ * small int counts as 29 bytes decoded and 6 bytes encoded.
+ */
 export const DECODED_RATIO_MAX = 5
 
 /**
- * Each of these functions adds to a running byte count. Lists and maps have separate functions, because V8 deoptimizes
- * a loop that sees new types and is slow to reoptimize it.
+ * Returns `bytes` plus the size of `value`. Lists and maps are measured in separate functions, because V8 deoptimizes a
+ * loop that sees new types and is slow to reoptimize it.
  */
 function withValue(bytes: number, value: Value, depth: number, bytesMax: number, asDecoded: boolean): number {
   if (value === null) return bytes + 2
@@ -47,7 +50,7 @@ function withValue(bytes: number, value: Value, depth: number, bytesMax: number,
       if (value instanceof Uint8Array) return bytes + FIELD_BYTES + value.byteLength
       if (depth >= limits.valueNestingMax && !isEmpty(value)) return Number.POSITIVE_INFINITY
       if (isList(value)) return withElements(bytes + FIELD_BYTES, value, depth + 1, bytesMax, asDecoded)
-      // Parameters are measured before their types are checked.
+      // The value may be an unsupported object, because parameters are measured before their types are checked.
       return isMap(value) ? withEntries(bytes + FIELD_BYTES, value, depth + 1, bytesMax, asDecoded) : bytes
   }
 }
@@ -91,7 +94,7 @@ export function spendRead(value: Value, spend: Spend): Value {
     if (bytes >= costs.bytesReadPerUnit) spend(Math.floor(bytes / costs.bytesReadPerUnit))
     return value
   }
-  // Most levels cost less than a unit, so their bytes are added up.
+  // Decoding one level usually costs less than a unit, so the remainder is carried over to the next charge.
   let unpaidBytes = 0
   const pay = (bytes: number): void => {
     unpaidBytes += bytes

@@ -17,7 +17,7 @@ export function lineEnd(text: string, offset: number): number {
   return next === -1 ? text.length : offset + next
 }
 
-/** The position of an offset in UTF-16 units, which may be the text's length. */
+/** Converts an offset in UTF-16 code units to a line and column. The offset may equal the text's length. */
 export function positionAt(text: string, offset: number): Position {
   const { line, start } = lineAt(text, offset)
   return { line, column: codePoints(text.slice(start, offset)) + 1 }

@@ -26,8 +26,8 @@ export abstract class Encoded {
   abstract open(): Container
 
   /**
-   * Returns a copy that reports each level that is opened, at any depth. `onOpen` receives the size of the level by the
-   * measure of `decodedBytes`, without the lists and maps inside it.
+   * Returns a copy that calls `onOpen` whenever one of its levels is decoded, at any depth. `onOpen` receives the size
+   * of that level as `decodedBytes` would count it, excluding nested lists and maps.
    */
   abstract metered(onOpen: (bytes: number) => void): Encoded
 

@@ -38,9 +38,10 @@ export function isMap(value: Opened): value is ReadonlyMap<string, Value> {
 export function compareKeys(a: string, b: string): number {
   if (a === b) return 0
   const length = Math.min(a.length, b.length)
-  // Both orders agree if one string has no units from U+D800 up. JavaScript's is much faster for long strings.
+  // Code point order and UTF-16 order agree if either string has no code units at or above U+D800. In that case use the
+  // native comparison, which is much faster for long strings.
   if (length > SHORT_UNITS && (!HIGH.test(a) || !HIGH.test(b))) return a < b ? -1 : 1
-  // The first difference is in this range. JavaScript compares the halves for equality much faster than a loop does.
+  // Bisect to find the first difference. Comparing slices for equality is much faster than looping over code units.
   let [from, to] = [0, length]
   while (to - from > SHORT_UNITS) {
     const middle = (from + to) >>> 1
@@ -132,7 +133,7 @@ function areContentsEqual(
 /** The error for a value with more than `valueNestingMax` levels; `what` describes the value. */
 export function tooDeep(what: string, at: number | undefined): TokenError {
   const levels = limits.valueNestingMax + 1
-  // A lower bound, because counting stops at the limit.
+  // `levels` is a lower bound, because counting stops at the limit.
   return exceeded('valueNestingMax', `the nesting of ${what}, ${levels} levels or more,`, levels, at)
 }
 
@@ -154,7 +155,7 @@ export function valueUnder(map: ReadonlyMap<string, Value>, key: string, spend: 
 
 function FREE(): void {}
 
-/** Up to this length, a comparison by units is as fast as JavaScript's. */
+/** Up to this length, looping over code units is as fast as the native string comparison. */
 const SHORT_UNITS = 64
-/** Surrogates and higher units. For strings in Latin-1 this needs no search. */
+/** Matches surrogates and higher code units. The engine can reject a Latin-1 string without searching it. */
 const HIGH = /[\ud800-\uffff]/

@@ -3,18 +3,19 @@ import * as ohm from 'ohm-js'
 import { GRAMMAR_RECIPE } from './grammar-recipe.ts'
 import { MARKS, SEPARATOR } from './shape-writer.ts'
 
-/** Functions of Ohm for precompiled grammars, which its types do not declare. */
+/** Ohm's functions for precompiled grammars, which are missing from its type declarations. */
 declare module 'ohm-js' {
   function makeRecipe(recipe: unknown): Grammar
   interface Grammar {
-    /** Returns a JSON text. */
+    /** Serializes the grammar as JSON. */
     toRecipe(): string
   }
 }
 
 /**
- * The grammar of shapes: the language with other literals and separators. Loading it from the recipe instead of
- * grammar.ohm saves about 170 ms of CPU time at each start.
+ * The grammar for shapes (see `Scanned.shape`). It is the language's grammar with marks in place of literals and
+ * `SEPARATOR` in place of whitespace. Loading it from the precompiled recipe instead of grammar.ohm saves about 170 ms
+ * of CPU time at startup.
  */
 export const shapeGrammar = GRAMMAR_RECIPE === undefined ? readGrammars() : ohm.makeRecipe(JSON.parse(GRAMMAR_RECIPE))
 

@@ -18,7 +18,7 @@ export function escapeEnd(text: string, start: number): number {
 
 /** The value of a string literal, given the text between its quotes. */
 export function unescapeString(content: string): string {
-  // The escapes are those of JSON, and one for the single quote.
+  // The language supports JSON's escape sequences, plus an escaped single quote.
   return content.replace(ESCAPE, (sequence) => (sequence === "\\'" ? "'" : JSON.parse(`"${sequence}"`)))
 }
 
@@ -29,7 +29,10 @@ const UNICODE_ESCAPE = /^\\u[0-9a-fA-F]{4}$/
 /** An escaped single quote, or a run of other escapes. */
 const ESCAPE = /\\'|(?:\\u....|\\[^'])+/g
 
-/** Tests for UTF-16 units in numbers and words. They are false for `NaN`, which `charCodeAt` returns past the end. */
+/**
+ * This predicate and the next two take a UTF-16 code unit. They return false for `NaN`, which `charCodeAt` returns past
+ * the end of a string.
+ */
 
 export function isDigit(unit: number): boolean {
   return unit >= 0x30 && unit <= 0x39

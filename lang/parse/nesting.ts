@@ -2,11 +2,13 @@ import { exceeded, TextFault } from '../errors.ts'
 import { limits } from '../limits.ts'
 
 /**
- * Counts how deep the parser recurses at a position: the open brackets, and the prefix operators since the last place
- * where an expression or statement can begin. The count is never less than the depth of the tree, even for invalid
- * texts, with one exception: it misses a minus sign right after the word `ttl`, which may be a variable.
+ * Tracks how deeply the parser would recurse at the current position. The depth is the number of open brackets plus the
+ * number of prefix operators since the last place where an expression or statement can begin.
  *
- * Throws a TextFault if it exceeds `nestingMax`.
+ * The count never underestimates the depth of the syntax tree, even for invalid source text. The one exception is a
+ * minus sign directly after the word `ttl`, which is not counted because `ttl` may be a variable.
+ *
+ * Throws a TextFault if the depth exceeds `nestingMax`.
  */
 export class Nesting {
   /** For each open bracket, the number of prefix operators before it. */
@@ -35,7 +37,7 @@ export class Nesting {
     this.#check(at)
   }
 
-  /** After the bracket closes, the operators before it still apply: `!(a)[b]`. */
+  /** Closes a bracket. The prefix operators before the bracket remain in effect, as the `!` does in `!(a)[b]`. */
   close(): void {
     const prefixes = this.#open.pop()
     if (prefixes === undefined) return

@@ -41,7 +41,7 @@ export function parseShape({ shape }: ParseJob): ParseOutcome {
   return { type: 'fault', code, sentence: message, at }
 }
 
-/** The tree of an outcome. Throws a TokenError if there is none. */
+/** Returns the syntax tree, or throws a TokenError if parsing failed. */
 export function treeOf(outcome: ParseOutcome): Tree {
   if (outcome.type === 'tree') return outcome.tree
   throw new TokenError(outcome.code, outcome.sentence, outcome.at)

@@ -16,7 +16,10 @@ import { digitsEnd, escapeEnd, exponentEnd, isDigit, isWordStart, unescapeString
 import { Nesting } from './nesting.ts'
 import { MARKS, ShapeWriter } from './shape-writer.ts'
 
-/** The tokens of a text without spacing, split into a shape and literals. Texts of one shape have the same tree. */
+/**
+ * Tokenized source text, split into its literal values and its shape (the tokens with placeholders for the literals).
+ * Whitespace is dropped. Texts with the same shape have the same syntax tree.
+ */
 export interface Scanned {
   /**
    * The tokens, joined by `SEPARATOR`. Each string, int and float is replaced by the mark of its type, one of `MARKS`.
@@ -24,7 +27,7 @@ export interface Scanned {
    * a program.
    */
   readonly shape: string
-  /** The values of strings, ints and floats, in order. The int 2^63 occurs only where the shape has its own mark. */
+  /** The values of the string, int and float literals, in order. The int 2^63 is always marked with `MARKS.lowest`. */
   readonly literals: readonly (string | bigint | number)[]
   readonly tokens: number
   /** The depth of brackets and prefix operators, counted as the parser recurses. */
@@ -69,18 +72,18 @@ function checkLength(text: string, bounds: Bounds): void {
   throw new TextFault(exceeded(bounds.bytes, `a ${bounds.noun} of ${bytes} bytes`, bytes, undefined), undefined)
 }
 
-/** The number is a lower bound, because counting stops at the limit. */
+/** `tokens` is a lower bound, because counting stops at the limit. */
 function tooManyTokens(tokens: number, bounds: Bounds, at: number): TextFault {
   const what = `a ${bounds.noun} of ${tokens} tokens or more`
   const advice = bounds === MODULE ? '; split it into several modules' : '; pass data in parameters instead'
   return new TextFault(exceeded(bounds.tokens, what, tokens, undefined, { advice }), at)
 }
 
-/** A template in which the scanner has reached a value. */
+/** A template string whose interpolated expression is being scanned. */
 interface OpenTemplate {
   readonly start: number
   readonly quote: number
-  /** The number of open brackets, including the brace before the value. */
+  /** The number of open brackets, including the brace that opens the interpolated expression. */
   readonly brackets: number
 }
 
@@ -95,7 +98,7 @@ class Scanner {
   readonly #bounds: Bounds
   readonly #tokensMax: number
   #tokens = 0
-  /** Whether the previous token can end an expression. Then `{` begins a block, otherwise a map. */
+  /** Whether the previous token can end an expression. If so, `{` begins a block. Otherwise it begins a map. */
   #isAfterOperand = false
   /** After a dot, every word is a name. */
   #isAfterPoint = false
@@ -177,7 +180,7 @@ class Scanner {
     }
     const isBeginning = BEGINNING_WORDS.has(word)
     if (isBeginning) this.#nesting.separate()
-    // The operands of a scan can be scans again without brackets, so each one adds to the nesting.
+    // `scan` expressions can be nested without brackets, so each `scan` counts as a nesting level.
     else if (word === 'scan') this.#nesting.prefix(start)
     this.#isAfterOperand = !isBeginning || word === 'else'
     return end
@@ -247,7 +250,10 @@ class Scanner {
     return at + 1
   }
 
-  /** Scans one text of a template, from the `$` or the `}` at `start` up to and including the next `{` or the closing quote. */
+  /**
+   * Scans one literal part of a template string, from the `$` or `}` at `start` through the next `{` or the closing
+   * quote.
+   */
   #templateText(start: number, template: OpenTemplate): number {
     const text = this.#text
     const isFirst = start === template.start
@@ -318,7 +324,7 @@ class Scanner {
   }
 }
 
-/** The offset of the single `{` or the quote that ends the text at `start`. */
+/** Returns the offset of the unescaped `{` or quote that ends the template's literal part beginning at `start`. */
 function templateTextEnd(text: string, start: number, template: OpenTemplate): number {
   for (let at = start; at < text.length; ) {
     const unit = text.charCodeAt(at)

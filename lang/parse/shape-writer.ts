@@ -3,7 +3,10 @@ import { limits } from '../limits.ts'
 /** Separates the tokens of a shape. */
 export const SEPARATOR = '\u0001'
 
-/** The marks for literals by type; `lowest` stands for the int 2^63. The last three are the texts of a template. */
+/**
+ * The placeholder character for each type of literal. `lowest` stands for the int 2^63. `head`, `middle` and `tail`
+ * stand for the literal parts of a template string.
+ */
 export const MARKS = {
   string: '\u0002',
   int: '\u0003',
@@ -17,8 +20,8 @@ export const MARKS = {
 export const LITERAL_MARKS: ReadonlySet<string> = new Set(Object.values(MARKS))
 
 /**
- * Builds a shape in a buffer that all writers share, so only one can be in use at a time. Strings that are concatenated
- * from pieces are slow to use as keys of a map. All characters of a shape are ASCII.
+ * Builds a shape in a byte buffer, because a string built by concatenation is slow to use as a map key. All characters
+ * of a shape are ASCII. The buffer is shared, so only one writer can be in use at a time.
  */
 export class ShapeWriter {
   #length = 0
@@ -47,5 +50,5 @@ export class ShapeWriter {
 
 const SEPARATOR_UNIT = SEPARATOR.charCodeAt(0)
 
-/** Each token has at least one character in the text and needs at most one more as separator. */
+/** A shape is at most twice as long as its source: each token has at least one character and adds one separator. */
 const shared = Buffer.allocUnsafeSlow(2 * limits.moduleBytesMax)

@@ -16,7 +16,10 @@ export interface Segment {
   readonly firstToken: number
   /** The number of literals before the segment. */
   readonly firstSlot: number
-  /** True if the segment has no semicolon although another one follows, which is valid only after the block of an `if` or `for`. */
+  /**
+   * True if the segment does not end with a semicolon and another segment follows. That is valid only if the segment
+   * ends with the block of an `if` or `for`.
+   */
   readonly needsBlock: boolean
 }
 
@@ -24,8 +27,8 @@ const OPENING: ReadonlySet<string> = new Set('([{')
 const CLOSING: ReadonlySet<string> = new Set(')]}')
 
 /**
- * Splits the tokens of a shape outside of all brackets, where no statement can continue: after a semicolon, and between a closing brace
- * and a word that begins a statement.
+ * Splits a shape's tokens at the boundaries of top-level statements. A boundary is outside all brackets, either after a
+ * semicolon or between a closing brace and a keyword that begins a statement.
  */
 export function splitStatements(tokens: readonly string[]): readonly Segment[] {
   const segments: Segment[] = []

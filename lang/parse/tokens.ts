@@ -5,7 +5,7 @@ export function tokensOf(shape: string): readonly string[] {
   return shape === '' ? [] : shape.split(SEPARATOR)
 }
 
-/** The positions of a text's tokens, by number, and which of them are literals. */
+/** Maps between token numbers and offsets in a text, and records which tokens are literals. */
 export class Tokens {
   readonly #starts: number[] = []
   readonly #ends: number[] = []
@@ -46,7 +46,7 @@ export class Tokens {
     return number === -1 ? this.#ends.length : number
   }
 
-  /** The start and end of a token in the text. After the last token, an empty range at the end of the text. */
+  /** Returns a token's start and end offsets, or an empty range at the end of `text` if there is no such token. */
   range(number: number, text: string): readonly [start: number, end: number] {
     return [this.#starts[number] ?? text.length, this.#ends[number] ?? text.length]
   }

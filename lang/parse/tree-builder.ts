@@ -28,12 +28,12 @@ import type { Tokens } from './tokens.ts'
 export class TreeBuilder {
   readonly #semantics: ohm.Semantics
 
-  /** `grammar` is the one that produced the matches. */
+  /** `grammar` must be the grammar that produces the matches passed to `build`. */
   constructor(grammar: ohm.Grammar) {
     this.#semantics = grammar === grammarOfRecord ? semantics : grammar.extendSemantics(semantics)
   }
 
-  /** `tokens` are those of the matched text. */
+  /** `tokens` must come from the text that was matched. */
   build(match: ohm.MatchResult, tokens: Tokens): Tree {
     underWay = tokens
     try {
@@ -49,7 +49,7 @@ let underWay: Tokens | null = null
 
 const semantics = grammarOfRecord.createSemantics()
 
-/** What a rule of the grammar becomes: a part of the tree, or a list of such parts. */
+/** The result of a grammar rule's action: a tree node or a list of nodes. */
 type Built =
   | Tree
   | Declaration
@@ -215,7 +215,7 @@ semantics.addOperation<Built>('tree', {
   number: literalOf,
 })
 
-/** The expression in an optional part of a rule; null without it. */
+/** Returns the expression in an optional part of a rule, or null if that part is absent. */
 function optional(node: ohm.Node): Expression | null {
   return node.children[0]?.tree() ?? null
 }
@@ -224,7 +224,7 @@ function putOf(word: ohm.Node, key: ohm.Node, value: ohm.Node, ttl: ohm.Node, _e
   return Object.freeze({ type: 'put', key: key.tree(), value: value.tree(), ttl: optional(ttl), at: tokenOf(word) })
 }
 
-/** Each of `rest` is `? value : next`, where `next` is the following condition or the final value. */
+/** Each child of `rest` has the form `? value : next`, where `next` is the next condition or the final value. */
 function conditionalOf(first: Expression, rest: ohm.Node): Expression {
   if (rest.numChildren === 0) return first
   const choices: Choice[] = []

@@ -7,7 +7,7 @@ import { scan } from './scan.ts'
  */
 export function withoutLiterals(text: string, lengthMax = Number.POSITIVE_INFINITY): string {
   let written = ''
-  // Tracked separately, because each read of the end of `written` would copy the whole string.
+  // The last token is kept separately, because each read of the end of `written` would copy the whole string.
   let last = ''
   let at = 0
   scan(text, {

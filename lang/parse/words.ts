@@ -19,12 +19,12 @@ export const keyWords: ReadonlySet<string> = new Set(['get', 'put', 'delete', 'e
 export const scanWords: ReadonlySet<string> = new Set(['from', 'to', 'after', 'reverse', 'limit'])
 
 /**
- * The words that begin a part of a statement. They are not reserved: elsewhere they are names, as is `expires` unless a
- * key follows.
+ * The words that begin a clause of a statement. They are not reserved, so they can be used as names elsewhere.
+ * Likewise, `expires` is an ordinary name unless a key follows it.
  */
 export const clauseWords: ReadonlySet<string> = new Set(['after', 'limit', 'ttl'])
 
-/** All words that have a meaning in statements. Those that are not reserved are names elsewhere. */
+/** All keywords used in statements. The unreserved keywords can also be used as names. */
 export const languageWords: ReadonlySet<string> = new Set([
   ...reservedWords,
   ...scanWords,

@@ -4,7 +4,10 @@ import { limits } from '../limits.ts'
 import { opened, type Value } from '../value.ts'
 import { isList, type Spend, spendBytes, typeName } from '../values.ts'
 
-/** A binary operator. `at` is its token. Throws a TokenError there. Reports the cost of work that grows with the data. */
+/**
+ * Implements a binary operator. Errors are thrown as a TokenError at `at`, the operator's token. Work that grows with
+ * the size of the operands is charged through `spend`.
+ */
 export type Operation = (left: Value, right: Value, at: number, spend: Spend) => Value
 
 /**
@@ -177,8 +180,8 @@ function adviceOnNumbers(left: Value, right: Value): string {
   return '; the operands must be numbers'
 }
 
-/** Smaller strings cost less than one unit. */
+/** Strings below this size cost less than one unit. */
 const SMALL_BYTES = 256
 const REFERENCE_BYTES = 10
-/** Longer texts are not checked for being numbers. */
+/** `adviceToConvert` does not try to parse a string longer than this as a number. */
 const NUMBER_UNITS_MAX = 30

@@ -16,7 +16,7 @@ import type { Lifetime } from './ttl.ts'
 
 /** One execution of a program: its variables, reads, writes and cost. */
 export class Frame implements CallContext {
-  /** The variables of the innermost call, by slot. An unassigned variable is undefined here, and null for the program. */
+  /** The variables of the innermost call, by slot. An unassigned variable is stored as undefined and reads as null. */
   variables: (Value | undefined)[]
   /** The lists and maps referenced only by their variable, indexed by slot. See `compile/in-place.ts`. */
   owned: (Value | undefined)[]
@@ -33,16 +33,17 @@ export class Frame implements CallContext {
   /** Undefined if the program has no `delete scan`. */
   readonly nullJoins: NullJoins | undefined
   /**
-   * The deleted owners whose keys are left for later transactions. If undefined, keys are deleted with their owners.
+   * The deleted owners whose keys are left for later transactions to delete. Undefined if this execution deletes all
+   * owned keys together with their owners.
    */
   readonly deferred: Set<string> | undefined
-  /** The number of keys that were deleted, or were about to be, because their owners were. */
+  /** The number of owned keys that this execution has deleted or tried to delete along with their owners. */
   ownedDeleted = 0
-  /** The list or map that was last passed at each argument of a call, before and after its type was checked. */
+  /** Caches type checks. For each call argument, holds the last list or map passed and the result of checking it. */
   checkedArguments: Map<object, { readonly value: Value; readonly checked: Value }> | undefined = undefined
   /** The cost so far. */
   cost = 0
-  /** The value of `return` or `abort`; null without one. */
+  /** The value passed to `return` or `abort`, or null if there is none. */
   value: Value = null
   /** Whether the program ran `abort`, in which case nothing is written. */
   hasAborted = false
@@ -51,11 +52,11 @@ export class Frame implements CallContext {
   readonly #guard: Guard | undefined
   /** The entries that the view has returned, so that each key is looked up once. */
   readonly #keys = new Map<string, KnownKey>()
-  /** Undefined until it is needed. */
+  /** Created on first use. */
   #ownership: Ownership | undefined = undefined
   /** The sorted keys of `writes`; undefined until a scan needs them. May contain keys since removed from `writes`. */
   #ownKeys: OwnKeys | undefined = undefined
-  /** The shared owners whose keys are known to be writable; undefined until there is one. */
+  /** The shared owners whose keys have already passed the write permission check. Created on first use. */
   #writableOwners: Set<string> | undefined = undefined
   readonly #costMax: number
   readonly #ownedMax: number
@@ -67,7 +68,7 @@ export class Frame implements CallContext {
   /** The current token, for errors. */
   #at: number | undefined = undefined
 
-  /** `facts` belong to the program, `literals` to its text. For `defers`, see `deferred`. */
+  /** If `defers` is true, the keys of large owners are left for later transactions to delete (see `deferred`). */
   constructor(
     facts: Facts,
     literals: readonly Value[],
@@ -126,7 +127,10 @@ export class Frame implements CallContext {
     return this.#uuid()
   }
 
-  /** The value of the key as this transaction sees it. The result will show the value from before the transaction. */
+  /**
+   * Returns the key's value as this transaction sees it, and adds the key to the read set. `RunResult.reads` reports
+   * the value from before the transaction.
+   */
   get(key: string, at: number): Value {
     const entry = this.#entry(key, at)
     this.#known(key).isRead = true
@@ -206,7 +210,7 @@ export class Frame implements CallContext {
     this.#known(key).isRead = true
   }
 
-  /** The entries from before the transaction that belong to the result, in key order. */
+  /** Returns the entries in the read set as they were before the transaction, in key order. */
   readEntries(): readonly (readonly [key: string, before: ViewEntry])[] {
     const entries: [string, ViewEntry][] = []
     for (const [key, { before, isRead }] of this.#keys) if (isRead && before !== undefined) entries.push([key, before])
@@ -225,14 +229,17 @@ export class Frame implements CallContext {
     return [...owned].sort(compareKeys)
   }
 
-  /** Throws a TokenError unless the program has the right to all keys of the owner. The message must not name such a key. */
+  /**
+   * Throws a TokenError unless the program has `right` on every key that `owner` owns. The message must not reveal the
+   * inaccessible key.
+   */
   #checkOwned(owner: string, guard: Guard, right: 'read' | 'write', at: number): void {
     const prefixes = (right === 'read' ? guard.readable : guard.writable) ?? NONE
     if (this.#ownershipOf(owner)?.hasKeyOutside(owner, prefixes, () => this.#count(costs.scan)) !== true) return
     throw new TokenError('not_allowed', `the access token may not ${right} all keys of ${JSON.stringify(owner)}`, at)
   }
 
-  /** One check for each owner suffices, because the program can only add keys that it may write. */
+  /** Each owner is checked only once, because the program can only attach keys that it may write. */
   #checkOwnedWritable(owner: string, guard: Guard, at: number): void {
     this.#writableOwners ??= new Set()
     if (!this.#writableOwners.has(owner)) this.#checkOwned(owner, guard, 'write', at)
@@ -243,7 +250,7 @@ export class Frame implements CallContext {
     return this.#ownershipOf(owner)?.of(owner) ?? NONE
   }
 
-  /** Undefined if the owner certainly has no keys. */
+  /** Returns the ownership tracker, or undefined if `owner` is known to have no keys. */
   #ownershipOf(owner: string): Ownership | undefined {
     if (this.#view.owned === undefined && this.#ownership === undefined) return undefined
     if (this.deferred?.has(owner) === true) return undefined
@@ -266,7 +273,7 @@ export class Frame implements CallContext {
     if (value !== null && this.deferred?.has(key) === true) throw recreatedTooSoon(key, at)
     if (typeof lifetime === 'object' && lifetime !== null && value !== null) {
       if (guard?.isSharedOwner?.(lifetime.owner) === true) this.#checkOwnedWritable(lifetime.owner, guard, lifetime.at)
-      // Each key makes its owner more expensive to delete.
+      // Attaching a key requires write access to the owner, because it makes the owner more expensive to delete.
       else if (guard !== undefined) checkWrite(guard, lifetime.owner, lifetime.at)
       this.#ownership ??= new Ownership(this.#view, this.#ownerOf)
       this.#ownership.add(lifetime.owner, this.#entry(lifetime.owner, lifetime.at), key, lifetime.at)
@@ -285,7 +292,8 @@ export class Frame implements CallContext {
         if (isBeyondMax)
           throw new TokenError('limit_exceeded', `the deleted keys own more than ${this.#ownedMax} keys`, at)
       } else if (isBeyondMax || count > SMALL_OWNER_KEYS || this.ownedDeleted > SMALL_OWNERS_KEYS) {
-        // An owner that this transaction has created has only the keys that the transaction has written.
+        // An owner created by this transaction is never deferred, because it owns only keys that this transaction
+        // wrote.
         if (this.#known(owner).before !== undefined) return void this.deferred.add(owner)
       }
       this.#write(key, null, at, null)
@@ -426,7 +434,7 @@ export class Frame implements CallContext {
     // Measuring encoded parts takes time, so it is skipped for values that are certainly small enough.
     const size = bytes * DECODED_RATIO_MAX > limits.valueBytesMax ? decodedBytes(value, limits.valueBytesMax) : bytes
     if (size > limits.valueBytesMax) {
-      // For values with parts, `size` is only a lower bound, because counting stops at the limit.
+      // For lists and maps, `size` is only a lower bound, because counting stops at the limit.
       const what = `a value of ${size} bytes${typeof value === 'string' ? '' : ' or more'}`
       throw exceeded('valueBytesMax', what, size, at)
     }
@@ -434,7 +442,10 @@ export class Frame implements CallContext {
   }
 }
 
-/** An execution that defers owners still deletes up to this many keys per owner and in total, respectively. */
+/**
+ * An execution that defers deletions still deletes up to `SMALL_OWNER_KEYS` keys per owner, and up to
+ * `SMALL_OWNERS_KEYS` keys in total.
+ */
 const SMALL_OWNER_KEYS = 100
 const SMALL_OWNERS_KEYS = 1_000
 
@@ -456,7 +467,7 @@ const DELETED: Written = { value: null, version: 0 }
 interface KnownKey {
   /** The entry from before the transaction; undefined if the key did not exist. */
   readonly before: ViewEntry | undefined
-  /** Whether the value from before the transaction belongs to the result. */
+  /** Whether the key is in the read set, which is returned as `RunResult.reads`. */
   isRead: boolean
 }
 
@@ -465,5 +476,5 @@ const ENTRY_BYTES = 40
 const USUAL_WRITE_LIMIT = { keysMax: Number.POSITIVE_INFINITY, entryBytes: ENTRY_BYTES }
 
 const NONE: readonly string[] = []
-/** Always stays empty. */
+/** Shared by all frames whose program changes no variable in place, so it always stays empty. */
 const NONE_OWNED: (Value | undefined)[] = []

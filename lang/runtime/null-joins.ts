@@ -2,13 +2,14 @@ import { TokenError } from '../errors.ts'
 import type { Value } from '../value.ts'
 
 /**
- * Tracks which values one execution has computed from a string to which null was added. `"tenant/" + null` is `"tenant/"`, so
- * a misspelled field would make `delete scan` delete every tenant. Variables are tracked as a whole, including lists and maps.
+ * Tracks which values in one execution derive from concatenating a string with null. `"tenant/" + null` is `"tenant/"`,
+ * so a misspelled field would make `delete scan` delete every tenant. Tracking is per variable, not per element of a
+ * list or map.
  */
 export class NullJoins {
-  /** Whether the expression that is being evaluated depends on such a string. */
+  /** Whether the expression being evaluated depends on a string that was concatenated with null. */
   isAffected = false
-  /** The slots of the variables that depend on one. */
+  /** The slots of the variables that depend on a string that was concatenated with null. */
   readonly #variables = new Set<number>()
 
   /** Must be called before an expression is evaluated. */
@@ -31,7 +32,10 @@ export class NullJoins {
     else this.#variables.delete(slot)
   }
 
-  /** Throws a TokenError if the operand of a `delete scan` that was just evaluated is affected. `role` describes it. */
+  /**
+   * Call this after evaluating an operand of `delete scan`. Throws a TokenError if `isAffected` is set. `role` names
+   * the operand in the error message.
+   */
   check(role: string, at: number): void {
     if (!this.isAffected) return
     const problem = `${role} was built by adding null to a string, so it could delete too much`

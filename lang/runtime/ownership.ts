@@ -27,7 +27,7 @@ export class Ownership {
       const advice = TIME.test(owner) ? `; for a time, write ttl ${owner}, without quotes` : ''
       throw new TokenError('invalid_argument', `there is no key ${own} that could own ${owned}${advice}`, at)
     }
-    // Otherwise deleting one key could take any number of steps.
+    // Ownership chains are not allowed, because deleting one key could then cascade through any number of levels.
     if (owner === key || entry.owner !== undefined) {
       throw new TokenError('invalid_argument', `${own} cannot own ${owned}: it has an owner itself`, at)
     }
@@ -46,7 +46,7 @@ export class Ownership {
     }
   }
 
-  /** The first keys of the owner that sort after `after` and that `isShown` accepts, in order. */
+  /** Returns up to `limit` of the owner's keys that sort after `after` and pass `isShown`, in key order. */
   page(owner: string, { after, limit }: OwnedPage, isShown: (key: string) => boolean): readonly string[] {
     const belongs = (key: string) => this.#ownerOf(key) === owner && compareKeys(key, after) > 0 && isShown(key)
     const found = new Set<string>()
@@ -59,8 +59,9 @@ export class Ownership {
   }
 
   /**
-   * Whether the owner has a key that begins with none of the prefixes. It skips all stored keys with a prefix in one step, so
-   * the time does not grow with their number. `onSeek` is called for each such step.
+   * Whether the owner has a key that begins with none of the prefixes. All stored keys under a matching prefix are
+   * skipped with a single seek, so the running time does not depend on how many there are. `onSeek` is called for each
+   * seek.
    */
   hasKeyOutside(owner: string, prefixes: readonly string[], onSeek: () => void): boolean {
     const prefixOf = (key: string) => prefixes.find((prefix) => key.startsWith(prefix))

@@ -18,7 +18,8 @@ export function checkParameters(given: ReadonlyMap<string, Value>, facts: Facts)
   let checked = given
   for (const [name, value] of given) {
     bytes += valueBytes(value, limits.parametersBytesMax - bytes)
-    // A value beyond the limit is not examined: its parts may be shared, so a copy might not fit into memory.
+    // Check the size first. An oversized value may reference the same part many times, so its canonical copy might not
+    // fit in memory.
     if (bytes > limits.parametersBytesMax) throw tooLarge(bytes, name)
     const canonical = canonicalValue(value, name, 0)
     if (!Object.is(canonical, value)) checked = new Map(checked).set(name, canonical)
@@ -71,8 +72,9 @@ function dollars(names: readonly string[]): string {
 }
 
 /**
- * Returns the value in canonical form: without negative zero, and with sorted maps. It is the same object if nothing
- * changes. Throws a TokenError if it is not a value of the language, since callers may ignore the types.
+ * Returns the value in canonical form: without negative zero, and with sorted maps. A value that is already canonical
+ * is not copied. Throws a TokenError if the value is not valid in the language, which can happen when a caller bypasses
+ * the TypeScript types.
  */
 function canonicalValue(value: Value, name: string, depth: number): Value {
   if (depth > limits.valueNestingMax) throw tooDeep(named(name), undefined)
@@ -139,7 +141,7 @@ function checkElements(count: number, name: string): void {
 
 function tooLarge(bytes: number, name: string): TokenError {
   if (bytes === Number.POSITIVE_INFINITY) return tooDeep(named(name), undefined)
-  // A lower bound, because counting stops at the limit.
+  // `bytes` is a lower bound, because counting stops at the limit.
   return exceeded('parametersBytesMax', `the size of the parameters, ${bytes} bytes or more,`, bytes, undefined)
 }
 

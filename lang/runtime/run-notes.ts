@@ -3,7 +3,7 @@ import type { Value } from '../value.ts'
 
 /** Collects the notes about one execution: probable mistakes that depend on the values. */
 export class RunNotes {
-  /** The notes by token. They never contain data. Undefined if there are none. */
+  /** The messages, keyed by token number. They never contain user data. Undefined if there are no notes. */
   found: Map<number, string> | undefined = undefined
   /**
    * Strings that were built by adding null. Unlike `NullJoins`, this costs nothing until null is added, and it may be inexact

@@ -54,16 +54,16 @@ export type Written = Omit<ViewEntry, 'revision'>
 export interface RunResult {
   /** `aborted` means that the program ran `abort`, so `writes` is empty. */
   readonly status: 'committed' | 'aborted'
-  /** The value of `return` or `abort`; null without one. */
+  /** The value passed to `return` or `abort`, or null if there is none. */
   readonly value: Value
   /**
    * The values from before the transaction, in key order (by code point). Covers every `get` in the text whose key is a
    * literal or parameter, and every other `get` that ran. Keys without a value are omitted.
    */
   readonly reads: ReadonlyMap<string, Value>
-  /** Leaves out keys that existed neither before nor after the transaction. */
+  /** The new state of each written key. Keys that existed neither before nor after the transaction are omitted. */
   readonly writes: ReadonlyMap<string, Written>
-  /** Deleted owners whose keys are not in `writes`; the caller must delete those. See `RunOptions.ownedMax`. */
+  /** Deleted owners whose keys are not in `writes`. The caller must delete those keys. See `RunOptions.ownedMax`. */
   readonly deferred?: ReadonlySet<string>
   /** Probable mistakes that this execution revealed, other than `Program.notes`. Absent if there are none. */
   readonly notes?: readonly Note[]
@@ -73,9 +73,9 @@ export interface RunResult {
 export interface Guard {
   /** Whether the program may learn the state of this key. */
   mayRead(key: string): boolean
-  /** Whether it may learn the state of all keys that start with `prefix`. */
+  /** Whether the program may learn the state of all keys that start with `prefix`. */
   mayScan(prefix: string): boolean
-  /** Whether it may put and delete this key. */
+  /** Whether the program may put and delete this key. */
   mayWrite(key: string): boolean
   /**
    * Whether access to this owner is governed by the rights to the keys it owns. Default: false. For a shared owner:
@@ -86,7 +86,9 @@ export interface Guard {
   isSharedOwner?(key: string): boolean
   /** The key prefixes that the program may read. They are listed in the error for a rejected scan. */
   readonly readable?: readonly string[]
-  /** Prefixes of keys that it may write. The keys of a shared owner are checked against this list and `readable`. */
+  /**
+   * The key prefixes that the program may write. A shared owner's keys are checked against this list and `readable`.
+   */
   readonly writable?: readonly string[]
 }
 
@@ -98,8 +100,9 @@ export interface RunOptions {
   /** The maximum number of entries of one scan. Default: `limits.scanEntriesMax`. */
   readonly scanEntriesMax?: number
   /**
-   * For a `costMax` that allows many more writes than usual: the maximum number of written keys, and the bytes that each
-   * counts towards `limits.patchBytesMax` besides its key and value.
+   * Limits writes when `costMax` is high enough to allow many more than usual. `keysMax` is the maximum number of
+   * written keys. `entryBytes` is the overhead that each entry counts towards `limits.patchBytesMax`, in addition to
+   * its key and value.
    */
   readonly writeLimit?: { readonly keysMax: number; readonly entryBytes: number }
   /**

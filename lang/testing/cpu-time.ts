@@ -1,8 +1,10 @@
 /**
- * Measures the CPU time of `act` in ms. Other processes affect it less than elapsed time. Compilation and garbage collection can only
- * add to it, so this returns the least of several runs, and stops as soon as one is below `enoughMs`.
+ * Measures the CPU time of `act` in ms. CPU time is less sensitive to other processes than elapsed time is. Compilation
+ * and garbage collection can only increase it, so this function returns the minimum of several runs. It stops as soon
+ * as a run takes less than `enoughMs`.
  *
- * Compare the result with that of a reference workload, never with a constant, so that the test does not depend on the machine.
+ * Compare the result with that of a reference workload, never with a constant, so that the test does not depend on the
+ * machine.
  */
 export function leastCpuMs(act: () => unknown, enoughMs = 0): number {
   let leastMs = Number.POSITIVE_INFINITY

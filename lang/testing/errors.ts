@@ -6,7 +6,7 @@ export function errorOf(act: () => unknown): LanguageError {
   return thrown(act, LanguageError)
 }
 
-/** Likewise, for a TokenError. */
+/** Like `errorOf`, but expects a TokenError. */
 export function faultOf(act: () => unknown): TokenError {
   return thrown(act, TokenError)
 }

@@ -43,7 +43,9 @@ export class Memory implements ProgramView {
     return this.#hasOwners ? (owner, from) => ownedBy(this.#entries, owner, from) : undefined
   }
 
-  /** Compiles and runs a program and applies its writes here. `view` replaces the state that the program sees. */
+  /**
+   * Compiles and runs a program, and applies its writes to this store. If `view` is given, the program reads from it.
+   */
   run(
     text: string,
     parameters: Readonly<Record<string, Value>> = {},

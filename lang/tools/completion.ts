@@ -152,7 +152,7 @@ function openBracket(text: string, spans: readonly Span[]): number {
   })
 }
 
-/** The variables and parameters among the spans, including those that `declared` names. */
+/** Returns the variables and parameters that appear in `spans`, plus the names in `declared`. */
 function namesOf(text: string, spans: readonly Span[], declared: readonly string[] = []): readonly Candidate[] {
   const names = new Set(declared)
   for (const [index, span] of spans.entries()) {

@@ -23,7 +23,7 @@ import type { Value } from '../value.ts'
  */
 export type CostReason = 'values' | 'loop' | 'scan'
 
-/** In units of `limits.costMax`. */
+/** The cost range of a program, in the same units as `limits.costMax`. */
 export interface CostEstimate {
   /** The minimum cost of an execution that succeeds. */
   readonly least: number
@@ -76,17 +76,17 @@ export class ModuleCosts {
 }
 
 interface Callee extends CostEstimate {
-  /** The cost of creating its variables. */
+  /** The cost of creating the callee's variables. */
   readonly setup: number
   readonly canAbort: boolean
 }
 
-/** The cost of executing an expression or statements to their end. */
+/** The cost range of an expression or a sequence of statements. */
 interface Cost {
-  /** Infinity if they always end the program. */
+  /** The minimum cost of reaching the end of the code. Infinity if the code always returns or aborts. */
   readonly least: number
   readonly most: number
-  /** The minimum cost if they end the program; absent or Infinity if they never do. */
+  /** The minimum cost of a path that returns or aborts. Absent or Infinity if there is no such path. */
   readonly ends?: number
 }
 
@@ -95,11 +95,11 @@ class Estimator {
   readonly #isPlain: boolean
   readonly #module: ModuleCosts | undefined
   readonly #reasons = new Set<CostReason>()
-  /**
-   * The literal and parameter keys of all `get`s in the text. The result includes them even if the `get` does not run.
-   */
+  /** The literal and parameter keys of all `get`s. `RunResult.reads` includes them even if the `get` does not run. */
   readonly #shown = new Set<string>()
-  /** What has certainly happened at this point: `get KEY`, and `touch KEY`, which is any use of the key's entry. */
+  /**
+   * The events that occur on every path to this point: `get KEY` for a `get`, and `touch KEY` for any access to a key.
+   */
   #certain = new Set<string>()
   /** The keys of the `get`s that may have run at this point. */
   #maybe = new Set<string>()
@@ -314,7 +314,7 @@ class Estimator {
     return added(callee.setup, cost, { least: callee.least, most: callee.most ?? Number.POSITIVE_INFINITY })
   }
 
-  /** The steps from the first `?.` on may be skipped. */
+  /** The first `?.` and all steps after it may be skipped at run time. */
   #path({ target, steps }: Path): Cost {
     const optional = steps.findIndex(({ isOptional }) => isOptional)
     const certain = optional === -1 ? steps : steps.slice(0, optional)
@@ -367,7 +367,7 @@ class Estimator {
     return { least, most }
   }
 
-  /** `exists`, `version`, `revision` and `expires`. */
+  /** The cost of `exists`, `version`, `revision` or `expires`. */
   #metadataRead({ key }: Get): Cost {
     this.#reasons.add('values')
     const cost = added(costs.get, this.#expression(key))
@@ -375,7 +375,7 @@ class Estimator {
     return cost
   }
 
-  /** The cost of a write, excluding its step: reading the old entry, unless it has already been read. */
+  /** The cost of a write beyond `costs.step`. A write must read the old entry, unless it has already been read. */
   #write(key: Expression): Cost {
     this.#reasons.add('values')
     const name = this.#nameOf(key)
@@ -393,14 +393,14 @@ class Estimator {
     this.#certain.add(`touch ${name}`)
   }
 
-  /** A name that is equal for equal literals and for equal parameters; null if the key is computed. */
+  /** Returns an identifier for a literal or parameter key, or null if the key is computed. */
   #nameOf(key: Expression): string | null {
     if (key.type === 'literal') return `"${this.#literals[key.slot]}`
     return key.type === 'parameter' ? `$${key.name}` : null
   }
 }
 
-/** Stands for keys that are not in the text. */
+/** A placeholder for any key that is not known until run time. */
 const ANY = ''
 
 const FREE: Cost = { least: 0, most: 0 }

@@ -6,7 +6,7 @@ import { compareKeys } from '../values.ts'
 export interface KeySet {
   /** The literal keys, sorted. */
   readonly keys: readonly string[]
-  /** The parameters that are used as such a key, without `$`, in the order of the text. */
+  /** The names of the parameters that are used as keys, without `$`, in source order. */
   readonly parameters: readonly string[]
   /** Whether there are other keys, which are computed at run time. */
   readonly computed: boolean

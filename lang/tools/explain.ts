@@ -27,7 +27,7 @@ export interface Behaviour extends KeySets {
   readonly parameters: readonly { readonly name: string; readonly isKey: boolean }[]
   /** The variables in the order of their first use. */
   readonly variables: readonly string[]
-  /** `max` is the default limit; servers can be configured with another one. */
+  /** `max` is the default cost limit. Servers can be configured with a different limit. */
   readonly cost: CostEstimate & { readonly max: number }
 }
 

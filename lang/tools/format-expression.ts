@@ -52,7 +52,7 @@ export class ExpressionLayouts {
 
   put({ key, value, ttl }: Put): Layout {
     const valueLayout = this.value(value)
-    // `put f(x) -1` would write `(x) - 1` to the key in the variable f.
+    // Without parentheses around the key, `put f(x) -1` would write `(x) - 1` to the key in the variable `f`.
     const isAmbiguous = key.type === 'call' && key.args.length === 1 && /^ (-|\[|ttl\b)/.test(flatten(valueLayout))
     const ttlLayout = ttl === null ? '' : group(indent([line, 'ttl ', this.of(ttl)]))
     return ['put ', isAmbiguous ? this.#key(key, false) : this.key(key), valueLayout, ttlLayout]
@@ -237,7 +237,7 @@ function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (reado
 
 /** Whether an unparenthesized operand would swallow the scan's next clause, which begins with the word `next`. */
 function takesClause(operand: Expression, next: string): boolean {
-  // Before other words, `expires` reads a key.
+  // Unless the next word is one of `clauseWords`, `expires` would parse as an operator with that word as its key.
   if (operand.type === 'variable') return operand.name === 'expires' && !clauseWords.has(next)
   return operand.type === 'scan' && (operand.limit === null || takesClause(operand.limit, next))
 }
@@ -261,7 +261,7 @@ function isShort(item: Expression): boolean {
 
 const SHORT: ReadonlySet<Expression['type']> = new Set(['constant', 'literal', 'variable', 'parameter'])
 
-/** Expressions that can be broken inside, which is preferred to a break before them. */
+/** Expression types that can span several lines. A line break inside them is preferred to a break before them. */
 const BREAKING: ReadonlySet<Expression['type']> = new Set([
   'list',
   'comprehension',

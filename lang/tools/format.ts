@@ -37,7 +37,8 @@ export function format(text: string): string {
 
 /**
  * Formats the shape of a program: without comments and empty lines, and with `‹string›`, `‹int›` and `‹float›` in place
- * of literals. The result is the same for all texts of one shape. `tree` is that of the text. Throws a TokenError.
+ * of literals. The result is the same for all texts of one shape. `tree` must be the syntax tree of `text`. Throws a
+ * TokenError.
  */
 export function formatShape(tree: Tree, text: string): string {
   const pieces = new Lexemes(text, 'tokens')
@@ -45,7 +46,7 @@ export function formatShape(tree: Tree, text: string): string {
   return new Formatter(pieces, literals).format(partsOf(tree))
 }
 
-/** The texts of a template keep their delimiters. */
+/** Returns the placeholder for a literal. The literal parts of a template string keep their quotes and braces. */
 function placeholder({ written, kind }: WrittenLiteral): string {
   const isAfterValue = written.startsWith('}')
   const isBeforeValue = written.endsWith('{')
@@ -150,12 +151,13 @@ class Formatter {
     const { at, body, end } = declaration
     let open = at
     while (this.#brackets.get(open) !== end) open += 1
-    // If the comments of the signature moved before the declaration, they could change its documentation.
+    // Comments inside the signature move into the body. Above the declaration, they could become part of its doc
+    // comment.
     const { text } = this.#block(body, open, 0, this.#within(at, open))
     return { end, text: setLine([signatureLayout(declaration), ' {'], 0) + text, inner: [] }
   }
 
-  /** The last token of the statement that begins at `first` and has no block: its semicolon, if it has one. */
+  /** Returns the last token of the blockless statement that begins at `first`. That is its semicolon, if it has one. */
   #lastOf(first: number): number {
     let last = first
     while (this.#lexemes.written(last) !== ';') {
@@ -217,7 +219,7 @@ class Formatter {
     return open
   }
 
-  /** The comments between the tokens `first` and `last`. All of them move. */
+  /** Returns the comments between the tokens `first` and `last`, which the caller moves elsewhere. */
   #within(first: number, last: number): readonly Lexeme[] {
     const comments: Lexeme[] = []
     for (let token = first + 1; token <= last; token += 1) comments.push(...this.#lexemes.comments(token))
@@ -305,7 +307,7 @@ function joined(items: readonly Item[]): string {
 }
 
 const WHITE = ' \t\r\n'
-/** Matches within white space. */
+/** Finds an empty line in a run of whitespace. */
 const EMPTY_LINE = /\n[ \t]*\r?\n|\r[ \t]*\r/
 
 /** Longer lines are hard to read side by side. */

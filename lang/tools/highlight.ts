@@ -16,10 +16,10 @@ export type HighlightStyle =
   | 'number'
   | 'sign'
   | 'comment'
-  /** A character that is not allowed there. */
+  /** A character that is invalid at its position. */
   | 'wrong'
 
-/** Offsets are in UTF-16 units. */
+/** A range of text and its style. Offsets are in UTF-16 code units. */
 export interface Span {
   readonly start: number
   readonly end: number
@@ -29,9 +29,10 @@ export interface Span {
 }
 
 /**
- * Splits a text into pieces for display, in order and without white space. The text may be invalid, since it may still
- * be being typed: a string or comment without an end extends to the end of the text. In a text that is too large or
- * nested too deeply, the pieces end where the limit is exceeded. Never throws.
+ * Splits a text into styled spans, in order and without whitespace. Never throws.
+ *
+ * The text may be invalid, since the user may still be typing. An unterminated string or comment extends to the end of
+ * the text. If the text is too large or nested too deeply, the spans stop where the limit is exceeded.
  */
 export function highlight(text: string): readonly Span[] {
   const spans = new Spans(text)
@@ -68,7 +69,7 @@ class Spans implements ScanListener {
   /** The previous token, and whether it can end an expression. */
   #previous = ''
   #isAfterOperand = false
-  /** The words that can begin a part of the statement here. */
+  /** The clause keywords that are valid in the current statement. */
   readonly #clauses = new Set<string>()
   /** The bracket depth within the key of a `put`; null outside the key. */
   #keyDepth: number | null = null
@@ -138,7 +139,7 @@ class Spans implements ScanListener {
     if (word === 'keep' && this.#previous === 'ttl' && this.all.at(-1)?.look === 'keyword') return 'keyword'
     // Only the parser can tell `put k (v)` from `put f(x) v`, but the space is a good indication.
     const isCall = this.#previous === 'put' ? this.#text[end] === '(' : next === '('
-    // A module can call a program before declaring it.
+    // In a module, any name may be a function, because a program can be called before it is declared.
     return isCall && (builtins.has(word) || this.#outline !== undefined) ? 'function' : 'name'
   }
 
@@ -150,12 +151,12 @@ class Spans implements ScanListener {
     return next === '' || KEY_SIGNS.has(next)
   }
 
-  /** Adds a piece for the invalid text: a whole string or comment, otherwise one character. */
+  /** Adds a span for the text that failed to scan: a whole string or comment, or else a single character. */
   #skip(offset: number): number | undefined {
     const from = Math.max(this.all.at(-1)?.end ?? 0, offset)
     const rest = this.#text.slice(from).trimStart()
     if (rest === '') return undefined
-    // After a value, the rest of a template is read as if its brace were the opening quote.
+    // After an interpolated expression, match the rest of the template as if the `}` were its opening quote.
     const quote = rest.startsWith('}') ? this.#quotes.pop() : undefined
     const [text, , closingQuote] = STRING.exec(quote === undefined ? rest : quote + rest.slice(1)) ?? []
     const comment = COMMENT.exec(rest)?.[0]
@@ -194,8 +195,8 @@ const COMMENT = /^\/(?:\/.*|\*[\s\S]*?(?:\*\/|$))/
 export const KEY_WORDS: ReadonlySet<string> = new Set([...keyWords, 'expires'])
 /** The punctuation that a key can begin with. */
 const KEY_SIGNS: ReadonlySet<string> = new Set(['"', "'", '$', '('])
-/** The tokens before a statement; empty at the beginning of the text. */
+/** The tokens that can precede a statement. The empty string stands for the start of the text. */
 const BEGINNING: ReadonlySet<string> = new Set(['', ';', '{', '}'])
 const JUMPS: ReadonlySet<string> = new Set(['break', 'continue'])
-/** The tokens after `break` and `continue`. Before other tokens, these words are names. */
+/** The tokens that can follow the keywords `break` and `continue`. Before any other token, both words are names. */
 const AFTER_JUMP: ReadonlySet<string> = new Set(['', ';', '}'])

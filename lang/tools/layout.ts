@@ -36,7 +36,7 @@ export function bracketed(open: string, content: readonly Layout[], last: Layout
   return content.length === 0 ? `${open}${close}` : group(open, indent([softline, ...content]), last, close)
 }
 
-/** Writes all items on one line, or each on its own. */
+/** Separates the items with commas. They are written either all on one line or one per line. */
 export function separated(layouts: readonly Layout[]): readonly Layout[] {
   return layouts.map((layout, index) => (index === 0 ? layout : [',', line, layout]))
 }

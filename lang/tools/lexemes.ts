@@ -27,7 +27,7 @@ export class Lexemes implements ScanListener {
    */
   readonly #comments = new Map<number, Lexeme[]>()
 
-  /** `has: 'tokens'` ignores comments. Throws a TextFault. */
+  /** If `has` is 'tokens', comments are ignored. Throws a TextFault if the text cannot be scanned. */
   constructor(text: string, has: 'all' | 'tokens' = 'all') {
     this.text = text
     this.has = has
@@ -45,7 +45,7 @@ export class Lexemes implements ScanListener {
     else before.push({ start, end })
   }
 
-  /** The text of a token; empty after the last one. */
+  /** Returns the source text of a token, or an empty string if there is no such token. */
   written(token: number): string {
     const piece = this.tokens[token]
     return piece === undefined ? '' : this.text.slice(piece.start, piece.end)

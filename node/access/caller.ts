@@ -14,7 +14,7 @@ export interface Caller {
 /** A request over the network without a token. */
 export const ANONYMOUS: Caller = { secret: '', hash: '' }
 
-/** Enough for the clients of one node. */
+/** The capacity of the `KNOWN` cache, which is enough for the clients of one node. */
 const KNOWN_MAX = 1_000
 
 /** Callers cached by secret, to avoid hashing the token on every request. */

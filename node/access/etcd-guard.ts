@@ -6,8 +6,7 @@ import type { TokenGuard } from './token.ts'
  * read it, and the rights to its keys decide who may attach another key, list the keys, renew the lease or revoke it.
  *
  * Only the programs of the Lease service may write a lease (`forLeases`). Otherwise a client could replace a lease by
- * putting its key. A token without write rights cannot write leases either, because it must not be able to fill the
- * disks.
+ * putting its key. A read-only token cannot write leases at all, because it must not be able to fill the disks.
  */
 export function etcdGuardOf(guard: TokenGuard): TokenGuard {
   const forKeys: TokenGuard = { ...guard, mayRead: (key) => guard.mayRead(key) || isLease(key), isSharedOwner: isLease }

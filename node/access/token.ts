@@ -16,11 +16,11 @@ export interface Rights {
 /** An access token, without its secret. */
 export interface Token extends Rights {
   readonly name: string
-  /** See `hashOfSecret`; in base64url. */
+  /** The result of `hashOfSecret`, in base64url. */
   readonly hash: string
   /** Expiry time in ms since 1970; null if the token never expires. */
   readonly expiresMs: number | null
-  /** ms since 1970 */
+  /** Creation time in ms since 1970. */
   readonly createdMs: number
 }
 
@@ -37,11 +37,11 @@ export interface TokenGuard extends Guard {
   /** Whether the token has write access to at least one key. */
   readonly canWrite: boolean
   /**
-   * Whether the token's requests may create records. Any call grant counts, because a later deployment can make the
-   * program write.
+   * Whether the token's requests may create session records. Any call grant is enough, because a read-only stored
+   * program can later be redeployed as one that writes.
    */
   readonly mayRecord: boolean
-  /** Whether it may call a stored program such as `bank.transfer`. */
+  /** Whether the holder may call a stored program such as `bank.transfer`. */
   mayCall(name: string): boolean
   /** The serialized rights, for equality comparison. */
   readonly rights: string

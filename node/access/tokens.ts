@@ -26,19 +26,22 @@ export class Tokens {
     )
   }
 
-  /** The caller's token, with the guard that applies to the caller. Undefined if there is no such token. It may have expired. */
+  /**
+   * Returns the caller's token with the guard that applies to the caller, or undefined if the token is unknown. Does
+   * not check whether the token has expired.
+   */
   of({ hash, isEtcd }: Caller): KnownToken | undefined {
     return (isEtcd ? this.#forEtcd : this.#byHash).get(hash)
   }
 
-  /** Reads the value of the entry. Throws an Error if it is malformed. */
+  /** Decodes the value stored under `ACCESS_KEY`. Throws an Error if it is malformed. */
   static decode(value: Value): Tokens {
     const list = opened(value)
     if (!Array.isArray(list)) throw new Error('the entry with the access tokens has no list')
     return new Tokens(list.map(opened).map(decodeToken))
   }
 
-  /** The value of the entry. */
+  /** Returns the value to store under `ACCESS_KEY`. */
   encode(): Value {
     return this.all.map(
       ({ name, hash, read, write, call = [], isAdmin, expiresMs, createdMs }) =>

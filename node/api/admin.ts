@@ -22,10 +22,10 @@ import { reasonOf } from '../shared/reason.ts'
 import { type BackupHandler, backupMethod, sendBackup } from './backup.ts'
 import { short } from './unary.ts'
 
-/** Names appear in tables and logs. */
+/** Token names are restricted because they appear in tables and logs. */
 const NAME = /^[\w.@:+-]{1,64}$/
 const HASH_BYTES = 32
-/** Maximum number of prefixes for reading, and for writing. Each request may have to be compared with all of them. */
+/** The maximum number of read prefixes, and of write prefixes, per token. A request may be checked against them all. */
 const PREFIXES_MAX = 100
 const GRANTS_MAX = 100
 
@@ -141,7 +141,7 @@ export function restoreResponse(response: Response): Omit<RestoreResponse, 'lead
   return { ...refusalIn(response), restored }
 }
 
-/** The rights of the caller may have changed since the call was admitted. */
+/** The caller lacks the required rights. They may have changed after the gate admitted the call. */
 export class NotAllowed extends Error {}
 
 /** Converts the response of the executor's `changeTokens`. May reject with `NotAllowed`. */

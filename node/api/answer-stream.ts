@@ -20,7 +20,7 @@ export interface StreamCall {
   /** The headers of the request. A call within the process has none. */
   readonly metadata?: Metadata
   on(event: 'data', listener: (frame: Buffer) => void): unknown
-  /** `end`: the client sends no further requests. `cancelled`, `error`: the connection to the client is gone. */
+  /** `end` means that the client will send no more requests. `cancelled` and `error` mean that it has disconnected. */
   on(event: 'end' | 'cancelled' | 'error', listener: () => void): unknown
   /** Ends the call with a status. */
   emit(event: 'error', refusal: Refusal): unknown
@@ -35,11 +35,11 @@ export interface StreamCall {
 
 /** The receiving half of the stream, which reads the requests. */
 export interface AnswerStreamOwner {
-  /** Encodes a frame with one response. `result`: the encoded result, if it already exists. */
+  /** Encodes a frame with one response. `result` is the encoded result, if it is already available. */
   encode(number: number, response: Response, result?: Uint8Array): Uint8Array
-  /** The client has read some of its responses. */
+  /** Called when the client has read some of its responses. */
   drained(): void
-  /** Whether it holds requests that are not yet read. */
+  /** Whether any received requests are still waiting to be read. */
   hasUnread(): boolean
   /** Called once, when the stream has closed and there is nothing more to read or answer. */
   ended(): void

@@ -20,7 +20,7 @@ const STALLED_MS_MAX = 60_000
 
 type BackupCall = ServerWritableStream<BackupRequest, Buffer>
 
-/** The chunks are already encoded. */
+/** The definition of the Backup method. It skips response serialization, because the chunks are already encoded. */
 export const backupMethod = {
   ...short(AdminService.backup),
   ...RAW_RESPONSES,

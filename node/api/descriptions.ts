@@ -27,7 +27,7 @@ function answerTo(question: ServerReflectionRequest['messageRequest']): Answer {
     case 'fileContainingSymbol':
       return describe(fileWith(question.value))
     default:
-      // There are no extensions.
+      // The remaining request types ask about protobuf extensions, which these services do not use.
       return describe(undefined)
   }
 }

@@ -7,7 +7,7 @@ import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { broken, readProgram, timeoutMs } from './requests.ts'
 
-/** A partly read request: enough to answer it. */
+/** The header fields of a request, which are enough to respond to it without decoding its body. */
 export interface RequestHead {
   readonly number: number
   readonly timeoutMs: number
@@ -40,8 +40,9 @@ export class FrameReader {
   #next = 0
 
   /**
-   * `lane` replaces the session in `Request.session` for programs that need none. `caller`: as in `Request`. Throws an
-   * Error if the frame is malformed outside of its requests, or has more than `clientFrameRequestsMax` of them.
+   * `lane` is used as `Request.session` for programs sent without a session. `caller` becomes `Request.caller`. Throws
+   * an Error if the frame has more than `clientFrameRequestsMax` requests or is malformed. The contents of the requests
+   * are not validated yet.
    */
   constructor(frame: Buffer, lane: string, caller: Caller | undefined, nowMs: number) {
     const reader = readerOf(frame)
@@ -77,8 +78,8 @@ export class FrameReader {
   }
 
   /**
-   * Reads the head of the next request, which must exist. `request` then returns the whole request. Throws an Error if
-   * it is malformed.
+   * Reads the header of the next request, which must exist. Pass the result to `request` to decode the body. Throws an
+   * Error if the header is malformed.
    */
   head(): RequestHead {
     const [start, end] = [this.#places[this.#next], this.#places[this.#next + 1]]

@@ -16,7 +16,7 @@ const FOR_ALL_TOKENS: ReadonlySet<string> = new Set([
 /** Node-to-node services. A forwarded request carries its client's token. */
 const FOR_NODES: ReadonlySet<string> = new Set(['decree.v1.Forward', 'decree.v1.Peer'])
 
-/** Called once for each chunk of a backup. */
+/** This method is called once for each chunk of a backup, so its logging is rate-limited. */
 const RESTORE = '/decree.v1.Admin/Restore'
 
 /** How long a call waits for its token to reach this node, and the polling interval, in ms. */
@@ -37,7 +37,7 @@ type Listener = Parameters<ServerInterceptingCall['start']>[0]
 /** A call that can be rejected at any time. */
 interface Guarded {
   readonly caller: Caller
-  /** Whether any number of responses may follow. */
+  /** Whether the call streams its responses. */
   readonly isStream: boolean
   readonly hasEnded: boolean
   /** The holder that the call was admitted as; null until the call reaches its handler. */

@@ -30,7 +30,7 @@ export interface ApiHandler {
    * even if that is after the deadline.
    */
   submit(request: Request, respond: Respond): void
-  /** `hash`: also hash the whole state, which reads every entry. */
+  /** If `hash` is true, the status includes a hash of the whole state, which requires reading every entry. */
   status(hash: boolean): Promise<NodeStatus>
   /** The node's current load; undefined if it is not reported. */
   load?(): LoadStatus | undefined
@@ -38,7 +38,7 @@ export interface ApiHandler {
   recentEvents?(): RecentEvents
   /** The node's monotonic clock in ms, which `Request.deadlineMs` refers to. */
   nowMs(): number
-  /** The addresses to which callers should report their distances; empty if no reports are needed. */
+  /** The node addresses whose round-trip times clients should measure and report. Empty if no reports are needed. */
   readonly measured?: readonly string[]
   /** The membership to report to clients; null or undefined if unknown. */
   readonly membership?: Membership | null

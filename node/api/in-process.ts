@@ -16,7 +16,7 @@ export interface InProcessClient<Received = ServerFrame> {
   ended(why: Refusal | null): void
 }
 
-/** The generated code for the frames of a call. */
+/** The generated protobuf encoder and decoder for a call's frames. */
 interface Frames<Sent, Received> {
   readonly sent: { encode(frame: Sent): { finish(): Uint8Array } }
   readonly received: { decode(frame: Buffer): Received }
@@ -53,7 +53,7 @@ class InProcessStream<Sent, Received> extends PausableCall implements StreamCall
     this.arrived(asBuffer(this.#frames.sent.encode(frame).finish()))
   }
 
-  /** Ends the call for the client, which receives nothing more. */
+  /** Cancels the call from the client side. The client receives no further callbacks. */
   cancel(): void {
     if (!this.#end()) return
     this.emit('cancelled')

@@ -8,7 +8,7 @@ import { SERVER_OPTIONS } from '../shared/limits.ts'
 import type { ApiHandler } from './index.ts'
 import { serveClients } from './index.ts'
 
-/** A LattiStore client, generated from the contract alone. */
+/** A LattiStore client, generated only from the .proto file. */
 interface KV extends Client {
   execute(request: object, callback: (error: Error | null, response: object) => void): ClientUnaryCall
 }

@@ -48,7 +48,7 @@ function readRequest(reader: WireReader, end: number): { id: bigint; timeout: bi
   return { id, timeout, body: bodyAt === null ? '' : stringAt(reader, bodyAt) }
 }
 
-/** When to try again. The contract has no field for it, so it is sent in gRPC's own trailer for retry delays. */
+/** Returns the retry delay in gRPC's standard pushback trailer, because LattiStore's API has no field for it. */
 function hintOf(response: Response): Metadata | undefined {
   if (response.type !== 'failed' || response.retryAfterMs === undefined) return undefined
   const hint = new Metadata()

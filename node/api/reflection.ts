@@ -18,7 +18,7 @@ export function serveReflection(server: Server): void {
   let loading: Promise<typeof import('./descriptions.ts')> | undefined
   const serverReflectionInfo: handleBidiStreamingCall<Buffer, ServerReflectionResponse> = (call) => {
     const refuse = (refusal: object): void => void call.emit('error', refusal)
-    // Callbacks on the same promise run in order.
+    // Responses stay in request order, because callbacks on the same promise run in order.
     const afterwards = (act: (descriptions: typeof import('./descriptions.ts')) => void): void => {
       loading ??= import('./descriptions.ts')
       loading.then(act).catch(refuse)

@@ -62,7 +62,7 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
     const tag = reader.uint32()
     if (tag === ProgramTag.parameters) {
       count += 1
-      // Each parameter takes at least one token of the text.
+      // Each parameter needs at least one token in the program, so the token limit also bounds their number.
       if (count > limits.programTokensMax) throw broken('A request has more parameters than any program can use.')
       readParameter(reader, reader.partEnd(end), values, parameters)
       continue
@@ -134,7 +134,7 @@ export function stringAt(reader: WireReader, at: number): string {
   return text
 }
 
-/** The error message matches the language's own for the same limit. */
+/** Converts a BeyondLimit to a BadRequest, with the same message that the language uses for that limit. */
 function beyond({ limit, asked }: BeyondLimit, name: string): BadRequest {
   const parameter = `the parameter $${shortened(name)}`
   const subjects = {

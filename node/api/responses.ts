@@ -6,9 +6,11 @@ import { failed, type Response } from '../exec/requests.ts'
 import { reasonOf } from '../shared/reason.ts'
 
 /**
- * Encodes a response without its request number. If a value is nested too deeply to encode, the response becomes a
- * failure. A program that writes such a value fails earlier, so this program can only have read. This function cannot
- * verify that, so it reports the outcome as `unknown` unless the program was aborted.
+ * Encodes a response without its request number.
+ *
+ * If a value is nested too deeply to encode, the response becomes a failure. This should happen only for programs that
+ * just read, because writing such a value fails earlier. This function cannot verify that nothing was written, so it
+ * reports the outcome as `unknown` unless the program aborted.
  */
 export function encodeResponse(response: Response): Uint8Array {
   if (response.type === 'opened') {

@@ -11,8 +11,9 @@ import { futureRevision, type History, type Page } from '../history/index.ts'
 import { writeEntry } from '../store/index.ts'
 
 /**
- * Answers a query from this node's own data. `confirm` runs the request's empty program on the leader. Its revision includes
- * every transaction that has finished, so a node that has merged that revision returns no stale state.
+ * Answers a query from this node's local data. `confirm` runs the request's empty program on the leader, which returns
+ * a revision that covers every completed transaction. Waiting until this node has merged that revision ensures that the
+ * result is not stale.
  */
 export function serveRows(
   history: History,
@@ -32,7 +33,8 @@ export function serveRows(
   }
   const finish = (result: Page | Failure): void => {
     if ('code' in result) return respond(result)
-    // The node may have merged a change of the tokens, and later writes, while the read waited.
+    // Check the token again. While the read was waiting, the node may have merged a token change followed by more
+    // writes.
     ifAllowed((guard) => {
       const { revision } = history.window
       const response = { type: 'committed', revision, reads: new Map(), value: null, complete: true } as const
@@ -41,7 +43,8 @@ export function serveRows(
   }
   const read = (revisionMin: number): void =>
     ifAllowed(() => history.read({ query, revisionMin, deadlineMs, respond: finish }))
-  // A state that this node has merged never changes, but only the leader knows whether a token has just been revoked.
+  // A revision that this node has merged never changes, so reading it needs no confirmation from the leader. If tokens
+  // are in use, confirm anyway, because only the leader knows whether a token has just been revoked.
   const isMerged = query.revision > 0 && query.revision <= history.window.revision
   if (query.local || (isMerged && holderNow() === ANYBODY)) return read(0)
   confirm((response, encoded) => {
@@ -53,7 +56,7 @@ export function serveRows(
 
 function refusalOf({ ranges }: RowsQuery, guard: Guard | undefined): Failure | null {
   for (const { prefix, from, to } of ranges) {
-    // A bound may be a key followed by U+0000.
+    // Allow one extra byte, because a bound may be a key followed by U+0000.
     if ([prefix, from, to].some((key) => Buffer.byteLength(key) > limits.keyBytesMax + 1)) {
       return failed('limit_exceeded', `the prefix and the bounds of a range can have up to ${limits.keyBytesMax} bytes`)
     }
@@ -66,7 +69,7 @@ function refusalOf({ ranges }: RowsQuery, guard: Guard | undefined): Failure | n
   return null
 }
 
-/** Encodes a `Response` without a number. `current`: the latest revision of this node. */
+/** Encodes a page as a `Response` without a request number. `current` is this node's latest revision. */
 function encodePage(current: number, { revision, entries, more, count }: Page, guard: Guard | undefined): Uint8Array {
   return encodedBy((writer) => {
     writer.uint32(ResponseTag.committed).fork()

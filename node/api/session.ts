@@ -19,15 +19,15 @@ import { encodedAnswer, encodeResponse } from './responses.ts'
 /** The version of the client protocol that this software speaks. */
 export const CLIENT_PROTOCOL_VERSION = 1
 
-/** The range from which lanes are drawn, close to the maximum of `randomInt`. */
+/** The upper bound for the random id in `SessionStream.#lane`. It is close to the maximum that `randomInt` supports. */
 const LANES = 2 ** 48 - 1
 
 /** The retry delay for a client with too many pending requests. Some will have been answered by then. */
 const RETRY_AFTER_MS = 100
 
 /**
- * The response headers. They tell the client that reads need no session, who the members are, to which nodes it should
- * report its distances, and whether this node forwards requests, always or when asked to.
+ * Builds the response headers. They tell the client that reads need no session, who the members are, and which nodes to
+ * report round-trip times for. They also say whether this node forwards requests always or only on request.
  */
 function greeting(handler: ApiHandler): Metadata {
   const { measured = [], forwarder, membership = null } = handler
@@ -49,8 +49,8 @@ export class SessionStream implements AnswerStreamOwner {
   readonly #onEnded: () => void
   readonly #answers: AnswerStream
   /**
-   * Stands in for the session in requests without one. Random, so that the leader can tell these requests from those
-   * that other nodes forward.
+   * The placeholder session name for requests sent without a session. It is random, so that the leader can distinguish
+   * this stream's requests from requests that other nodes forward.
    */
   readonly #lane = sessionName('reads', randomInt(1, LANES))
   /** Frames with unread requests. Usually at most one, because the call is paused until they are read. */

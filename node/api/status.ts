@@ -19,7 +19,7 @@ export interface HeldStatus {
   readonly fileBytes: number
   /** Memory of the process, without mapped file pages. */
   readonly memoryBytes: number
-  /** Number of watches of its clients. */
+  /** Number of watches that clients have open on this node. */
   readonly watches: number
   /** Whether the node is out of space, so that writes that grow the data are rejected. */
   readonly isFull: boolean
@@ -29,7 +29,7 @@ export interface HeldStatus {
   readonly delay: DelayStatus | null
 }
 
-/** A member for which the others keep tombstones that they do not need themselves. */
+/** A member that delays tombstone removal: the other members keep tombstones only because this member needs them. */
 export interface DelayStatus {
   /** `host:port` */
   readonly address: string
@@ -129,7 +129,7 @@ export interface SettingsStatus {
 export interface NodeStatus {
   /** Version of the software. */
   readonly version: string
-  /** Null if the node has none yet. */
+  /** Null if the node has no id yet. */
   readonly id: NodeId | null
   /** `host:port` */
   readonly address: string
@@ -146,12 +146,12 @@ export interface NodeStatus {
   readonly revision: number
   /** Statistics of the cache of compiled programs. */
   readonly programs: CacheStats
-  /** By how much this machine's clock is ahead of most members' clocks; 0 while the difference is within a second. */
+  /** How far this machine's clock is ahead of most members' clocks, or 0 if the difference is within a second. */
   readonly clockAheadMs: number
-  /** By how much the time of decrees is ahead of most members' clocks; 0 while the difference is within a second. */
+  /** How far decree timestamps are ahead of most members' clocks, or 0 if the difference is within a second. */
   readonly timeAheadMs: number
   readonly held: HeldStatus
-  /** Found by comparing the node's data with that of other members; 100 at most. */
+  /** Up to 100 faults, found by comparing this node's data with the other members' data. */
   readonly faults: readonly DataFault[]
   /** When the last full data comparison finished, in ms since 1970; 0 if there has been none since the node started. */
   readonly comparedMs: number

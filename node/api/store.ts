@@ -44,10 +44,10 @@ export function serveClients(server: Server, handler: ApiHandler): Streams {
       const holder = handler.gatekeeper?.holderOf(callerOf(call.metadata)) ?? null
       const isUnlimited = handler.gatekeeper == null || holder?.isAdmin === true
       const all = load ? handler.load?.() : undefined
-      // Program texts would reveal key names.
+      // Only admins see program texts, because the texts reveal key names.
       const loaded = all === undefined || isUnlimited ? all : { ...all, programs: [] }
       const recent = load ? handler.recentEvents?.() : undefined
-      // The hash would confirm guesses about the data.
+      // Only admins get the state hash, because it could be used to confirm guesses about the data.
       handler.status(hash && isUnlimited).then(
         (found) =>
           send(null, { ...encodeStatus(isUnlimited ? found : visibleTo(holder, found)), load: loaded, recent }),

@@ -35,7 +35,7 @@ export function takeMessage<M, T>(
   else intake.add(take)
 }
 
-/** Passes what `read` returns to `act`. If `read` throws an Error, `refuse` gets the status for the caller. */
+/** Calls `act` with the result of `read`. If `read` throws, calls `refuse` with an INVALID_ARGUMENT status instead. */
 export function decode<M>(read: () => M, refuse: (refusal: Refusal) => void, act: (message: M) => void): void {
   let message: M
   try {

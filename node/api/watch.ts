@@ -45,7 +45,7 @@ export class WatchCalls {
     let guard = this.#holderOf(call)?.guard
     const stream = watches.accept({
       write: (shared, written) => {
-        // A token that has become invalid keeps its limits until its call is closed.
+        // If the token has become invalid, keep applying its last guard until the call is closed.
         guard = this.#holderOf(call)?.guard ?? guard
         const response = guard === undefined ? shared : withoutHiddenOwners(shared, guard)
         const { cluster } = watches
@@ -71,7 +71,7 @@ export class WatchCalls {
     const requests: Request[] = []
     let hasSentAll = false
     const endIfDone = (): void => {
-      // A client that has sent all its requests still wants the changes.
+      // Keep the call open while it has watches, even if the client has finished sending requests.
       if (!hasSentAll || requests.length > 0 || stream.size > 0 || !this.#streams.has(stream)) return
       end()
       call.end()
@@ -161,7 +161,8 @@ function* take(
     yield
   }
   for (const { id, prefix, after: known = null, cluster = watches.cluster, exact, previous } of begins) {
-    // Revisions from another cluster, such as a lost one at the same address, are meaningless in this one.
+    // A revision from another cluster is meaningless here. This happens if a lost cluster is replaced at the same
+    // address.
     const after = known !== null && cluster !== watches.cluster ? 0 : known
     const problem = stream.has(id) ? `The call already has a watch ${id}.` : problemOf(prefix)
     if (problem !== null) return problem

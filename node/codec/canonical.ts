@@ -63,7 +63,7 @@ function sizeOfMap(bytes: Uint8Array, start: number, end: number, depth: number)
     const pairEnd = at + pairLength
     if (pairEnd > end) return Number.NaN
 
-    // The empty key has no field.
+    // The key field is omitted if the key is empty.
     const hasKey = bytes[at] === ValuePairTag.key
     const keyLength = hasKey ? lengthAt(bytes, at + 1) : 0
     const key = hasKey ? at + 1 + varintBytes(keyLength) : at
@@ -99,7 +99,7 @@ export function isDeeperThan(levels: number, bytes: Uint8Array, start = 0, end =
   return false
 }
 
-/** A non-empty list needs a tag and a length for itself and for its element. */
+/** The minimum size of one nesting level: a tag and a length for the list, and the same for its element. */
 const LEVEL_BYTES_MIN = 4
 
 /** The position of the content of the length-delimited field whose tag is at `at`. */

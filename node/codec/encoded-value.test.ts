@@ -31,7 +31,7 @@ const damagedBytes = fc
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 
-/** The canonical form of the bytes according to the decoder and the writer; null if they are invalid. */
+/** Decodes and re-encodes the bytes to get their canonical form. Returns null if they are invalid. */
 function rewritten(
   bytes: Uint8Array,
   read = (reader: WireReader) => new ValueReader(reader).value(bytes.length),

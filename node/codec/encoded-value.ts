@@ -75,7 +75,10 @@ class EncodedValue extends Encoded {
     return true
   }
 
-  /** A copy without the decoded levels, which keeps neither the program's state nor a larger value in memory. */
+  /**
+   * Returns a copy without the cached decoded levels. The copy retains neither the running program's state nor the
+   * buffer of an enclosing value.
+   */
   detached(): Encoded {
     return new EncodedValue(this.#start === 0 ? this.#source : Buffer.from(this.bytes))
   }
@@ -88,7 +91,7 @@ class EncodedValue extends Encoded {
   }
 }
 
-/** Whether a non-empty list or map lies between the reader's position and `end`, if it is in canonical form. */
+/** Whether the value between the reader's position and `end` is a non-empty list or map. Assumes canonical form. */
 function isContainer({ source, pos }: WireReader, end: number): boolean {
   return (source[pos] === ValueTag.list || source[pos] === ValueTag.map) && end - pos > 2
 }
@@ -160,8 +163,8 @@ function readScalar(reader: WireReader, end: number): Value {
 }
 
 /**
- * Encodes a non-empty list or map, and returns other values unchanged. The result keeps neither a program's state nor a larger
- * value in memory. Throws as `writeValue` does.
+ * Encodes a non-empty list or map, and returns other values unchanged. The result retains neither a running program's
+ * state nor the buffer of an enclosing value. Throws the same errors as `writeValue`.
  */
 export function toEncoded(value: Value): Value {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value

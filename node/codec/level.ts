@@ -13,7 +13,7 @@ export type Nested = (start: number, end: number) => Value
  * `ValueReader`. Damaged bytes cause an Error or a wrong value, but never an endless loop.
  */
 export class LevelReader {
-  /** The size of the level by the language's measure, without the lists and maps inside it. */
+  /** The size of the level as `decodedBytes` would count it, excluding nested lists and maps. */
   size = FIELD_BYTES
   readonly #source: Buffer
   readonly #nested: Nested
@@ -40,7 +40,7 @@ export class LevelReader {
     const map = new Map<string, Value>()
     for (let pair = start; pair < end; pair = endOf(source, pair)) {
       const first = contentOf(source, pair)
-      // The empty key has no field.
+      // The key field is omitted if the key is empty.
       const field = source[first] === ValuePairTag.key ? endOf(source, first) : first
       const key = field === first ? first : contentOf(source, first)
       this.size += field - key

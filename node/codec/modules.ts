@@ -6,12 +6,13 @@ import { MODULE_KEYS } from '../../proto/wire/entries-format.ts'
 // module is only read to compile a program, or to show the source.
 
 export const SUMMARY_PREFIX = `${MODULE_KEYS}/`
-/** Sorts after the summaries, so an unfinished restore has the summary of every module that it has written. */
+/** This prefix sorts after `SUMMARY_PREFIX`, so an unfinished restore never leaves a module without its summary. */
 export const WHOLE_PREFIX = `${MODULE_KEYS}:`
 
 /**
- * Written together with a token that has call grants. It gives decrees, snapshots and backups a format that older nodes reject.
- * An older leader would otherwise drop the grants when it rewrites the tokens.
+ * A marker key that is written together with any token that has call grants. Its presence switches decrees, snapshots
+ * and backups to a format that older nodes reject. An older leader would otherwise drop the grants when it rewrites the
+ * tokens.
  */
 export const GRANTS_KEY = `${MODULE_KEYS} grants`
 
@@ -28,13 +29,13 @@ export function encodeModule(module: StoredModule): Uint8Array {
   return StoredModule.encode(module).finish()
 }
 
-/** Decodes the value of either entry. Throws an Error if it is malformed. */
+/** Decodes a module's summary entry or its full entry. Throws an Error if the value is malformed. */
 export function decodeModule(value: Value): StoredModule {
   if (!(value instanceof Uint8Array)) throw new Error('the entry of a module does not contain bytes')
   return StoredModule.decode(value)
 }
 
-/** Whether an entry of a backup is one of those described here, and can be decoded. */
+/** Whether a backup entry is the grants marker, or a decodable module or summary stored under the correct key. */
 export function isValidModuleEntry(key: string, value: Value): boolean {
   try {
     return key === GRANTS_KEY || keysOfModule(decodeModule(value).name).includes(key)

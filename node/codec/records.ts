@@ -26,7 +26,10 @@ const CHANGE_FORMAT = 2
 // Every decode function throws a ProtocolError with one sentence if a required field is missing or malformed. Protocol
 // Buffers decode a missing field as its default value, which must not be taken for data from a peer or a disk.
 
-/** `NO_BALLOT` is a ballot with counter 0, never a missing one. `what` names the ballot in the error message. */
+/**
+ * A missing ballot is an error: even `NO_BALLOT` is encoded explicitly, with counter 0. `what` names the ballot in
+ * error messages.
+ */
 export function decodeBallot(record: RecordBallot | undefined, what = 'ballot'): Ballot {
   if (record === undefined) throw new ProtocolError(`The ${what} is missing.`)
   if (record.counter === 0 && record.node === '') return NO_BALLOT
@@ -170,7 +173,7 @@ export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-/** A view of the same bytes as a plain `Uint8Array`, which test frameworks compare and print as such. */
+/** Returns a plain `Uint8Array` view of the bytes. Test frameworks compare and print a `Buffer` differently. */
 export function asBytes(buffer: Buffer): Uint8Array {
   return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.byteLength)
 }

@@ -14,14 +14,14 @@ export interface Failure {
   readonly type: 'failed'
   readonly code: ErrorCode
   readonly message: string
-  /** `none`: the request had no effect. `unknown`: it may have taken effect. */
+  /** `none` means that the request had no effect. `unknown` means that it may have taken effect. */
   readonly outcome: 'none' | 'unknown'
   readonly position?: { readonly line: number; readonly column: number }
-  /** For `overloaded`, the retry delay in ms. Not stored in records. */
+  /** For `overloaded`, the retry delay in ms. Not stored in session records. */
   readonly retryAfterMs?: number
-  /** Warnings about the program, if any. Not stored in records, because a retry includes the program again. */
+  /** Warnings about the program, if any. Not stored in session records, because a retry resends the program. */
   readonly notes?: readonly Note[]
-  /** With `not_allowed`: prefixes of the keys that the access token may read. Not stored in records. */
+  /** For `not_allowed`, the key prefixes that the access token may read. Not stored in session records. */
   readonly readable?: readonly string[]
   /** The name of the exceeded limit or of the rejected parameter, or `TOKEN_SUBJECT`. */
   readonly subject?: string | undefined
@@ -41,7 +41,7 @@ export type Result =
       readonly value: Value
       /** False if the recorded result of a repeated request was too large to be kept. */
       readonly complete: boolean
-      /** True if a read may have seen transactions after `revision`. Only PostgreSQL has such states. */
+      /** True if a read may have seen transactions after `revision`. This happens only with PostgreSQL. */
       readonly inexact?: boolean
       readonly notes?: readonly Note[]
     }
@@ -85,7 +85,7 @@ function writeAborted(writer: BinaryWriter, { value, reads, notes }: Aborted): v
   writer.join()
 }
 
-/** The field has the same number in both kinds of results. */
+/** Writes the `reads` field, which has the same field number in `Committed` and `Aborted`. */
 function writeReads(writer: BinaryWriter, reads: ReadonlyMap<string, Value>): void {
   for (const [key, value] of reads) {
     writer.uint32(CommittedTag.reads).fork()
@@ -97,5 +97,5 @@ function writeReads(writer: BinaryWriter, reads: ReadonlyMap<string, Value>): vo
 type Committed = Extract<Result, { type: 'committed' }>
 type Aborted = Extract<Result, { type: 'aborted' }>
 
-/** Number 0 is not encoded. The code that sends the response puts the request's number in front. */
+/** Protobuf omits a field whose value is 0. The sender of the response prepends the actual request number. */
 const NO_NUMBER = 0

@@ -8,7 +8,7 @@ import { finite } from './values.ts'
 
 type ParameterLimit = Extract<Limit, 'parametersBytesMax' | 'valueNestingMax' | 'elementsMax'>
 
-/** A value exceeds one of the language's limits. `asked`: the count at which reading stopped. */
+/** A value exceeds one of the language's limits. `asked` is the size or count at which reading stopped. */
 export class BeyondLimit extends Error {
   override readonly name = 'BeyondLimit'
   readonly limit: ParameterLimit
@@ -32,7 +32,7 @@ export class ValueReader {
   readonly #bytesMax: number
   #spent = 0
 
-  /** `bytesMax`: maximum size of all values together. */
+  /** `bytesMax` limits the combined size of all values read. */
   constructor(reader: WireReader, bytesMax: number = limits.parametersBytesMax) {
     this.#reader = reader
     this.#bytesMax = bytesMax
@@ -57,7 +57,7 @@ export class ValueReader {
     let value: Value | undefined
     while (reader.pos < end) {
       const tag = reader.uint32()
-      // If there are several kinds, the last one counts, as Protocol Buffers specify.
+      // If several fields of the oneof are present, the last one wins, as the protobuf specification requires.
       switch (tag) {
         case ValueTag.null:
           reader.bool()
@@ -175,14 +175,14 @@ export class ValueReader {
     return copyOf(reader.source.subarray(start, end))
   }
 
-  /** Counts a value, or a part of one. Throws BeyondLimit. */
+  /** Deducts `bytes` from the size budget. Throws BeyondLimit if the budget is exceeded. */
   spend(bytes: number): void {
     this.#spent += bytes
     if (this.#spent > this.#bytesMax) throw new BeyondLimit('parametersBytesMax', this.#spent)
   }
 }
 
-/** Copies bytes. Small copies share memory, because allocating it would cost more than copying. */
+/** Copies bytes. Small copies use Node's buffer pool, because a separate allocation costs more than the copying. */
 export function copyOf(bytes: Uint8Array): Uint8Array {
   const copy = Buffer.from(bytes)
   return new Uint8Array(copy.buffer, copy.byteOffset, copy.length)
@@ -197,12 +197,12 @@ export function shortened(name: string): string {
   return name.length > SHOWN_UNITS_MAX ? `${name.slice(0, SHOWN_UNITS_MAX).toWellFormed()}…` : name
 }
 
-/** `before`: number of elements that the list or map already has. */
+/** Checks that a list or map with `before` elements can take one more. */
 function checkElements(before: number): void {
   if (before >= limits.elementsMax) throw new BeyondLimit('elementsMax', before + 1)
 }
 
-/** `depth`: number of lists and maps around a list or map that is not empty. */
+/** Checks that a non-empty list or map may be nested inside `depth` other lists and maps. */
 function checkDepth(depth: number): void {
   if (depth >= limits.valueNestingMax) throw new BeyondLimit('valueNestingMax', depth + 1)
 }

@@ -2,9 +2,7 @@ import type { Value } from '../../lang/index.ts'
 import { limits } from '../../lang/limits.ts'
 import { compareKeys } from '../../lang/values.ts'
 
-/**
- * `depth`: number of lists and maps around the value. Throws an Error if the value is nested too deeply to be decoded.
- */
+/** Throws an Error if a value inside `depth` lists and maps is nested too deeply to be decoded. */
 export function checkDepth(depth: number): void {
   if (depth > limits.valueNestingMax)
     throw new Error(`a value nested deeper than ${limits.valueNestingMax} lists and maps`)

@@ -15,7 +15,7 @@ export interface CrashSubject extends Subject {
   crash(): Storage | Promise<Storage>
 }
 
-/** Crashes come after this many turns of the event loop. */
+/** The delays before each simulated crash, in turns of the event loop. */
 const MOMENTS = [0, 1, 2, 3, 5, 8, 13, 21]
 
 /**

@@ -1,8 +1,8 @@
 /** A test of a conformance suite, for any test runner. */
 export interface NamedTest {
-  /** What it checks, as a statement. */
+  /** Describes the property that the test checks. */
   readonly name: string
-  /** Rejects if the statement is not true. */
+  /** Rejects if the test fails. */
   run(): Promise<void>
 }
 

@@ -40,7 +40,7 @@ function bound(events: NetworkEvents): NetworkEvents {
 }
 
 describe('a network', () => {
-  // Some mistakes show only when a wait of ten seconds expires. That takes 100 rounds of polling on this clock.
+  // Some contract violations are detected only by a ten-second timeout. The fake clock shortens that to 100 polls.
   let ticker: NodeJS.Timeout
   beforeAll(() => {
     vi.useFakeTimers({ toFake: ['performance'] })

@@ -175,7 +175,7 @@ const PROBES: Readonly<Record<Traffic, number>> = { liveness: 0xffffffff, bulk: 
 /** A node's end of the network. */
 class End {
   readonly messages: Uint8Array[] = []
-  /** The numbers that the messages had when they arrived. */
+  /** The number in each message, read on arrival so that later changes to the message can be detected. */
   readonly numbers: number[] = []
   readonly unreachable: string[] = []
   readonly #probed = new Set<number>()

@@ -79,7 +79,7 @@ export class OpenSubject {
     return inTime(this.opened.close(false), 'the storage does not close')
   }
 
-  /** Resolves with the result of `work`. Rejects if the storage fails, and with `otherwise` if it takes too long. */
+  /** Resolves with the result of `work`. Rejects if the storage fails, or with the message `otherwise` on timeout. */
   inTime<T>(work: Promise<T>, otherwise: string): Promise<T> {
     return inTime(Promise.race([work, this.#failed]), otherwise)
   }

@@ -209,7 +209,7 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
   },
 }
 
-/** Records have different sizes, and one is large. */
+/** Returns a test record whose size depends on `number`. Record 3 is large. */
 function recordOf(number: number): Uint8Array {
   return bytesOf(`${number} `.repeat(number === 3 ? 500_000 : 1 + (number % 7) * 40))
 }

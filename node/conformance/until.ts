@@ -5,14 +5,14 @@ import { setTimeout as pause } from 'node:timers/promises'
 const WAIT_MS_MAX = 10_000
 const POLL_MS = 5
 
-/** Waits until `isSo`. Rejects with `otherwise` if that takes too long. */
+/** Polls until `isSo` returns true. Rejects with the message `otherwise` on timeout. */
 export async function until(isSo: () => boolean, otherwise: string): Promise<void> {
   for (const endMs = performance.now() + WAIT_MS_MAX; !isSo(); await pause(POLL_MS)) {
     if (performance.now() > endMs) throw new AssertionError({ message: `after ${WAIT_MS_MAX / 1_000} s, ${otherwise}` })
   }
 }
 
-/** Resolves with the result of `work`. Rejects with `otherwise` if that takes too long. */
+/** Resolves with the result of `work`. Rejects with the message `otherwise` on timeout. */
 export async function inTime<T>(work: Promise<T>, otherwise: string): Promise<T> {
   let isOver = false
   const over = (): void => {

@@ -5,8 +5,8 @@ import { breakWhenSilent } from '../../proto/transport/silence.ts'
 import { LIMITS } from '../shared/limits.ts'
 
 /**
- * A connection is closed if nothing arrives for this many ms. Idle clients are pinged every 20 s, or ping themselves on a
- * direct connection, so a live one always sends something.
+ * A connection is closed if nothing arrives for this many ms. A live client is never silent that long: the server pings
+ * idle clients every 20 s, and clients on direct connections send their own pings.
  */
 const SILENT_MS_MAX = 60_000
 
@@ -26,7 +26,7 @@ type ConnectionInfo = ReturnType<ServerInterceptingCall['getConnectionInfo']>
 
 /** Connection-level signals, independent of any call. */
 export interface Signals {
-  /** Increases the flow-control window, which needs no response. */
+  /** Sends a flow-control window update as a keepalive. It needs no response. */
   sendKeepalive(): void
   /** Asks the client to use a new connection for further calls. */
   goAway(): void
@@ -65,8 +65,8 @@ export class Connection {
   }
 
   /**
-   * Sends a keepalive if data has arrived since the last call but nothing was sent. On a slow link, the client's pings
-   * queue behind a large message, so it would otherwise consider this node dead.
+   * Sends a keepalive if data was received but none was sent since this method last ran. On a slow link, the client's
+   * pings are queued behind its large messages, so the client would otherwise consider this node dead.
    */
   showProgress(): void {
     const { bytesRead, bytesWritten } = this.socket
@@ -85,8 +85,8 @@ export class Connection {
   }
 
   /**
-   * To be called when a call has ended. If the client has reset too many calls, GOAWAY tells it to make further ones on
-   * a new connection. Otherwise Node.js would close this one together with its pending calls.
+   * Call this when a call has finished. If the client has reset too many calls, sends GOAWAY so that the client moves
+   * to a new connection. Otherwise Node.js would close the connection and abort its pending calls.
    */
   ended(stream: ServerHttp2Stream): void {
     if (!isBrokenOff(stream) || this.#isRetired) return

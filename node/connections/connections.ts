@@ -119,7 +119,7 @@ function route(call: Arrival, carrier: Socket, { admission, tasks, clientsMax, s
   tasks.run(call.serve)
 }
 
-/** Serves a connection without grpc-js. It is in `open` until it is closed. */
+/** Serves a connection without grpc-js, and keeps it in `open` until it closes. */
 function takeDirect(server: NodeServer, socket: Socket, carrier: Socket, open: Set<Connection>, limits: Limits): void {
   const direct = new Http2Connection({
     called: (headers, accept) => {
@@ -145,7 +145,7 @@ function takeDirect(server: NodeServer, socket: Socket, carrier: Socket, open: S
   direct.attach(socket)
 }
 
-/** Watches a connection that grpc-js serves. It is in `open` until it is closed. */
+/** Monitors a connection that grpc-js serves, and keeps it in `open` until it closes. */
 function watchSession(session: ServerHttp2Session, carrier: Socket, open: Set<Connection>): void {
   const connection = new Connection(carrier, signalsOf(session))
   open.add(connection)
@@ -155,7 +155,7 @@ function watchSession(session: ServerHttp2Session, carrier: Socket, open: Set<Co
   })
 }
 
-/** Applies `route` to the calls that grpc-js serves. A handler receives its call when the metadata is passed on. */
+/** Applies `route` to the calls that grpc-js serves. A call reaches its handler only once its metadata is forwarded. */
 function routingInterceptor(carriers: ReadonlyMap<string, Socket>, limits: Limits): ServerInterceptor {
   return ({ path }, call) => {
     let isCancelled = false

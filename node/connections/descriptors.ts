@@ -1,8 +1,8 @@
 import { LIMITS } from '../shared/limits.ts'
 
 /**
- * The number of client connections that a node in a cluster of `nodes` nodes can have. `descriptors`: number of files
- * that the process may open.
+ * Returns the maximum number of client connections for a node in a cluster of size `nodes`. `descriptors` is the
+ * process's open file limit.
  */
 export function clientsMax(nodes: number, descriptors: number): number {
   const own = ownDescriptors(nodes)
@@ -21,8 +21,9 @@ interface Report {
 }
 
 /**
- * The number of files that the process may open: the soft limit, which Node.js raises to the hard limit when it starts.
- * Call this before there are connections: it makes a diagnostic report, which looks up the host names of open ones.
+ * Returns the process's open file limit. This is the soft limit, which Node.js raises to the hard limit at startup.
+ * Call this function before opening any connections, because it generates a diagnostic report, which looks up the host
+ * name of every open connection.
  */
 export function descriptorsMax(): number {
   const { userLimits } = process.report.getReport() as Report

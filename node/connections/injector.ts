@@ -13,7 +13,8 @@ export function injectorFor(server: Server): Inject {
   const http2 = newestHttp2Server(server)
   http2.updateSettings({ initialWindowSize: STREAM_WINDOW_BYTES })
   http2.on('session', (session) => {
-    // The only listener so far is that of Node.js, which forwards every stream to the server. grpc-js cannot handle closed ones.
+    // Node.js's default listener, the only one so far, forwards every stream to the server. Replace it with one that
+    // skips closed streams, which grpc-js cannot handle.
     session.removeAllListeners('stream')
     onOpenStream(session, (stream, headers) => http2.emit('stream', stream, headers))
   })
@@ -25,9 +26,12 @@ export function injectorFor(server: Server): Inject {
 }
 
 /**
- * This is the only use of a private field of grpc-js, whose server has no option for flow control and does not expose its sessions.
- * With the default windows, a connection uploads only 64 KiB per round trip. Owning the session and relaying each call to grpc-js
- * avoids the field, but halves the throughput of `KV.execute` (32 callers, one node: from 3,600 to 1,900 calls per second).
+ * Returns the HTTP/2 server that grpc-js created last. This is the only place that reads a private field of grpc-js. It
+ * is needed because grpc-js has no server option for flow control and does not expose its sessions. With the default
+ * windows, a connection uploads only 64 KiB per round trip.
+ *
+ * Owning the session and relaying each call to grpc-js would avoid the private field, but halves the throughput of
+ * `KV.execute` (from 3,600 to 1,900 calls per second, with 32 callers and one node).
  */
 function newestHttp2Server(server: Server): Http2Server {
   const { http2Servers } = server as unknown as { readonly http2Servers?: ReadonlyMap<Http2Server, unknown> }

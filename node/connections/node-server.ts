@@ -10,14 +10,17 @@ import { SERVER_OPTIONS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import type { DirectCall } from './direct-call.ts'
 
-/** The methods that direct connections can call. Their handlers encode and decode the messages, and use only what `DirectCall` has. */
+/**
+ * The methods that direct connections can call. Their handlers must encode and decode messages themselves, and may use
+ * only the API that `DirectCall` implements.
+ */
 const DIRECT: ReadonlySet<string> = new Set(
   [StoreService.session, StoreService.watch, PeerService.exchange, ForwardService.pass].map(({ path }) => path),
 )
 
 /** Decides which calls reach their handlers. */
 export interface Guard {
-  /** For the calls of grpc-js. */
+  /** Checks the calls that grpc-js serves. */
   readonly interceptor: ServerInterceptor
   /** Calls `enter` if the call may be served, and otherwise rejects the call. */
   enter(call: DirectCall, enter: () => void): void
@@ -26,7 +29,7 @@ export interface Guard {
 /** Receives the connections of a server. */
 interface Intake {
   accept(socket: Socket): void
-  /** Sees each call of grpc-js before the guard does. */
+  /** Intercepts each call that grpc-js serves, before the guard does. */
   readonly interceptor: ServerInterceptor
 }
 
@@ -60,7 +63,7 @@ export class NodeServer extends Server {
     return this.#isClosed
   }
 
-  /** `addService` calls it for each method. */
+  /** Also registers the handlers for direct connections. `addService` calls this for each method. */
   override register: Server['register'] = (path, handler, ...more) => {
     const isNew = super.register(path, handler, ...more)
     if (isNew && DIRECT.has(path)) this.#handlers.set(path, handler as unknown as (call: DirectCall) => void)
@@ -124,7 +127,7 @@ export class NodeServer extends Server {
 
   #accept(socket: Socket): void {
     this.#sockets.add(socket)
-    // An error also closes the socket, which is handled.
+    // Errors can be ignored, because an error also closes the socket and the `close` event is handled.
     socket.on('error', () => undefined).once('close', () => this.#sockets.delete(socket))
     if (this.intake === undefined) socket.destroy()
     else this.intake.accept(socket)

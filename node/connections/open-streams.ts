@@ -9,7 +9,7 @@ export function onOpenStream(
   serve: (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void,
 ): void {
   session.on('stream', (stream, headers) => {
-    // An error also closes the stream, which is handled.
+    // Errors can be ignored, because an error also closes the stream and the `close` event is handled.
     stream.on('error', () => undefined)
     if (!stream.closed && !stream.destroyed) serve(stream, headers)
   })

@@ -24,7 +24,7 @@ export type Serve = (socket: Socket, carrier: Socket, protocol: Protocol) => voi
 
 /** How long a rejected connection has to make a call and receive the reason, in ms. */
 const REFUSAL_MS = 1_000
-/** A host among the subject alternative names of a certificate. */
+/** Matches a host name or IP address among a certificate's subject alternative names. */
 const HOST = /(?:^|, )(?:DNS|IP Address):/
 
 /**
@@ -90,7 +90,7 @@ export class SecureListener {
   }
 
   #admit(secured: TLSSocket): void {
-    // An error also closes the socket, which is handled.
+    // Errors can be ignored, because an error also closes the socket and the `close` event is handled.
     secured.on('error', () => undefined)
     const { raw, subjectaltname = '' } = secured.getPeerCertificate()
     const hasCertificate = raw !== undefined

@@ -13,7 +13,7 @@ describe('what takes long', () => {
     const inTurns: number[] = []
     for (let n = 0; n < 20; n += 1) {
       tasks.run(() => {
-        // Services do most of their work in promise callbacks, too.
+        // Like a real service, this task does most of its work in a promise callback.
         Promise.resolve().then(() => {
           hold(4)
           done.push(n)

@@ -73,7 +73,7 @@ export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): voi
     }
   }
   const vote = { type: 'voted', ballot, slot } as const
-  // A repeated request shows that the leader missed the vote; the other members do not need it.
+  // A repeated request means that the leader missed the vote, so resend the vote to the leader only.
   if (message.votesToAll && !isRepetition) {
     for (const { id } of decree.header.config.members) step.sendWhenDurable(id, vote)
   } else step.sendWhenDurable(from, vote)

@@ -53,7 +53,8 @@ class Leader {
         [C, complete.C],
       ] as const) {
         if (its === undefined) continue
-        // `applied` stays 0: no slot was chosen in this ballot, and a higher value would end it.
+        // `applied` stays 0, because no slot was chosen in this ballot and a higher value would make the leader step
+        // down.
         this.hear(id, {
           type: 'heartbeatAck',
           ballot,
@@ -79,7 +80,7 @@ test('as far as all members are complete, tombstones may be dropped', () => {
   const leader = new Leader()
   expect(leader.pass(2, { B: 9, C: 7 })).toBe(7)
   expect(leader.pass(2, { B: 8, C: 9 })).toBe(8)
-  // It never decreases, even if members report less later.
+  // `collectable` never decreases, even if members later report lower slots.
   expect(leader.pass(2, { B: 3, C: 3 })).toBe(8)
 })
 

@@ -10,8 +10,9 @@ import type { NodeId } from './types.ts'
 const IDLE_TICKS = 100
 
 /**
- * The value of `State.collectable` that a leader sends to its followers. Safety does not depend on it, since a node
- * below its source's floor takes a whole snapshot. It only spares slightly lagging nodes from that snapshot.
+ * Computes the `State.collectable` value that a leader sends to its followers. Safety does not depend on this value,
+ * because a node that needs tombstones its source has dropped fetches a whole snapshot instead. The value only saves
+ * slightly lagging nodes from having to do that.
  */
 export function collectableNow(step: Step, phase: Leading): number {
   const { state, options } = step
@@ -19,8 +20,8 @@ export function collectableNow(step: Step, phase: Leading): number {
   for (const [id, follower] of phase.followers) {
     const since = awaySince(state, options, id, follower)
     if (since !== null) state.absentSince.set(id, since)
-    // Older software would take an ordinary snapshot even below the floor. Once `collectable` is above 0, all members
-    // are known to support floors.
+    // Older versions would fetch an incremental snapshot even if the source has dropped tombstones that they need. Once
+    // `collectable` is above 0, all members are known to support floors.
     if (state.collectable === 0 && !state.collectors.has(id)) {
       collectable = 0
       continue
@@ -33,7 +34,10 @@ export function collectableNow(step: Step, phase: Leading): number {
   return state.collectable
 }
 
-/** Under load, the floor rises with other writes. This raises it for the latest deletes when the load has ended. */
+/**
+ * Raises the floor on an idle node, so that the latest tombstones can be dropped. Under load, the floor rises as part
+ * of other writes.
+ */
 export function tickCollecting(step: Step): void {
   const { state } = step
   if (state.tick % IDLE_TICKS !== 0 || state.accepted === null) return
@@ -43,11 +47,14 @@ export function tickCollecting(step: Step): void {
 /** A member that forces the other members to keep tombstones they do not need. */
 export interface CollectingDelay {
   readonly member: NodeId
-  /** `outdated`: its software does not support floors, so nothing may be dropped before it is updated. */
+  /**
+   * `outdated` means that the member's version does not support floors, so no tombstones may be dropped until it is
+   * upgraded.
+   */
   readonly why: 'away' | 'behind' | 'outdated'
-  /** Number of slots that it lacks; null if it has not reported that yet. */
+  /** Number of slots that the member is missing; null if it has not reported its progress yet. */
   readonly slots: number | null
-  /** Time since it disappeared, ticks; null if it is present. */
+  /** How long the member has been unreachable, in ticks; null if it is reachable. */
   readonly awayTicks: number | null
   /**
    * The maximum remaining time that the other members will wait, in ticks. Null if they wait until this member returns

@@ -35,7 +35,7 @@ describe('a core', () => {
     const last = { type: 'syncChunk', after, cursor: '', upTo: 10, floor: 0, chunk: new Uint8Array() } as const
     expect(reborn.step(from(B, A, { ...last, nonce })).persist).toBeNull()
     expect(reborn.state.marks.complete).toBe(0)
-    // The response to its own request is accepted.
+    // The restarted node accepts the response to its own request.
     expect(reborn.step(from(B, A, { ...last, nonce: own.nonce })).persist).not.toBeNull()
     expect(reborn.state.marks.complete).toBe(10)
   })
@@ -114,7 +114,7 @@ describe('a core', () => {
     const backing = (node: NodeId, promised = own) => ({ node, promised })
     const higher = { counter: own.counter + 1, node: B }
     expect(three.isBackedBy(backing(B))).toBe(true)
-    // It has missed the election.
+    // B missed the election, so it has promised nothing.
     expect(three.isBackedBy(backing(B, NO_BALLOT))).toBe(true)
     expect(three.isBackedBy(backing(B, higher))).toBe(false)
     expect(three.isBackedBy(backing(A))).toBe(false)
@@ -180,7 +180,7 @@ describe('a core', () => {
   )
 })
 
-/** A leader with promises of itself and `B`. No slot was ever accepted. */
+/** Returns a leader elected with its own promise and B's. No slot has been accepted yet. */
 function electedCore(config = CONFIG): Core {
   const core = new Core(A, { ...EMPTY, config })
   const handoff = core.step(from(B, A, { type: 'handoff', ballot: { counter: 1, node: B } }))

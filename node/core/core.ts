@@ -44,7 +44,7 @@ export class Core {
     this.#state = createState(id, restored, this.#options, seed)
   }
 
-  /** For observers. Only `step` may change it. */
+  /** The current state, for inspection. Only `step` may change it. */
   get state(): Readonly<State> {
     return this.#state
   }
@@ -60,8 +60,8 @@ export class Core {
   }
 
   /**
-   * Whether a change of members waits for a decree. If no client needs one, the host proposes an empty one as soon as
-   * `canPropose`.
+   * Whether a membership change needs a decree to make progress. If no client request produces one, the host proposes
+   * an empty decree as soon as `canPropose` is true.
    */
   get wantsDecree(): boolean {
     const { phase, settledVersion } = this.#state
@@ -98,7 +98,7 @@ export class Core {
     return collectingDelay(this.#state, this.#options)
   }
 
-  /** See `restTicks`. */
+  /** The number of ticks until the next tick that must be delivered on time. See `restTicks` in rest.ts. */
   get restTicks(): number {
     return restTicks(this.#state, this.#options, this.#rules)
   }
@@ -174,8 +174,8 @@ function receive(step: Step, { cluster, from, to, body }: Message): void {
   const { state } = step
   if (cluster !== state.config.cluster) return
   if (to !== state.id) {
-    // This node reuses the address of an earlier node. If the sender has since been removed, none of the nodes it knows
-    // may be left to notify it.
+    // The message is meant for an earlier node at this address. If the sender has been removed, send it the
+    // configuration, because all the nodes that it knows may be gone.
     const asks = body.type === 'preVote' || body.type === 'config'
     if (asks && !audienceOf(state.config).some(({ id }) => id === from)) sendConfig(step, from)
     return

@@ -5,13 +5,14 @@ import type { Accepted, Ballot, Config, Decree, Marks, NodeId, SyncMark } from '
 export type Event =
   | { readonly type: 'message'; readonly message: Message }
   /**
-   * One unit of time has passed. `collectMax` is the highest slot whose tombstones may be dropped; clients still use
-   * later ones. Default: no limit.
+   * One unit of time has passed. `collectMax` is the highest slot whose tombstones may be dropped, because clients
+   * still need later tombstones. By default there is no limit.
    */
   | { readonly type: 'tick'; readonly collectMax?: number }
   /**
-   * The batch for the next slot. Allowed only while `Core.canPropose` is true. `votesToAll`: followers send their votes
-   * to all members and so learn earlier that the slot is chosen, at the cost of more messages. Default false.
+   * Proposes the batch for the next slot. Allowed only while `Core.canPropose` is true. If `votesToAll` is set,
+   * followers send their votes to all members. They then learn sooner that the slot is chosen, at the cost of more
+   * messages.
    */
   | { readonly type: 'propose'; readonly body: Uint8Array; readonly count: number; readonly votesToAll?: boolean }
   /** Reads are waiting. Starts a round that confirms leadership, unless a sufficient one is about to start. */
@@ -52,8 +53,8 @@ export type Write =
   /** Changes the marks. Tombstones of slots up to `floor` are no longer needed. */
   | ({ readonly type: 'marks' } & Marks)
   /**
-   * A chunk of a snapshot. Merges its rows of slots above `after`, and records the progress of the sync. `whole`: first
-   * deletes the rows that are missing in the chunk.
+   * Applies a snapshot chunk: merges its rows from slots above `after`, and records the progress of the sync. If
+   * `whole` is set, local rows in that range that are missing from the chunk are deleted first.
    */
   | {
       readonly type: 'chunk'
@@ -64,13 +65,13 @@ export type Write =
     }
   /** Chosen decrees of slots up to this one are no longer needed, except the one in the slot of the accepted decree. */
   | { readonly type: 'forget'; readonly through: number }
-  /** This node belongs to this cluster, permanently. This is the latest configuration that it knows. */
+  /** Records that this node permanently belongs to the cluster. `config` is the latest configuration it knows. */
   | { readonly type: 'formed'; readonly config: Config }
 
 /**
  * The part of a whole snapshot that a chunk covers: the rows after the cursor `behind`, up to `through` (or to the end,
- * if empty). A local row in this range with a slot up to `upTo` was deleted if it is missing from the chunk. Its
- * tombstone is kept, because the node guarantees to have all tombstones above its floor.
+ * if `through` is empty). If a local row in this range has a slot up to `upTo` and is missing from the chunk, the row
+ * has been deleted. The node keeps a tombstone for it, because a node must have all tombstones above its floor.
  */
 export interface WholeRange {
   readonly behind: string
@@ -112,9 +113,7 @@ export type Notice =
   | { readonly type: 'learned'; readonly slot: number }
   /** The confirming round `round` starts now. It covers every read that arrived before this notice. */
   | { readonly type: 'round'; readonly round: number }
-  /**
-   * When a majority answered round `round`, it had not promised a higher ballot. This confirms all earlier rounds too.
-   */
+  /** A majority responded to `round` without having promised a higher ballot. This also confirms all earlier rounds. */
   | { readonly type: 'confirmed'; readonly round: number }
   /** This node has been removed from the cluster, which does not need it any more. */
   | { readonly type: 'removed'; readonly config: Config }
@@ -136,5 +135,5 @@ export type Notice =
       readonly upTo: number
     }
 
-/** `candidate`: the node asks for promises, completes its state, or waits until the re-proposed slot is chosen. */
+/** A `candidate` is requesting promises, catching up, or waiting for its re-proposed slot to be chosen. */
 export type Role = 'follower' | 'candidate' | 'leader'

@@ -42,7 +42,8 @@ export function tickElection(step: Step): void {
 function askForPreVotes(step: Step): void {
   const { state } = step
   waitForElection(step)
-  // Too few have answered. A member that was away does not know those that have joined since, and cannot answer them.
+  // The previous pre-vote got too few replies, so share the configuration. A member that was offline cannot reply to
+  // nodes that joined in the meantime, because it does not know them.
   if (state.phase.type === 'preVoting') shareConfig(step)
   state.nonce += 1
   state.phase = { type: 'preVoting', nonce: state.nonce, granted: new Set([state.id]) }
@@ -106,7 +107,10 @@ export function onHandoff(step: Step, from: NodeId, { ballot }: Body<'handoff'>)
   prepare(step)
 }
 
-/** The stream to `node` is broken and cannot be opened again, so a leader or successor there is dead or cut off. */
+/**
+ * Handles the permanent failure of the stream to `node`. If `node` is the leader or the handoff successor, it is
+ * assumed to have crashed or to be partitioned.
+ */
 export function onUnreachable(step: Step, node: NodeId): void {
   const { state } = step
   if (state.phase.type === 'leading' && state.phase.handoff?.to === node) giveUpHandoff(step, state.phase)

@@ -25,7 +25,7 @@ describe('formation', () => {
     c.receive(a.announcement)
     c.pledged(configOf(c.receive(b.announcement)))
     expect(a.receive(c.announcement)).toEqual({ type: 'formed', config: pledge })
-    // The others may learn it from the first node that knows.
+    // The other nodes can learn that the cluster is formed from the first node that knows.
     expect(b.receive({ ...a.announcement, formed: pledge })).toEqual({ type: 'formed', config: pledge })
   })
 

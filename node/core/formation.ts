@@ -10,12 +10,12 @@ export interface FormAnnouncement {
   /** The configuration that the sender has durably pledged to found. It never pledges another one. */
   readonly pledge: Config | null
   readonly formed: Config | null
-  /** Whether the sender wants to join the receiver's cluster, at this address. */
+  /** Whether the sender wants to join the receiver's cluster at `address`. */
   readonly joins: boolean
 }
 
 export type FormStep =
-  /** Nothing to do except to keep sending `news`. */
+  /** Nothing to do except to keep sending `announcement`. */
   | { readonly type: 'wait' }
   /** Make this pledge durable, then call `pledged`. */
   | { readonly type: 'pledge'; readonly config: Config }
@@ -66,7 +66,7 @@ export class Formation {
     this.#known.set(address, id)
   }
 
-  /** To be sent to every address repeatedly. */
+  /** The message that the host must send to every address periodically. */
   get announcement(): FormAnnouncement {
     return {
       from: this.#id,
@@ -78,7 +78,10 @@ export class Formation {
     }
   }
 
-  /** The addresses of the nodes for which this one waits: those it has not heard from, then those that have not pledged. */
+  /**
+   * The addresses that this node is waiting for. Before it pledges, these are the nodes that have not contacted it.
+   * Afterwards, they are the nodes that have not made the same pledge.
+   */
   get awaited(): readonly string[] {
     if (this.#pledge === null) return this.#addresses.filter((address) => !this.#known.has(address))
     const { cluster, members } = this.#pledge
@@ -132,7 +135,10 @@ export class Formation {
     return { cluster: this.#hash(members.map(({ id, address }) => `${id} ${address}\n`).join('')), version: 1, members }
   }
 
-  /** There is a cluster. This node belongs to it if it has pledged to found it, or if it has been added. */
+  /**
+   * Handles the discovery of an existing cluster. This node belongs to the cluster if it pledged to found it or has
+   * been added to it.
+   */
   #join(config: Config): FormStep {
     const isIncluded = audienceOf(config).some(({ id }) => id === this.#id)
     if (isIncluded || this.#pledge?.cluster === config.cluster) return { type: 'formed', config }

@@ -6,7 +6,10 @@ import { type Accepted, type Ballot, compareBallots, type Marks, NO_BALLOT } fro
 /** Identifies an accepted decree. */
 export type Vote = Pick<Accepted, 'ballot' | 'slot'>
 
-/** Omits the decree, which is too large for an assertion message. Returns slot 0 if nothing is accepted. */
+/**
+ * Returns the ballot and slot without the decree, which is too large for an assertion message. The slot is 0 if nothing
+ * is accepted.
+ */
 export function voteOf(accepted: Vote | null): Vote {
   return { ballot: accepted?.ballot ?? NO_BALLOT, slot: accepted?.slot ?? 0 }
 }

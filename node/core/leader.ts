@@ -214,9 +214,11 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
 }
 
 /**
- * Ends this ballot if the sender has promised a higher one (rule C). If it has only accepted a higher slot, its vote is
- * not needed: it cannot be among the promisers, which are a majority. Ending the ballot in that case could repeat
- * forever, if the same majority promises first each time.
+ * Abandons this ballot if the sender has promised a higher ballot (rule C).
+ *
+ * A refusal is ignored if the sender has only accepted a higher slot. Such a sender cannot be among the nodes that
+ * promised, and they form a majority without it. Abandoning the ballot in that case could repeat forever, if the same
+ * majority promises first each time.
  */
 export function onRefused(step: Step, message: Body<'refused'>): void {
   const { state, options } = step

@@ -4,9 +4,9 @@ import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
 /**
- * Counts votes on a node that does not lead (rule D): a decree is chosen if a majority has accepted it in one ballot,
- * whichever node counts. Votes usually go to the leader alone, which informs the others. If the members are far apart,
- * the leader has the votes sent to all (`votesToAll`).
+ * Counts votes on a node that is not the leader (rule D). A decree is chosen once a majority has accepted it in one
+ * ballot, regardless of which node counts the votes. Votes usually go only to the leader, which notifies the other
+ * members. If the members are far apart, the leader asks them to broadcast their votes (`votesToAll`).
  */
 export function onVoteObserved(step: Step, from: NodeId, vote: Body<'voted'>): void {
   const { state, rules } = step

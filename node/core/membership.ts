@@ -51,11 +51,11 @@ function withoutRemoved(config: Config, { add, remove, timeMs }: MemberChange): 
 }
 
 /**
- * The configuration that the decree of `slot` should introduce; null if there is nothing to change yet.
+ * Returns the configuration that the decree of `slot` should introduce, or null if there is nothing to change yet.
  *
- * Members change one at a time, so that a majority before and a majority after the change share a node. The change
- * waits until a majority of the new members is complete enough. Otherwise several changes in a row could leave a
- * majority that lacks an old slot.
+ * Members change one at a time, so that any majority before the change overlaps any majority after it. The change waits
+ * until a majority of the new members has caught up. Otherwise several consecutive changes could leave a majority in
+ * which no node has some old slot.
  */
 export function nextConfig(step: Step, phase: Leading, slot: number): Config | null {
   const { ruling, requested } = phase
@@ -94,8 +94,9 @@ function mayRule(step: Step, phase: Leading, next: Config, slot: number): boolea
 }
 
 /**
- * Whether a node is present and has answered a heartbeat since the last step of the change. A member may have failed so
- * recently that it still seems present; without it, the new members may have no majority.
+ * Whether a node is reachable and has answered a heartbeat since the current configuration took effect. The heartbeat
+ * is required because a member that has just failed still looks reachable, and the new configuration may have no
+ * majority without that member.
  */
 function hasAnswered(step: Step, phase: Leading, id: NodeId): boolean {
   if (id === step.state.id) return true
@@ -113,7 +114,7 @@ function isPresent({ state, options }: Step, phase: Leading, id: NodeId): boolea
   return follower !== undefined && state.tick - follower.heardAt <= options.suspectTicksMax
 }
 
-/** The slot up to which a node is known to be complete durably. */
+/** The slot up to which a node is known to have durably merged everything. */
 function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
   if (id === state.id) return state.durableComplete
   const follower = phase.followers.get(id)
@@ -143,7 +144,7 @@ export function learnConfig(step: Step, config: Config): void {
   if (state.phase.type === 'leading') updateFollowers(step, state.phase)
 }
 
-/** Updates the leader's followers to cover both the ruling configuration and the latest known one. */
+/** Updates the leader's followers to cover both the configuration in effect (`ruling`) and the latest known one. */
 export function updateFollowers({ state }: Step, phase: Leading): void {
   const needed = new Set([...audienceOf(phase.ruling), ...audienceOf(state.config)].map(({ id }) => id))
   needed.delete(state.id)

@@ -44,8 +44,8 @@ export type MessageBody =
   /** A vote for a decree, sent when the accepted decree is durable. */
   | { readonly type: 'voted'; readonly ballot: Ballot; readonly slot: number }
   /**
-   * The sender lacks the decree of `slot`. Either it cannot accept slot + 1 and has written nothing (rule A3), or it has received
-   * the slot with a snapshot.
+   * The sender lacks the decree of `slot`. Either the sender cannot accept slot + 1 and has written nothing (rule A3),
+   * or it received the slot's data in a snapshot, which contains no decrees.
    */
   | { readonly type: 'missing'; readonly ballot: Ballot; readonly slot: number; readonly complete: number }
   /** The receiver's ballot or slot is outdated (rules A1, B). */
@@ -57,8 +57,8 @@ export type MessageBody =
       readonly config: Config
     }
   /**
-   * A sign of life from the leader. `chosen` is the latest slot chosen in this ballot, 0 if there is none (rule F).
-   * `collectable`: see `State.collectable`.
+   * The leader's heartbeat. `chosen` is the latest slot chosen in this ballot, or 0 if there is none (rule F). For
+   * `collectable`, see `State.collectable`.
    */
   | {
       readonly type: 'heartbeat'
@@ -108,16 +108,16 @@ export type MessageBody =
       /** For a snapshot, the row to resume after. Empty to start from the beginning. */
       readonly cursor: string
       /**
-       * Include rows beyond the source's `complete`, as a snapshot. A new leader needs them to complete its state (rule
-       * C).
+       * Requests a snapshot that also includes rows from slots above the source's `complete` mark. A new leader needs
+       * those rows to catch up (rule C).
        */
       readonly everything: boolean
       /** Send rows, not decrees. A node that requests a whole snapshot already has most of the decrees. */
       readonly whole: boolean
       /**
-       * Set if the sender only compares the rows with its own. The rows on disk are then sufficient, provided they
-       * include every slot up to this one. The host answers such requests, so the core never sees them. Absent for
-       * syncs.
+       * Set if the sender only wants to compare the rows with its own copy, and absent for a real sync. For a
+       * comparison, the rows on disk are sufficient if they include every slot up to this value. The host answers such
+       * requests, so the core never sees them.
        */
       readonly compares?: number
     }

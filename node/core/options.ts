@@ -14,15 +14,15 @@ export interface CoreOptions {
   /** Time until an unanswered `accept` is repeated. It doubles with each repetition. Default 20. */
   readonly resendTicks: number
   /**
-   * Time for which an absent member keeps the others from dropping tombstones. A member that was away for longer may
-   * have to take a whole snapshot. Default 360,000 (an hour).
+   * How long the other members keep tombstones for an absent member. A member that is absent for longer may have to
+   * fetch a whole snapshot. Default 360,000 (an hour).
    */
   readonly absentTicks: number
   /** Maximum number of chosen decrees kept for members that are slightly behind. Default 256. */
   readonly recentSlotsMax: number
-  /** Maximum total size of their bodies, bytes. Default 32 MiB. */
+  /** Maximum total size of the retained decree bodies, in bytes. Default 32 MiB. */
   readonly recentBytesMax: number
-  /** Maximum total size of the bodies that answer one sync request, bytes. Default 4 MiB. */
+  /** Maximum total size of the decree bodies sent in response to one sync request, in bytes. Default 4 MiB. */
   readonly syncBytesMax: number
 }
 

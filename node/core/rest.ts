@@ -6,9 +6,9 @@ import type { Leading, State } from './state.ts'
 const OVERDUE_TICKS = 2
 
 /**
- * Returns the number of ticks until the next one that must be delivered on time (at least 1). Earlier ticks detect no
- * failure and nothing waits for them. The host may deliver them late, in a batch, as long as they precede any other
- * event.
+ * Returns the number of ticks (at least 1) until the next tick that must be delivered on time. The ticks before it
+ * cannot detect a failure, and nothing is waiting for them. The host may therefore deliver them late and in a batch, as
+ * long as it does so before any other event.
  */
 export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules): number {
   const { phase, tick } = state

@@ -4,18 +4,21 @@ import type { NodeId } from './types.ts'
 
 /** Number of failed ballots before time-outs begin to grow. */
 const ELECTIONS_BEFORE_BACKOFF = 3
-/** Maximum number of times that they double. */
+/** Maximum number of times that the timeouts double. */
 const DOUBLINGS_MAX = 4
 
 /**
- * The factor for time-outs. If disks or networks are so slow that no election succeeds in the usual time, each
- * candidate interrupts the previous one. Growing time-outs prevent that at any speed.
+ * Returns the backoff multiplier for timeouts. If disks or networks are so slow that no election finishes in the usual
+ * time, each candidate interrupts the previous one. Exponential backoff prevents that livelock.
  */
 export function patience({ state }: Step): number {
   return 2 ** Math.min(Math.max(0, state.failedElections - ELECTIONS_BEFORE_BACKOFF), DOUBLINGS_MAX)
 }
 
-/** Records contact from a leader, or from a candidate that received a promise. No higher ballot is known here. */
+/**
+ * Records contact from a leader, or from a candidate that this node has promised to support. The caller has checked
+ * that no higher ballot is known.
+ */
 export function recordLeaderContact(step: Step, leader: NodeId): void {
   const { state } = step
   state.leaderHeardAt = state.tick

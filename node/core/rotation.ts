@@ -40,8 +40,8 @@ export function tickRotation(step: Step, phase: Leading): void {
 }
 
 /**
- * The successor is silent, so this node continues to lead. If the successor has begun after all, its ballot is higher
- * and wins.
+ * Abandons the handoff because the successor has not responded, so this node remains the leader. If the successor did
+ * start an election, its higher ballot still wins.
  */
 export function giveUpHandoff(step: Step, phase: Leading): void {
   if (phase.handoff === null) return
@@ -56,8 +56,8 @@ export function giveUpHandoff(step: Step, phase: Leading): void {
 }
 
 /**
- * Stops proposing if there is a suitable successor; the slot in flight may still be chosen. `wanted`: the only member
- * that may take over.
+ * Starts a handoff and stops proposing, if there is a suitable successor. The slot in flight may still be chosen. If
+ * `wanted` is given, only that member may take over.
  */
 export function beginHandoff(step: Step, phase: Leading, wanted?: NodeId): void {
   const to = successor(step, phase, wanted)

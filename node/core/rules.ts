@@ -20,13 +20,18 @@ export interface Rules {
   isChosenOne(accepted: Accepted, chosenIn: Ballot): boolean
   /** D: a vote counts for only one ballot and slot, which must match this node's accepted decree. */
   isVoteFor(accepted: Accepted, ballot: Ballot, slot: number): boolean
-  /** A3: an acceptor that lacks the patch of the previous slot responds with `missing` … */
+  /**
+   * A3: always false. An acceptor that lacks the previous slot's patch responds with `missing` instead of accepting.
+   */
   mayAcceptWithoutPrevious(): boolean
-  /** … and writes nothing. */
+  /** A3: always false. An acceptor that responds with `missing` writes nothing. */
   writesBeforeMissing(): boolean
   /** B: promises never decrease. Only the owner of a ballot may request the same promise again. */
   refusesPrepare(promised: Ballot, ballot: Ballot, isOwner: boolean): boolean
-  /** C: all slots up to this one are merged. A leader may execute only when it has all slots before its first one. */
+  /**
+   * C: returns the slot up to which everything is merged. A leader may execute programs only after merging all slots
+   * before the first slot that it proposes.
+   */
   completeThrough(marks: Marks): number
   /** The slot up to which this node may drop tombstones, if all members are complete up to `collectable`. */
   floorOf(marks: Marks, collectable: number): number
@@ -37,14 +42,14 @@ export interface Rules {
    * `floor`.
    */
   mayEnd(upTo: number, floor: number): boolean
-  /** C, D: whether these nodes are a majority of the members of `config`. Non-members do not count. */
+  /** C, D: whether the nodes for which `has` is true form a majority of `config`. Non-members do not count. */
   isQuorum(config: Config, has: (id: NodeId) => boolean): boolean
   /**
    * Membership: whether a node that is durably complete up to `complete` is sufficiently caught up for a change
    * proposed in `slot`. This must hold for a majority of the new members.
    */
   hasEnough(complete: number, slot: number): boolean
-  /** Membership: a replacement takes two decrees, never one. */
+  /** Membership: always false. Replacing a member takes two decrees. */
   replacesAtOnce(): boolean
   /**
    * Membership: whether a removed member may leave. Until a slot is chosen under the configuration without it, its

@@ -61,7 +61,7 @@ const NOTICES: Record<Notice['type'], true> = {
   removed: true,
 }
 
-/** Each rule of the protocol, omitted or wrong. */
+/** Mutations that each omit or break one rule of the protocol. */
 const MISTAKES: Record<string, Partial<Rules>> = {
   'A1 without the promise': { refusesAccept: (_, accepted, __, slot) => accepted !== null && accepted.slot > slot },
   'A1 without the slot': { refusesAccept: (promised, _, ballot) => compareBallots(ballot, promised) < 0 },

@@ -27,7 +27,7 @@ export interface State {
 
   /** The durable part of `marks.complete`. Only this value is reported to other nodes. */
   durableComplete: number
-  /** The latest token given out, and the latest one known to be durable. */
+  /** The latest write token issued, and the latest write token known to be durable. */
   token: number
   durableToken: number
   /** Messages to send when the writes of a token are durable, in order. */
@@ -56,7 +56,7 @@ export interface State {
    * `patience`.
    */
   failedElections: number
-  /** Until this tick, this node refuses pre-votes to worse candidates; 0 if that is not decided yet. */
+  /** Until this tick, this node refuses pre-votes from candidates with worse credentials. 0 until the first refusal. */
   deferUntil: number
 
   /**
@@ -77,7 +77,10 @@ export interface State {
   sync: Sync | null
   /** Tick since which this node has been behind; 0 if it is not. */
   behindSince: number
-  /** Tick since which this node has waited for the decree of the latest slot, which came with a snapshot; 0 if it does not. */
+  /**
+   * The tick at which this node began waiting for the latest slot's decree, after receiving that slot in a snapshot. 0
+   * if it is not waiting.
+   */
   lacksDecreeSince: number
 }
 
@@ -125,11 +128,11 @@ export interface Leading {
   ruling: Config
   /** The latest round at the time `ruling` took effect. */
   rulingSince: number
-  /** The configuration that the next decree should introduce, by request; null if there is none. */
+  /** The configuration that the host has asked the next decree to introduce; null if there is none. */
   requested: Config | null
   /**
-   * The promisers still to be asked while this node catches up from a majority of them. Null if that has not been
-   * necessary.
+   * If no single node has all the slots that this leader is missing, it syncs from every node that promised. This list
+   * holds the nodes still to be asked. Null if that has not been necessary.
    */
   union: NodeId[] | null
   /** The latest slot chosen in this ballot; 0 if there is none. */
@@ -161,22 +164,24 @@ export interface Follower {
   heardAt: number
   /** Tick at which contact resumed after a suspected failure; -Infinity if that has not happened in this ballot. */
   returnedAt: number
-  /** The highest round that it has answered. */
+  /** The highest heartbeat round that the member has answered. */
   round: number
   /** The member's durable `complete` mark as reported in this ballot, or -1 before its first report. */
   complete: number
   /** The member's lag at last contact, in slots. */
   lag: number
-  /** Latency of its latest vote, in ticks; Infinity if a handoff to it has failed since. */
+  /** Latency of the member's latest vote, in ticks; Infinity if a handoff to the member has failed since. */
   voteTicks: number
   /** Tick at which `voteTicks` was set. */
   timedAt: number
-  /** The latest run of consecutive slots for which it has voted. */
+  /** The latest range of consecutive slots that the member has voted for. */
   votedFrom: number
   votedTo: number
-  /** The version of its configuration as reported in this ballot; 0 if not reported yet, or if its software is old. */
+  /**
+   * The member's configuration version as reported in this ballot. 0 if it has not reported yet or runs old software.
+   */
   configVersion: number
-  /** Until this tick, the decree that it requested in an idle cluster may still be in transit. */
+  /** In an idle cluster, a decree that the member requested is not resent before this tick, as it may be in transit. */
   resendAt: number
 }
 
@@ -198,7 +203,7 @@ export interface Sync {
   readonly source: NodeId
   /** Whether rows beyond the source's `complete` are requested as well. The end of such a sync changes no marks. */
   readonly everything: boolean
-  /** Whether a whole snapshot is requested, because this node is below the floor of some other node. */
+  /** Whether a whole snapshot is requested, because another node may have dropped tombstones that this node needs. */
   readonly whole: boolean
   /** The request covers rows of slots above this one; 0 for a whole snapshot. */
   readonly after: number

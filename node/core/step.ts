@@ -34,14 +34,14 @@ export class Step {
   }
 
   /**
-   * Sends a message when everything written so far, including this step, is durable. It may be addressed to this node,
-   * as its own vote is.
+   * Sends a message once all writes so far, including this step's, are durable. The recipient may be this node itself,
+   * for example for its own vote.
    */
   sendWhenDurable(to: NodeId, body: MessageBody): void {
     this.#post(this.#afterDurable, to, body)
   }
 
-  /** Sends a message to all other members, and to a new one that is still learning. */
+  /** Sends a message to all other members, and to a joining node that is still a learner. */
   broadcast(body: MessageBody): void {
     for (const { id } of audienceOf(this.state.config)) if (id !== this.state.id) this.send(id, body)
   }

@@ -13,7 +13,7 @@ export function tickSync(step: Step): void {
     if (state.tick - state.sync.progressAt < SILENCE_FACTOR * options.suspectTicksMax) return
     const { source, everything } = state.sync
     state.sync = null
-    // A leader that completes its state chooses the sources itself.
+    // A new leader chooses its own sources in `catchUpBeforeLeading`.
     if (!everything && state.phase.type !== 'leading') startSync(step, nextSource(step, source))
     return
   }
@@ -55,7 +55,7 @@ export function startSync(step: Step, source: NodeId, everything = false): void 
 function ask(step: Step, source: NodeId, cursor: string, everything: boolean): void {
   const { state, rules } = step
   const complete = rules.completeThrough(state.marks)
-  // Below the floor of another node, only a whole snapshot shows which keys were deleted.
+  // If another node has dropped tombstones that this node needs, only a whole snapshot shows which keys were deleted.
   const whole = !everything && rules.isBelowFloor(complete, state.floorMet)
   const after = whole ? 0 : complete
   state.nonce += 1
@@ -84,7 +84,7 @@ export function onSyncRequest(step: Step, from: NodeId, request: Body<'syncReque
   step.notice({ type: 'serve', to: from, nonce, after, cursor, upTo: complete })
 }
 
-/** All decrees have been sent. Those that arrived have already moved the marks. */
+/** Handles the notice that the source has sent all its decrees. The decrees that arrived are already merged. */
 export function onSyncEnd(step: Step, from: NodeId, message: Body<'syncEnd'>): void {
   const { state, rules } = step
   const { sync } = state
@@ -107,8 +107,8 @@ function askLeader(step: Step, source: NodeId): void {
 }
 
 /**
- * A chunk of a snapshot. The chunk and the progress of the sync are one write; the marks change only after the last
- * chunk.
+ * Handles a snapshot chunk. The chunk and the sync progress are written atomically. The marks change only after the
+ * last chunk.
  */
 export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>): void {
   const { state, rules } = step
@@ -125,16 +125,16 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
 function restartWithWholeSnapshot(step: Step, source: NodeId): void {
   const { state } = step
   state.syncMark = null
-  // A leader that completes its state then asks the other promisers again.
+  // A new leader that is catching up must then sync again from the other nodes that promised.
   if (state.phase.type === 'leading') state.phase.union = null
   ask(step, source, '', false)
 }
 
-/** Handles a chunk for a leader that completes its state from several promisers. */
+/** Handles a chunk for a new leader that is catching up from several of the nodes that promised. */
 function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChunk'>): void {
   const { state } = step
-  // The chunk may restore deleted keys in the range that a snapshot in progress has already covered, so that snapshot
-  // is void.
+  // Discard the progress of any unfinished snapshot, because this chunk may resurrect deleted keys in the range that
+  // the snapshot has already covered.
   state.syncMark = null
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: null, whole: null })
   if (cursor !== '') return ask(step, from, cursor, true)
@@ -145,8 +145,8 @@ function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChu
 }
 
 /**
- * `behind`: the cursor where this chunk of a whole snapshot begins; null for an ordinary snapshot, which has only rows
- * above this node's `complete`.
+ * For a whole snapshot, `behind` is the cursor at which this chunk begins. It is null for an incremental snapshot,
+ * which contains only rows from slots above this node's `complete` mark.
  */
 function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, behind: string | null): void {
   const { state, rules } = step
@@ -174,8 +174,9 @@ export function onChosen(step: Step, from: NodeId, message: Body<'chosen'>): voi
 }
 
 /**
- * A snapshot contains no decree, but watches and the history need that of the latest slot. Usually the next decree arrives soon.
- * In an idle cluster it does not, so the node asks the leader.
+ * Asks the leader for the latest slot's decree if that slot arrived in a snapshot. Snapshots contain no decrees, but
+ * watches and the history need the latest one. This matters only in an idle cluster, because otherwise the next decree
+ * arrives soon.
  */
 export function requestLatestDecree(step: Step, leader: NodeId, { ballot, chosen }: Body<'heartbeat'>): void {
   const { state, options } = step

@@ -5,7 +5,7 @@ export type NodeId = string
 
 /** Ordered by counter, then by the id of the proposing node. See `compareBallots`. */
 export interface Ballot {
-  /** From 1; 0 only in `NO_BALLOT`. A safe integer. */
+  /** A safe integer starting at 1. Only `NO_BALLOT` has counter 0. */
   readonly counter: number
   readonly node: NodeId
 }
@@ -82,7 +82,7 @@ export interface DecreeHeader {
   readonly config: Config
   /** The configuration from the next slot on. Absent if it stays the same. */
   readonly next?: Config
-  /** Always 0; heartbeats transmit this value. */
+  /** Always 0. The actual value is sent in heartbeats. */
   readonly collectable: number
   /** Number of transactions in the body. */
   readonly count: number
@@ -107,7 +107,7 @@ export interface Accepted {
 export interface Marks {
   /** The patches of all slots up to this one are merged. Never decreases; 0 if there is none. */
   readonly complete: number
-  /** The first slot of the latest merged run without gaps, which ends at `applied`. */
+  /** The first slot of the latest contiguous range of merged slots. The range ends at `applied`. */
   readonly from: number
   /** The highest merged slot; at least `complete`. */
   readonly applied: number
@@ -115,7 +115,7 @@ export interface Marks {
   readonly floor: number
 }
 
-/** Nothing is merged. The run from 1 to 0 is empty. */
+/** The marks of a node that has merged nothing. The range from slot 1 to slot 0 is empty. */
 export const NO_MARKS: Marks = { complete: 0, from: 1, applied: 0, floor: 0 }
 
 /** Progress of a snapshot sync. It is durable, so that the sync can continue after a restart or from another source. */

@@ -11,8 +11,7 @@ function config(...ids: string[]): Config {
 }
 
 /**
- * The cluster clock of a node whose own clock is ahead by `ownMs`, after responses from peers whose clocks are ahead as
- * given.
+ * Returns the cluster clock of a node whose own clock is `ownMs` ahead. `peers` gives each responding peer's offset.
  */
 function clockOf(ownMs: number, peers: Readonly<Record<string, number | null>>, members = [A, B, C]): ClusterClock {
   const clock = new ClusterClock(A, () => T + ownMs)

@@ -7,7 +7,7 @@ import { type Config, majority, type NodeId } from '../core/types.ts'
 const ROUND_TRIP_MS_MAX = 500
 /** How long a peer's response is used, in ms. */
 const FRESH_MS = 5_000
-/** If most members' clocks differ from this node's by more than this, in ms, theirs are used. */
+/** If this node's clock differs from the majority's by more than this many ms, the majority's time is used. */
 const CLOCK_OFF_MS_MAX = 1_000
 
 interface ClockSample {
@@ -21,9 +21,9 @@ interface ClockSample {
 }
 
 /**
- * The time that a leader uses: its own clock if that agrees with most members' clocks to within a second, otherwise
- * theirs. Between two comparisons only monotonic time counts, so that a jump of the clock is detected before it affects
- * a decree.
+ * The clock that a leader uses. It follows the local clock if that is within a second of the majority's time, and the
+ * majority's time otherwise. Between comparisons it advances by monotonic time only, so that a jump of the wall clock
+ * is detected before it affects a decree.
  */
 export class ClusterClock {
   readonly #id: NodeId

@@ -20,8 +20,8 @@ export class Distances {
   #ticks = 0
 
   /**
-   * `send` sends a ping to a peer. `wallClockMs` reads this node's clock. `isPlacing`: whether the leader should be
-   * close to its callers.
+   * `send` sends a ping to a peer. `wallClockMs` reads this node's clock. If `isPlacing` is true, leadership is moved
+   * close to the callers.
    */
   constructor(id: NodeId, send: (ping: PingMessage) => void, wallClockMs: () => number, isPlacing: boolean) {
     this.#id = id

@@ -14,7 +14,7 @@ const GAIN_MIN = 0.2
 const CHECKS_MIN = 3
 /** The weight of earlier calls is multiplied by this at each check, so that about the last ten seconds count. */
 const KEPT = 0.9
-/** With fewer calls than this, there is no decision. */
+/** The minimum number of recent calls needed for a placement decision. */
 const CALLS_MIN = 10
 
 /**
@@ -68,7 +68,9 @@ export class Placement {
     return better
   }
 
-  /** To be called while another node leads, because this one does not know the leader's callers. */
+  /**
+   * Discards the statistics. Call this while another node leads, because a follower does not see the leader's callers.
+   */
   forget(): void {
     this.#sums.clear()
     this.#calls = 0

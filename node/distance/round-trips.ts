@@ -10,8 +10,8 @@ const ROUND_TRIP_MS_MAX = 60_000
 export type RoundTrips = ReturnType<typeof createRoundTrips>
 
 /**
- * `id`: this node's id. `send` sends a ping to a peer. `wallClockMs` reads this node's clock, which is sent to the
- * peers.
+ * `id` is this node's id. `send` sends a ping to a peer. `wallClockMs` reads this node's clock, whose value is sent to
+ * the peers.
  */
 export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, wallClockMs: () => number) {
   const measured = new Map<NodeId, number[]>()
@@ -31,7 +31,7 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
 
   return {
     between,
-    /** Pings all peers. `nowMs`: monotonic time. */
+    /** Pings all peers. `nowMs` is the monotonic time. */
     ask: ({ cluster, members }: Config, nowMs: number): void => {
       const sentAtUs = Math.round(nowMs * 1_000)
       for (const { id: to } of members) {

@@ -4,7 +4,7 @@ import { SlotTiming } from './slot-timing.ts'
 
 const DONE: Response = { type: 'committed', revision: 1, reads: new Map(), value: null, complete: true }
 
-/** A request of a caller that has the responses to `settled` requests. */
+/** Builds the next request of a caller that has received the responses to its first `settled` requests. */
 const requestOf = (session: string, settled = 0) => ({ session, number: settled + 1, acked: settled + 1 })
 
 /**

@@ -11,9 +11,9 @@ const CALLERS_MAX = 1_024
 /** Weights of a new measurement in the moving averages of a time and of its mean deviation, as in TCP (RFC 6298). */
 const GAIN = 1 / 8
 const SPREAD_GAIN = 1 / 4
-/** A caller is expected within its usual time plus this many mean deviations. */
+/** A caller's next request is expected within its average delay plus a margin of this many mean deviations. */
 const SPREADS = 2
-/** Minimum of that margin in ms, for callers whose timing hardly varies. */
+/** The minimum margin in ms, for callers whose timing hardly varies. */
 const LATE_MS_MIN = 0.5
 
 /** A session that has received a response when a slot was chosen. */
@@ -55,7 +55,7 @@ export class SlotTiming {
   #slotMs = 0
   /** Number of requests that have arrived since the last slot began and have no response yet. */
   #waiting = 0
-  /** Until when the next slot waits, and for how many callers. */
+  /** The time until which the next slot is delayed, and the number of callers it is waiting for. */
   #untilMs = 0
   #awaited = 0
 
@@ -80,7 +80,7 @@ export class SlotTiming {
    */
   watch(request: Pick<Request, 'session' | 'number' | 'acked'>, respond: Respond, nowMs: () => number): Respond {
     const { session, number, acked } = request
-    // Only sessions of the library are callers. Other sessions consist of a single request.
+    // Only sessions opened by the client library are tracked. Other sessions consist of a single request.
     const isCaller = isOfKind('client', session)
     if (isCaller) this.#returned(session, acked, nowMs())
     const slots = this.#slots
@@ -102,8 +102,8 @@ export class SlotTiming {
   }
 
   /**
-   * The slot is chosen. `answer` responds to the requests that waited for it. A busy leader leaves some responses to a later turn;
-   * the next slot does not wait for those callers.
+   * Records that the slot is chosen, and calls `answer` to respond to the requests that were waiting for it. A busy
+   * leader defers some responses to a later turn of the event loop. The next slot does not wait for those callers.
    */
   ended(nowMs: number, answer: () => void): void {
     this.#endedAtMs = nowMs
@@ -170,7 +170,7 @@ export class SlotTiming {
   }
 }
 
-/** The time by which the caller is expected to send its next request; null: unknown, or it has already sent one. */
+/** The time by which the caller's next request is expected. Null if unknown, or if the request has already arrived. */
 function backAt({ answeredAtMs, gapMs, spreadMs }: Caller): number | null {
   return answeredAtMs === null || gapMs === null
     ? null

@@ -42,7 +42,7 @@ export class AccessControl {
     return audienceOf(config).find(({ id }) => this.#localAdmins.get(id) === hash)?.address ?? null
   }
 
-  /** See `Gatekeeper`. `nowMs`: ms since 1970. */
+  /** Implements `Gatekeeper.holderOf`. `nowMs` is the current time in ms since 1970. */
   holderOf(caller: Caller, config: Config | null, nowMs: number): Holder | null {
     const tokens = this.#wasSecured === null ? this.#latestTokens() : this.#tokens
     if (tokens === null) return this.#wasSecured === true ? null : ANYBODY

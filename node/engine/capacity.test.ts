@@ -7,7 +7,7 @@ const GiB = 2 ** 30
 const SECOND = 100
 
 let usage: Usage
-/** Measured values after a checkpoint, where they differ. */
+/** Overrides for the usage that is measured after a checkpoint. */
 let settled: Partial<Usage>
 let measures: boolean[]
 let said: string[]
@@ -142,7 +142,7 @@ describe('a node', () => {
     usage = { ...usage, usedBytes: 0.95 * GiB }
     pass(node, 2 * SECOND)
     expect(node.warning).toContain('nearly full')
-    // Deleted, but still in the write-ahead log and the tables until a checkpoint.
+    // The data is deleted, but stays in the write-ahead log and the tables until a checkpoint.
     settled = { usedBytes: MiB }
     pass(node, 8 * SECOND)
     expect(node.warning).toContain('nearly full')

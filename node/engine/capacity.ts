@@ -18,8 +18,9 @@ export const CAPACITY = {
   /** The warning is cleared below this fraction. The hysteresis prevents repeated warnings. */
   reliefShare: 0.8,
   /**
-   * Minimum space for the write-ahead log on a disk that other files have filled: two segments. A full node makes a
-   * checkpoint each second, which frees older ones. For file systems below 512 MiB it is a sixteenth of their size.
+   * Minimum space for the write-ahead log (two segments) on a disk that other files have filled. A full node
+   * checkpoints every second, which frees older segments. On file systems below 512 MiB, the minimum is a sixteenth of
+   * their size.
    */
   logBytesMin: 32 * MiB,
 } as const
@@ -148,11 +149,14 @@ const SEVERITY: Readonly<Record<Fill, number>> = { ample: 0, 'nearly full': 1, f
 /** The total space for the data, and what limits it. */
 interface SpaceLimit {
   readonly bytes: number
-  /** Space left on the file system, if that is the limit; null if `maxBytes` is. */
+  /** Space left on the file system, or null if `maxBytes` is the tighter limit. */
   readonly leftBytes: number | null
   /** Space to be kept free on the file system. */
   readonly keptBytes: number
-  /** Whether deletes help. They do not if the log is out of space, as it cannot use the data file's free pages. */
+  /**
+   * Whether deleting data frees usable space. False if the write-ahead log is out of disk space, because the log cannot
+   * use the data file's free pages.
+   */
   readonly growsByDeletes: boolean
 }
 

@@ -8,11 +8,12 @@ interface Accepted {
 }
 
 /**
- * Finds a slot above which nothing had been chosen at a given moment. A chosen decree was accepted by a majority, and
- * members never accept a lower slot afterwards. So the bound is the highest slot that any majority reports later.
+ * Finds an upper bound on the slots that had been chosen at a given moment. A chosen decree was accepted by a majority,
+ * and a member's accepted slot never decreases. The highest accepted slot that any majority reports after that moment
+ * is therefore an upper bound.
  */
 export class ChosenBound {
-  /** Only answers to later pings count. */
+  /** Only responses to pings sent after this time count. */
   #sinceUs = 0
   #version = 0
   readonly #reports = new Map<NodeId, Accepted>()
@@ -30,7 +31,7 @@ export class ChosenBound {
     if (sentAtUs > this.#sinceUs && version > 0) this.#reports.set(from, { slot, version })
   }
 
-  /** The bound; null if it is not known yet. `slot`: the latest slot that this node has accepted. */
+  /** Returns the bound, or null if it is not known yet. `slot` is the latest slot that this node has accepted. */
   read(config: Config, id: NodeId, slot: number, nowMs: number): number | null {
     // Majorities of two configurations are guaranteed to intersect only if the configurations are consecutive.
     if (config.version !== this.#version) this.begin(config, nowMs)

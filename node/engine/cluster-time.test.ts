@@ -73,7 +73,7 @@ test('if the clocks leap, the machines were suspended, and clients with them', (
   expect(servedAt(0)).toBe(Number.POSITIVE_INFINITY)
   for (let ms = 0; ms < 5_000; ms += 500) {
     ledAt(ms)
-    // Another clock may count now, which is a little ahead.
+    // The majority's time may now come from another member's clock, which is slightly ahead.
     clockMs = 1_700_000_000_000 + ms * 1.5
     expect(servedAt(ms)).toBe(Number.POSITIVE_INFINITY)
   }
@@ -81,7 +81,7 @@ test('if the clocks leap, the machines were suspended, and clients with them', (
   expect(servedAt(5_000)).toBe(0)
   clockMs += 100
   expect(servedAt(5_100)).toBe(100)
-  // Another node has not noticed yet.
+  // Another node has not noticed the clock jump yet.
   heardAt(5_200, 60_000, 5_190)
   clockMs += 100
   expect(servedAt(5_200)).toBe(200)

@@ -1,8 +1,8 @@
 import type { Distances } from '../distance/index.ts'
 
-/** A cluster without a leader for longer than this, ms, has had an outage. Elections are shorter. */
+/** A period without a leader counts as an outage if it lasts longer than this many ms. Elections are shorter. */
 const PAUSE_MS_MAX = 1_000
-/** Upper bound on time jumps caused by clock corrections or by roughly the permitted clock skew, ms. */
+/** The largest time jump, in ms, that clock corrections or the permitted clock skew can explain. */
 const LEAP_MS_MAX = 2_000
 /** All nodes detect a clock jump within this time, ms. */
 const NOTICED_MS = 2_000
@@ -52,7 +52,7 @@ export class ClusterTime {
     if (this.#clockBaseMs !== null) this.#clockBaseMs += ms
   }
 
-  /** This node leads a cluster that has never decided anything, so there is nothing to renew. */
+  /** Call this when the node leads a cluster with no decrees yet. It has no keys to renew, so expiry need not wait. */
   founded(): void {
     this.#sinceMs = Number.NEGATIVE_INFINITY
     this.#ledAtMs = this.#nowMs()

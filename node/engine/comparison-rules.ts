@@ -2,7 +2,7 @@ import type { UnequalRow } from '../store/index.ts'
 
 type Slots = Pick<UnequalRow, 'own' | 'deleted' | 'other'>
 
-/** The slots up to which this node and the other one have merged everything. */
+/** The slots up to which this node and the peer being compared have each merged everything. */
 export interface Merged {
   readonly own: number
   readonly other: number

@@ -5,7 +5,7 @@ import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { writeValue } from '../value-writer.ts'
 import { finite, inKeyOrder } from '../values.ts'
 
-/** The value as it is in a message that was decoded from a `Buffer`. */
+/** Encodes a value as a `Buffer`, which is how it appears in a message decoded from a `Buffer`. */
 export function encodeValue(value: Value): WireValue {
   return Buffer.from(encodedBy((writer) => writeValue(writer, value)))
 }

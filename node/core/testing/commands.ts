@@ -34,7 +34,7 @@ export class Commands {
   }
 }
 
-/** Further settings of `nodes`: options of the core, in its units. */
+/** Maps the settings of the `nodes` command to core options. Values are in the core's units. */
 const SETTINGS: Readonly<Record<string, keyof CoreOptions>> = {
   rotate: 'rotateTicks',
   resend: 'resendTicks',
@@ -42,7 +42,10 @@ const SETTINGS: Readonly<Record<string, keyof CoreOptions>> = {
   absent: 'absentTicks',
 }
 
-/** `nodes 3`, `nodes 3 recent 2 rows 2`. `rows`: number of rows in a chunk of a snapshot. */
+/**
+ * Creates the world for a command such as `nodes 3` or `nodes 3 recent 2 rows 2`. `rows` is the number of rows per
+ * snapshot chunk.
+ */
 function worldOf(command: string, rules: Rules): World {
   const [, size, settings = ''] = /^nodes (\d)((?: \w+ \d+)*)$/.exec(command) ?? []
   if (size === undefined) throw new Error(`unknown command "${command}"`)

@@ -2,7 +2,7 @@ import { nodeOf } from './names.ts'
 import { nameOf } from './telling.ts'
 import type { Node, World } from './world.ts'
 
-/** More than any scenario needs. */
+/** Limits that stop runaway scenarios. No valid scenario reaches them. */
 const TICKS_MAX = 1000
 const DELIVERIES_MAX = 1000
 
@@ -71,7 +71,7 @@ function isConnected({ cuts }: World, node: Node, other: Node): boolean {
   return other.core !== null && !cuts.has(`${node.name}->${other.name}`) && !cuts.has(`${other.name}->${node.name}`)
 }
 
-/** Runs `happen` without the messages that are in transit now. They remain in transit afterwards. */
+/** Runs `happen` while holding back the messages that are already in transit. They remain in transit afterwards. */
 export function apart(world: World, happen: () => void): void {
   const held = world.network
   world.network = []

@@ -105,8 +105,8 @@ export class Disk {
 
   /**
    * Returns up to `count` rows of slots above `after`, starting after the key `cursor`, and the next cursor. Unlike a
-   * real store, it also sends the merged slots, each with the key of the same number. Otherwise merged and chosen
-   * decrees could not be compared after a sync.
+   * real chunk, this one also includes the merged decree bodies: slot n is sent along with key n. Otherwise merged and
+   * chosen decrees could not be compared after a sync.
    */
   chunk(after: number, cursor: string, count: number): { chunk: Uint8Array; cursor: string } {
     const behind = Number(cursor)

@@ -29,8 +29,9 @@ export function pairsOf(world: World, route: string): readonly string[] {
 }
 
 /**
- * The messages in transit between these nodes that begin with these words, in the order of sending. With `first` in
- * front, only the first of them. Throws an Error if there is none.
+ * Returns the messages in transit that match `which`, in the order they were sent. `which` is a route followed by the
+ * first words of the message, such as `C->A accept`. The prefix `first` selects only the first match. Throws an Error
+ * if nothing matches.
  */
 export function messagesOf(world: World, which: string): readonly Message[] {
   const words = which.split(' ')

@@ -9,7 +9,7 @@ import { decodePiece, text } from './disk.ts'
  */
 export class Telling {
   readonly #config: string
-  /** The real numbers of sync requests are random, so scenarios number them in the order of appearance. */
+  /** The nonces of sync requests are random, so scenarios number them in order of appearance. */
   readonly #questions = new Map<string, number>()
 
   /** @param config the usual configuration, which lines omit */
@@ -17,7 +17,7 @@ export class Telling {
     this.#config = JSON.stringify(config)
   }
 
-  /** Replaces the real numbers of requests in a line by small ones. */
+  /** Replaces the request nonces in a line with small sequential numbers. */
   numbered(line: string): string {
     return line.replace(/#[0-9a-f]+:\d+/g, (question) => {
       const number = this.#questions.get(question) ?? this.#questions.size + 1
@@ -153,7 +153,7 @@ export class Telling {
     return `#${asker}:${nonce}`
   }
 
-  /** The configuration, unless it is the usual one. */
+  /** Returns a suffix that names the configuration, or an empty string for the default configuration. */
   under(config: Config): string {
     return JSON.stringify(config) === this.#config ? '' : ` under configuration ${config.version}`
   }
@@ -163,7 +163,7 @@ export class Telling {
   }
 }
 
-/** `configuration 3: A B C, adding D, removing A`. Later lines refer to it by its number. */
+/** Formats a configuration, as in `configuration 3: A B C, adding D, removing A`. Later lines show only its version. */
 export function configuration({ version, members, change }: Config): string {
   const changes = [
     change === undefined || change.add === null ? '' : `, adding ${nameOf(change.add.id)}`,

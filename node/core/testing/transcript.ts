@@ -4,7 +4,7 @@ import { Commands } from './commands.ts'
 /** A scenario after it has been run again, and the kinds of events that occurred in it. */
 export interface Retold {
   readonly text: string
-  /** `message promise`, `write merge`, `notice leading`, `event tick` … */
+  /** The kinds of events that occurred, such as `message promise`, `write merge`, `notice leading` or `event tick`. */
   readonly seen: ReadonlySet<string>
 }
 
