@@ -11,7 +11,7 @@ import { Comparison } from './comparison.ts'
 const IDS = ['1', '2', '3'].map((digit) => digit.repeat(16))
 const REST_TICKS = 2
 
-/** A cluster of comparisons on real stores. Every node has merged and accepted `slots` slots. */
+/** A cluster whose nodes each run a `Comparison` on a real store. Every node has merged and accepted `slots` slots. */
 class Cluster {
   readonly nodes: readonly Comparison[]
   readonly said: string[] = []
@@ -190,7 +190,7 @@ it('replaces a damaged entry durably by that of another node', async () => {
     '2 warn: a damaged record was replaced with a copy from a peer {"key":"k7","peer":"node3:1"}',
   ])
   expect(damaged.view.get('k7')).toEqual({ slot: 1, revision: 1, version: 0, value: 'value 7' })
-  // Read from the disk alone.
+  // This chunk is read only from the disk.
   expect((await (await damaged.snapshot(0)).chunk('ek6', 30)).cursor).toBe('ek7')
   await three.pass()
   expect(faultsOf(three)).toEqual([[], [], []])

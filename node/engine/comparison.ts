@@ -35,7 +35,10 @@ export interface ComparisonOptions extends Pick<EngineOptions, 'id' | 'log' | 'm
 
 export interface ComparisonHost extends Pick<EngineHost, 'nowMs' | 'wallClockMs' | 'storedChunk'> {
   send(to: NodeId, body: MessageBody): void
-  /** Whether the store has a merge in progress, which reading rows would finish synchronously. Default: false. */
+  /**
+   * Whether the store has a merge in progress. Reading rows would force the store to finish that merge synchronously.
+   * Default: false.
+   */
   isMerging?(): boolean
   /** Calls `done` once the current state is in the on-disk tables. */
   checkpoint(done: () => void): void
@@ -55,7 +58,7 @@ interface SecondLook {
   readonly through: string
   readonly unclear: ReadonlyMap<string, UnequalRow>
   readonly untilTick: number
-  /** See `ChosenBound`; null while it is not known. */
+  /** An upper bound on the slots chosen before the first check (see `ChosenBound`); null until it is known. */
   bound: number | null
 }
 
@@ -70,7 +73,7 @@ export class Comparison {
   readonly #faults: Faults
   readonly #bound = new ChosenBound()
   #ticks = 0
-  /** Idle until this tick, except for handling a response. */
+  /** The tick at which the next step is due. Until then, the comparison only handles responses. */
   #dueAt: number
   #nonce: number
   /** Start of the next chunk. */
@@ -124,7 +127,7 @@ export class Comparison {
     if (member !== undefined) this.#ask(member, this.#beginChunk(), 0)
   }
 
-  /** A member has answered a ping. */
+  /** Called when a member responds to a ping. */
   ponged(ping: PingMessage): void {
     if (this.#second !== null) this.#bound.onPong(ping)
   }
@@ -134,7 +137,7 @@ export class Comparison {
     if (!this.#detours.includes(cursor)) this.#detours.push(cursor)
   }
 
-  /** Handles the messages of comparisons. Returns false for all others. */
+  /** Handles a message if it belongs to a comparison. Returns false for any other message. */
   receive({ from, to, body }: Message, state: State): boolean {
     if (to !== this.#options.id) return false
     if (body.type === 'syncChunk') return this.#onChunk(from, body, state)

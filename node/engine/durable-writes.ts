@@ -25,7 +25,7 @@ export class DurableWrites {
     this.#complete = marks.complete
   }
 
-  /** The storage reports that the writes of `token` are durable. */
+  /** Called when the storage reports that the writes identified by `token` are durable. */
   add(token: number, writes: readonly Write[]): void {
     assert(token === this.#token + 1, 'writes become durable in order', { token, previous: this.#token })
     this.#token = token
@@ -36,7 +36,7 @@ export class DurableWrites {
     }
   }
 
-  /** Call this before a message of the core is sent. */
+  /** Asserts that the state reported in a message is durable. Call this before sending any message from the core. */
   assertCovers(body: MessageBody): void {
     if (body.type === 'voted') {
       const durable = this.#vote

@@ -48,7 +48,7 @@ const FOUNDING_TICKS = 10
 const CLOCK_TICKS = 100
 /** Ticks between two checks whether a leader still has its storage. */
 const STORAGE_TICKS = 10
-/** Bounds the delay of pings and checks, in ticks, regardless of the heartbeat interval. */
+/** The maximum number of ticks by which an idle node may delay pings and checks, whatever the heartbeat interval. */
 const REST_TICKS_MAX = 10
 
 /**
@@ -102,7 +102,8 @@ export class Engine {
       }),
     )
     const ping = (message: PingMessage): void => {
-      // Another process that has the data may have accepted more.
+      // If this node no longer holds its storage, another process may have accepted more slots, so the in-memory state
+      // must not be reported.
       const state = host.holdsStorage() ? (this.#core?.state ?? null) : null
       const ping = message.answer === null ? message : Object.assign(this.#peerStatus.own(state), message)
       this.#post(message.to, { type: 'ping', ping })
@@ -143,7 +144,8 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // A leader that proposes its first decree again uses that decree's time.
+        // The argument is true only before the cluster's first decree. A leader that re-proposes the first decree uses
+        // that decree's time.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
           this.#config === null ? null : this.#peerStatus.below(level, this.#config, host.nowMs()),
@@ -210,7 +212,10 @@ export class Engine {
     return this.#executor
   }
 
-  /** Confirms the leadership for requests that this node forwards now. Null if the node cannot vouch for its data. */
+  /**
+   * This node's current promise, which is attached to forwarded requests to help the leader confirm that it still
+   * leads. Null if the node is not running in a cluster or no longer holds its storage.
+   */
   get backing(): Backing | null {
     const state = this.#host.holdsStorage() ? this.#core?.state : undefined
     return state === undefined ? null : { node: state.id, promised: state.promised }
@@ -221,7 +226,7 @@ export class Engine {
     return this.#executor.timeAheadMs(this.time.read(false), this.#host.nowMs())
   }
 
-  /** How a member has recently responded to this node. */
+  /** Returns the results of this node's recent pings to a member. */
   distanceTo(member: NodeId): ReturnType<Distances['peer']> {
     return this.#distances.peer(member, this.#host.nowMs())
   }
@@ -244,7 +249,7 @@ export class Engine {
     return Math.min(REST_TICKS_MAX, ticks)
   }
 
-  /** `TICK_MS` have passed. */
+  /** Advances the engine by one tick, which represents `TICK_MS` milliseconds. */
   tick(): void {
     this.#ticks += 1
     this.capacity.tick()
@@ -336,7 +341,7 @@ export class Engine {
     if (this.#config !== null && cluster !== this.#config.cluster) return this.#log.stranger(from, cluster)
     this.#log.recordContact(this.#addresses.of(from))
     this.#log.passed(message)
-    // A leader without a slot chosen in its ballot does not serve clients yet.
+    // A leader does not serve clients until a slot is chosen in its ballot, so earlier heartbeats do not count.
     if (body.type === 'heartbeat' && body.chosen > 0) this.time.led()
     if (this.#core !== null && this.comparison.receive(message, this.#core.state)) return
     this.#step({ type: 'message', message })
@@ -373,7 +378,8 @@ export class Engine {
   /** Called when the connection to a peer is broken and cannot currently be reopened. */
   unreachable(address: string): void {
     this.#wake()
-    // An address outside the cluster has only received replies, so its loss does not matter.
+    // An address outside the cluster matches no ids here. This node only sends replies to such an address, so losing
+    // the connection does not matter.
     for (const id of this.#addresses.at(address)) {
       if (this.#core !== null) this.#log.lost(address)
       this.#step({ type: 'unreachable', node: id })
@@ -386,7 +392,7 @@ export class Engine {
     this.#step(to === undefined ? { type: 'handoff' } : { type: 'handoff', to })
   }
 
-  /** A client has reported its distances to the nodes. */
+  /** Called when a client reports its latency to each node. */
   near(report: NearReport): void {
     if (this.#config !== null) this.#distances.near(report, this.#config)
   }
@@ -416,12 +422,18 @@ export class Engine {
     this.history?.end()
   }
 
-  /** A response may trigger a request in the middle of a step, when ticks must not be delivered. */
+  /**
+   * Asks the host to deliver deferred ticks, unless a step is in progress. A response callback may submit a request in
+   * the middle of a step, and ticks must not be delivered then.
+   */
   #wake(): void {
     if (!this.#isStepping) this.#host.wake?.()
   }
 
-  /** A failed assertion is a defect: the node stops, because continuing in an unexpected state could damage data. */
+  /**
+   * Runs `act` and stops the node if it throws. A failed assertion indicates a bug, and continuing in an unexpected
+   * state could corrupt data.
+   */
   #guarded(act: () => void): void {
     try {
       act()
@@ -448,7 +460,7 @@ export class Engine {
       formed: (config) => this.#join(config),
       outside: (config, member) => {
         this.#outside = config
-        // The member knows the leader.
+        // Redirect clients to the member that responded, because it knows the leader.
         this.#executor.deposed(member)
       },
     })

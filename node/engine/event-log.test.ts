@@ -58,7 +58,7 @@ it('tells once that there is no leader, when that lasts longer than an election,
   leaderHeardAt = 299
   pass(300, 599)
   expect(said).toEqual([])
-  // As after a broken connection to the leader.
+  // Simulate the state after the connection to the leader breaks.
   leaderHeardAt = Number.NEGATIVE_INFINITY
   pass(599, 2_000)
   expect(said).toEqual([expect.stringMatching(/^warn: there is no leader, so calls fail; a majority/)])

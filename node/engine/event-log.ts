@@ -31,14 +31,14 @@ export class EventLog {
   #isBehind = false
   #isClockOff = false
   #isLeaderless = false
-  /** Tick of the latest sign of a leader. */
+  /** The last tick at which this node was the leader or received a message from the leader. */
   #ledAt = 0
 
   constructor(log: Log) {
     this.#log = log
   }
 
-  /** The role of this node or the known leader has changed. */
+  /** Called when this node's role or the known leader changes. */
   role(role: Role, leader: Leader | null, ballot: number): void {
     const was = this.#role
     this.#role = role
@@ -54,7 +54,7 @@ export class EventLog {
     }
   }
 
-  /** This node has sent or received a message. */
+  /** Called for each consensus message that this node sends or receives. */
   passed({ body }: Message): void {
     if (body.type === 'handoff') this.#isPlanned = true
   }
@@ -104,12 +104,12 @@ export class EventLog {
     this.#log.warn({ peer: address }, 'lost a peer')
   }
 
-  /** A message has arrived from this address. */
+  /** Called when a message arrives from `address`. Logs the return of a peer that was reported as lost. */
   recordContact(address: string | undefined): void {
     if (address !== undefined && this.#lost.delete(address)) this.#log.info({ peer: address }, 'a lost peer is back')
   }
 
-  /** Logs once for each node that it belongs to another cluster. Its messages are ignored. */
+  /** Logs, once per sender, that a node belongs to another cluster and that its messages are ignored. */
   stranger(who: string, cluster: string): void {
     if (this.#strangers.has(who) || this.#strangers.size >= STRANGERS_MAX) return
     this.#strangers.add(who)

@@ -79,7 +79,7 @@ function nameOf({ at, other }: RecordFault): string {
   return `${other?.id ?? ''} ${at}`
 }
 
-/** The record at a cursor, by its key or by the name of its session. */
+/** Identifies the record at a cursor: an entry by its key, or a session by its name. */
 export function recordAt(at: string): { readonly key: string } | { readonly session: string } {
   return at.startsWith('e') ? { key: at.slice(1) } : { session: at.slice(1) }
 }

@@ -15,7 +15,7 @@ export interface FoundingHost {
 
 type Founder = Pick<EngineOptions, 'id' | 'address' | 'addresses' | 'restored' | 'hash' | 'joins' | 'mayFound' | 'log'>
 
-/** A new cluster would hide from callers that their data is lost. */
+/** Logged instead of forming a new, empty cluster, which would hide the data loss from clients. */
 const LOST_BY_ALL =
   'The data of this node was damaged, and no other node has any. Restore a backup into a new cluster, with empty data directories.'
 

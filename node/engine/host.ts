@@ -40,15 +40,15 @@ export interface EngineHost {
     done: (piece: ChunkRead & { readonly upTo: number }) => void,
   ): void
   /**
-   * Measures the space that the data takes, and passes it to `done`, never before this call returns. `isSettled`: see
-   * `Store.measure`.
+   * Measures the disk space used by the data and passes the result to `done` asynchronously. See `Store.measure` for
+   * the meaning of `isSettled`.
    */
   measure(isSettled: boolean, done: (usage: Usage) => void): void
   /**
    * Calls `run` after the other work of this turn of the event loop, so that the requests of one turn share a batch.
    */
   soon(run: () => void): void
-  /** Calls `run` after about this time. */
+  /** Calls `run` after approximately `ms` milliseconds. */
   later(ms: number, run: () => void): void
   /**
    * For hosts that defer ticks (see `Engine.restTicks`): delivers the deferred ticks now, and the next tick on time.
@@ -64,11 +64,11 @@ export interface EngineHost {
   /** A new, globally unique UUID for each call. */
   uuid(): string
   /**
-   * Parses a large shape without blocking the event loop, and passes the result to `done` asynchronously; null if the
-   * parser died. The engine submits one job at a time.
+   * Parses a large program shape (its text without literal values) without blocking the event loop. Calls `done`
+   * asynchronously with the result, or with null if the parser died. The engine submits one job at a time.
    */
   parse(job: ParseJob, done: (outcome: ParseOutcome | null) => void): void
-  /** The node has learned of a cluster, or the addresses of its members have changed. */
+  /** Called when the node learns of a cluster, and whenever the member addresses change. */
   reconfigured?(): void
   /**
    * Called once, after the engine has stopped, if the node cannot continue. `isRemoved` is set if the reason is its

@@ -27,7 +27,7 @@ export class KeepAlive {
     this.#send = send
   }
 
-  /** The core has sent a message. */
+  /** Called for each message that the core sends. Remembers the heartbeats. */
   sent(message: Message): void {
     if (message.body.type !== 'heartbeat') return
     if (message.body.round !== this.#round) this.#heartbeats.clear()

@@ -2,7 +2,7 @@ import { type Config, type Core, type Member, type NodeId, withAddress, withChan
 
 /** A membership change requested by an operator or by a node itself. */
 export type MemberRequest =
-  /** `replaces`: address of the member being replaced, or null. */
+  /** `replaces` is the address of the member being replaced, or null. */
   | { readonly type: 'add'; readonly member: Member; readonly replaces: string | null }
   | { readonly type: 'remove'; readonly address: string }
 
@@ -10,9 +10,9 @@ export type MemberRequest =
 export type MemberAnswer =
   /** Nothing is left to be done. */
   | { readonly type: 'done' }
-  /** The change is already in progress, or starts with this configuration. */
+  /** The change starts with the configuration `config`, or is already in progress if `config` is null. */
   | { readonly type: 'accepted'; readonly config: Config | null }
-  /** `isTemporary`: the same request may succeed in a moment. */
+  /** If `isTemporary` is set, retrying the same request shortly may succeed. */
   | { readonly type: 'refused'; readonly why: string; readonly isTemporary: boolean }
 
 /** Accepts or rejects a membership change on the leader. */
@@ -68,7 +68,8 @@ function decideAdd(config: Config, request: Extract<MemberRequest, { type: 'add'
 
 function decideRemove(core: Core, config: Config, address: string, nowMs: number): MemberAnswer {
   const { members, change } = config
-  // A replacement is cancelled as a whole.
+  // Removing a node that is still being added cancels the whole change, including the removal of any member that it was
+  // to replace.
   if (change?.add?.address === address) return { type: 'accepted', config: withChange(config, null) }
   const leaving = members.find((member) => member.address === address)
   if (leaving === undefined) {

@@ -39,7 +39,7 @@ export class Newcomers {
     this.#send = send
   }
 
-  /** A node has introduced itself. */
+  /** Handles a `form` message, with which another node announces itself or asks to join. */
   receive(form: FormMessage): void {
     const refusal = form.joins ? this.#admit(form) : null
     if (form.formed !== null || !this.#mayAnswer(form.address)) return
@@ -89,8 +89,9 @@ export class Newcomers {
   }
 
   /**
-   * Replies go to the initial members, to those that were added, and to a limited number of other addresses, whose nodes
-   * may have been started with a wrong list. The limit prevents replies to arbitrary addresses.
+   * Whether this node may reply to `address`. Replies go to the initial members, to members added later, and to a
+   * limited number of other addresses, whose nodes may have been started with a wrong address list. The limit prevents
+   * replies to arbitrary addresses.
    */
   #mayAnswer(address: string): boolean {
     if (this.#options.addresses.includes(address) || this.#addresses.at(address).length > 0) return true

@@ -29,7 +29,7 @@ export class PeerStatusExchange {
   readonly #startedMs: number
   readonly #sources: Sources
 
-  /** `localAdmin`: as in `EngineOptions`. `startedMs`: the monotonic time of the node's start. */
+  /** See `EngineOptions` for `localAdmin`. `startedMs` is the monotonic time at which the node started. */
   constructor(id: NodeId, localAdmin: string | undefined, startedMs: number, sources: Sources) {
     this.#levels.set(id, LEVEL)
     this.#localAdmin = localAdmin

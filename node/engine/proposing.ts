@@ -5,7 +5,7 @@ import type { EngineHost } from './host.ts'
 
 /** What `Proposing` needs from the engine. */
 export interface ProposingHost extends Pick<EngineHost, 'nowMs' | 'soon' | 'later'> {
-  /** Null if the node proposes nothing. */
+  /** Returns the consensus core, or null if the node has not joined a cluster yet or has stopped. */
   core(): Core | null
   /** Whether clients watch for changes on any node. */
   isWatched(): boolean
@@ -28,7 +28,10 @@ export class Proposing {
     this.#host = host
   }
 
-  /** Requests have arrived. Proposes them after the other work of this turn of the event loop, so that they share a batch. */
+  /**
+   * Called when requests arrive. Proposes them after the other work of this event loop turn, so that they share a
+   * batch.
+   */
   proposeSoon(): void {
     if (this.#isDue) return
     this.#isDue = true
@@ -47,8 +50,8 @@ export class Proposing {
     if (this.#executor.isTurnLong) return this.proposeSoon()
     const isNeeded = core.canPropose && core.wantsDecree
     if (isNeeded || (core.canPropose && this.#executor.hasBatch && !this.#waitsForCallers())) {
-      // Followers should learn quickly that a slot is chosen if clients watch for changes, and if the members are far
-      // apart, because they then respond to their own clients.
+      // Followers need to learn quickly that a slot is chosen in two cases: when clients watch for changes, and when
+      // the members are far apart, because followers then respond to their own clients directly.
       const votesToAll = this.#timing.isOn || this.#host.isWatched()
       const batch = this.#executor.takeBatch(isNeeded, votesToAll)
       if (batch !== null) this.#host.step({ type: 'propose', body: batch.body, count: batch.count, votesToAll })

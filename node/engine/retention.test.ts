@@ -2,7 +2,10 @@ import { expect, test } from 'vitest'
 import { NO_MARKS } from '../core/types.ts'
 import { Retention } from './retention.ts'
 
-/** Chooses one slot that deletes a key per tick. Returns the final slot up to which tombstones may be dropped. */
+/**
+ * Simulates one chosen slot per tick, each deleting a key. Returns the slot up to which tombstones may be dropped at
+ * the end.
+ */
 function after(ticks: number, retention: Retention, isWatched: (tick: number) => boolean): number {
   let through = 0
   for (let tick = 1; tick <= ticks; tick += 1) {

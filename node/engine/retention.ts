@@ -23,9 +23,9 @@ interface Sample {
 }
 
 /**
- * Decides which tombstones the cluster retains for watchers. Without them, a reconnecting client would have to fetch
- * all entries to learn what was deleted. The leader makes the decision, but every node tracks what it would need to do
- * so.
+ * Decides which tombstones the cluster retains for watchers. Without tombstones, a reconnecting client would have to
+ * fetch all entries to learn what was deleted. Only the leader makes the decision, but every node collects the
+ * necessary samples in case it becomes the leader.
  */
 export class Retention {
   readonly #options: RetentionOptions
@@ -37,7 +37,7 @@ export class Retention {
   /** Number of tombstones at the latest sample. */
   #tombstones = 0
 
-  /** Takes the marks at startup. The node does not know when those slots were chosen. */
+  /** The first argument holds the node's slot marks at startup. The node does not know when those slots were chosen. */
   constructor({ complete, floor }: Marks, options: Partial<RetentionOptions> = {}) {
     this.#options = { keptTicks: KEPT_TICKS, tombstonesMax: TOMBSTONES_MAX, ...options }
     this.#watchedAt = complete === 0 ? Number.NEGATIVE_INFINITY : Math.min(0, RETURN_TICKS - this.#options.keptTicks)
@@ -46,8 +46,8 @@ export class Retention {
   }
 
   /**
-   * The slot up to which tombstones may be dropped. Call it at every tick. `isWatched`: whether clients watch on any node,
-   * as far as this one knows.
+   * Returns the slot up to which tombstones may be dropped. Call this on every tick. `isWatched` is true if this node
+   * knows of a watching client anywhere in the cluster.
    */
   tick(tick: number, complete: number, isWatched: boolean, tombstones: () => number): number {
     if (isWatched) this.#watchedAt = tick

@@ -12,7 +12,10 @@ const CONFIG: Config = {
 /** A member answers pings twice a second. */
 const PONG_TICKS = 50
 
-/** Returns the slot up to which tombstones may be dropped after `ticks`. `isWatched`: whether `b` has watchers. */
+/**
+ * Returns the slot up to which tombstones may be dropped after `ticks`. `isWatched` returns whether node `b` has
+ * watchers at a given tick.
+ */
 async function collectedAfter(ticks: number, isWatched: (tick: number) => boolean): Promise<number> {
   const { restored: nothing, merged, view } = await openMemoryStore()
   const restored = { ...nothing, config: CONFIG, marks: { ...NO_MARKS, complete: 9, applied: 9, from: 10 } }

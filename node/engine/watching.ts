@@ -8,7 +8,10 @@ import { Retention } from './retention.ts'
 type State = Core['state']
 type Options = Pick<EngineOptions, 'merged' | 'view' | 'restored' | 'watches' | 'retention' | 'history'>
 
-/** Serves this node's watchers and history readers, and tracks what the cluster does for such clients on any node. */
+/**
+ * Serves this node's watchers and history readers. Also tracks whether other nodes have such clients, and which
+ * tombstones the cluster must retain for them.
+ */
 export class Watching {
   readonly watches: Watches
   readonly history: History | undefined
@@ -38,17 +41,20 @@ export class Watching {
     )
   }
 
-  /** Whether any node has readers. */
+  /** Whether any node in the cluster has watchers or keeps a history. */
   get isWatched(): boolean {
     return this.#isWatched
   }
 
-  /** Whether this node needs each transaction of a decree, and should learn of decrees without delay. */
+  /**
+   * Whether this node has watchers or keeps a history. If so, it needs every transaction of a decree, and should learn
+   * of decrees without delay.
+   */
   get hasReaders(): boolean {
     return this.watches.size > 0 || this.history !== undefined
   }
 
-  /** A member has answered a ping. */
+  /** Called when a member responds to a ping and reports whether it has watchers. */
   onPong(member: NodeId, isWatched: boolean): void {
     this.#audience.onPong(member, isWatched, this.#state()?.tick ?? 0)
   }
@@ -85,7 +91,7 @@ export class Watching {
     history.wake()
   }
 
-  /** The core has handled a tick. */
+  /** Called after the core has handled a tick. */
   tick(core: Core): void {
     this.history?.window.tick()
     this.#wakeHistory()
@@ -115,7 +121,7 @@ class Audience {
   /** The tick at which each member last reported having watchers. */
   readonly #watchedAt = new Map<NodeId, number>()
 
-  /** A member has answered a ping. */
+  /** Records whether a member reported watchers in its ping response. */
   onPong(node: NodeId, isWatched: boolean, tick: number): void {
     if (isWatched) this.#watchedAt.set(node, tick)
     else this.#watchedAt.delete(node)
@@ -135,7 +141,7 @@ const TICKS_MAX = 100
 
 /** Determines whether this node learns of new decrees quickly enough to serve watchers. */
 export class Contact {
-  /** Tick of the latest sign that this node belongs to a majority. */
+  /** The last tick at which this node had evidence of being in contact with a majority. */
   #heardAt = Number.NEGATIVE_INFINITY
   /** The latest round that was confirmed when this node led. */
   #confirmed = 0
@@ -154,7 +160,8 @@ export class Contact {
       this.#target = null
       return 'This node has lost contact with the other nodes.'
     }
-    // Many slots may have been chosen while the node was out of contact, so it must first catch up to here.
+    // Many slots may have been chosen while the node was out of contact, so it must catch up to `knownChosen` before it
+    // serves watchers again.
     this.#target ??= { slot: knownChosen, at: Number.NEGATIVE_INFINITY }
     if (isComplete && marks.complete >= this.#target.slot) this.#target = { slot: knownChosen, at: tick }
     return tick - this.#target.at > TICKS_MAX ? 'This node is catching up with the other nodes.' : null

@@ -76,13 +76,13 @@ describe('a request that cannot be answered in time', () => {
     cluster.executor.expire(cluster.nowMs)
     cluster.executor.confirmed(round)
     expect(typesOf(first).flat()).toEqual(Array(50).fill('committed'))
-    // 10 ms each, so from the 27th on the response would take more than half of the remaining time.
+    // Each read takes 10 ms, so from the 27th read on, the response would take more than half of the remaining time.
     expect(typesOf(reads()).filter(([type]) => type === 'overloaded')).toHaveLength(24)
   })
 })
 
 describe('a request that would wait too long to be executed', () => {
-  /** A leader with about two dozen waiting requests, which answers about two in 40 ms. */
+  /** Returns a leader that has about two dozen waiting requests and answers about two of them every 40 ms. */
   function behind(waitMsMax: number): LoneCluster {
     const cluster = new LoneCluster({ waitMsMax, turnMsMax: 2 }).lead()
     crowd(cluster, 'first', 31)

@@ -154,5 +154,5 @@ test('what the language lets a program build can be encoded', () => {
   expect(limits.patchBytesMax).toBeLessThan(DEFAULT_EXECUTOR_OPTIONS.batchBytesMax - LARGEST_RESULT_KEPT)
 })
 
-/** Includes the record of its session. */
+/** The size of the largest recorded result, including the record of its session. */
 const LARGEST_RESULT_KEPT = DEFAULT_EXECUTOR_OPTIONS.resultBytesMax + 2_048

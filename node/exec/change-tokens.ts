@@ -11,7 +11,10 @@ import type { Term } from './term.ts'
 
 type Context = Omit<ChangeContext, 'shortage'>
 
-/** Maximum size of all tokens. They are read whenever one is used for the first time, and written as a whole. */
+/**
+ * Maximum total size of all tokens. The whole set is read whenever a token is used for the first time, and is rewritten
+ * on every change.
+ */
 const TOKENS_BYTES_MAX = 256 * 1024
 /** Retry delay for a request that does not fit into the batch. */
 const NEXT_BATCH_MS = 50

@@ -11,7 +11,7 @@ export interface Programs {
   readonly stats: CacheStats
 }
 
-/** Compiles programs. Errors of a program become failures. */
+/** Compiles programs, returning compile errors as `Failure` values instead of throwing them. */
 export class Compiler {
   readonly #programs: Programs
 

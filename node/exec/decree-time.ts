@@ -1,12 +1,12 @@
-/** Speed of the decrees' time, relative to the clocks, while it is ahead of them. */
+/** The rate at which decree time advances, relative to the members' clocks, while it is ahead of those clocks. */
 const SLOWED = 0.5
 /** Threshold for reporting the time as ahead, ms. Correct clocks differ by less. */
 const AHEAD_MS_MIN = 1_000
 
 /**
- * The time of decrees, which `now()` returns. It never goes backwards. If a faulty clock has put it ahead of the
- * clocks, it runs at half speed until they catch up. Stopping it instead would keep anything from expiring in the
- * meantime.
+ * Decree time is the time that `now()` returns to programs. It never goes backwards. If a faulty clock has pushed
+ * decree time ahead of the members' clocks, it runs at half speed until they catch up. It is slowed rather than stopped
+ * so that expiry keeps working in the meantime.
  */
 export class DecreeTime {
   /** The latest time returned or seen in a decree. */
@@ -14,7 +14,10 @@ export class DecreeTime {
   /** The monotonic time that corresponds to `#lastMs`. */
   #sinceMs = 0
 
-  /** Reports the time of a decree. All nodes call it, since any of them may lead next. `nowMs`: the monotonic time. */
+  /**
+   * Records the timestamp of a decree. Every node calls this, since any node may become the next leader. `nowMs` is the
+   * monotonic time.
+   */
   saw(timeMs: number, nowMs: number): void {
     if (timeMs <= this.#lastMs) return
     this.#lastMs = timeMs
@@ -37,7 +40,10 @@ export class DecreeTime {
     return this.#lastMs
   }
 
-  /** By how many ms the time is ahead of the clocks; 0 while that is at most a second, or if `clockMs` is null. */
+  /**
+   * Returns how far decree time is ahead of the members' clocks, in ms. Returns 0 if the difference is at most a second
+   * or `clockMs` is null.
+   */
   aheadMs(clockMs: number | null, nowMs: number): number {
     const aheadMs = clockMs === null ? 0 : this.#lastMs + this.#stepMs(nowMs) - clockMs
     return aheadMs > AHEAD_MS_MIN ? Math.round(aheadMs) : 0

@@ -31,9 +31,12 @@ import type { Term } from './term.ts'
 import { hasEnded, NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded } from './unrecorded.ts'
 
 /**
- * Executes a request on top of the term's layers. Its response waits for the events that make it certain. Returns false
- * if the request does not fit into the batch being built; then nothing has happened, and it must be executed again for
- * the next batch. Throws `Interrupted` or `NotParsed`, also without any effect, if it must be executed again later.
+ * Executes a request on top of the term's layers. The response is held until consensus has confirmed the state that it
+ * depends on.
+ *
+ * Returns false if the request does not fit into the batch being built. The request has then had no effect and must be
+ * executed again for the next batch. Throws `Interrupted` or `NotParsed`, also without any effect, if the request must
+ * be retried later.
  */
 export function execute(term: Term, work: Work, nowMs: number, context: ExecutionContext): boolean {
   const { request, named } = work
@@ -63,7 +66,7 @@ export function execute(term: Term, work: Work, nowMs: number, context: Executio
   }
 }
 
-/** Adds what the token may read to `not_allowed` failures. */
+/** Wraps `respond` so that `not_allowed` failures also report which keys the token may read. */
 function withReadable(respond: Respond, { readable = [] }: Guard): Respond {
   return (response, encoded) => {
     if (response.type === 'failed' && response.code === 'not_allowed') respond({ ...response, readable })
@@ -133,7 +136,10 @@ function write(
   return record(term, request, number, withMarks(ran, term.layers, context.options), respond, context)
 }
 
-/** Replaces the deletes of deferred owners with their marks. `KeyExpiry` deletes them after their keys. */
+/**
+ * Marks each owner whose deletion was deferred, instead of deleting it (see `owner-deletion.ts`). `KeyExpiry` later
+ * deletes the owned keys and then the owner.
+ */
 function withMarks(ran: Ran, layers: Layers, { batchBytesMax }: ExecutorOptions): Ran {
   if (ran.deferred === undefined) return ran
   const writes = new Map(ran.writes)
@@ -162,8 +168,10 @@ function read(
   const { backing } = work.request
   layers.beginRead()
   const { result } = runWork(term, work, call, guard, context)
-  // Until the term is established, a decree proposed by an earlier leader may be missing. With a fast disk, all callers
-  // of a slot should also be released together, so that their next requests again share messages and a slot.
+  // A read normally waits for all unchosen layers. It waits only for the layers that it depends on if the term is
+  // established and the storage is slow. Before the term is established, a decree proposed by an earlier leader may be
+  // missing. With fast storage, it is better to answer all callers of a slot together, so that their next requests
+  // again share messages and a slot.
   const awaited = established && context.isStorageSlow() ? layers.seen : layers.unsettled
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result
   const isCertain = established && awaited === null && backing !== undefined && context.isBackedBy(backing)
@@ -172,7 +180,10 @@ function read(
   return true
 }
 
-/** Sets the revision of a read that does not wait for later revisions, which may yet be reassigned. */
+/**
+ * Sets the revision that a read reports. A read that does not wait for unchosen transactions must not report their
+ * revisions, because those may still be assigned to other transactions.
+ */
 function asOf(revision: number, result: Result): Result {
   return result.type === 'committed' && result.revision !== revision ? { ...result, revision } : result
 }
@@ -211,8 +222,9 @@ function runWork(
 }
 
 /**
- * Runs the current version of a stored program, with the rights to all keys. The grant is checked first, so that a caller without
- * one cannot find out which programs exist. All failures depend on the state, so they are recorded like other results.
+ * Runs the current version of a stored program, with access to all keys. The caller's grant is checked first, so that a
+ * caller without a grant cannot discover which programs exist. All failures depend on the stored state, so they are
+ * recorded like other results.
  */
 function runStored(
   term: Term,
@@ -273,7 +285,8 @@ function runCall(
   if (caller?.isEtcd) {
     given.costMax = options.etcdCostMax
     given.scanEntriesMax = limits.elementsMax
-    // With the language's default size estimate, this many keys could be within its limit yet not fit into a decree.
+    // Use the decree's per-entry overhead. With the language's default estimate, a program that writes this many keys
+    // could pass the language's size limit yet not fit into a decree.
     given.writeLimit = { keysMax: options.etcdWritesMax, entryBytes: ENTRY_FIELDS_BYTES }
   }
   if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))
@@ -343,8 +356,8 @@ function heldMax({ kind }: Request, { sessionResultsMax }: ExecutorOptions): num
 }
 
 /**
- * If a result cannot be encoded, the execution counts as failed without effect. Otherwise the error would stop the
- * node.
+ * Encodes the result of a run. If encoding throws, the run is turned into a failure without writes, because an uncaught
+ * error would stop the node.
  */
 function encodeOrFail(ran: Ran, bytesMax: number): Ran & EncodedResult {
   const { result, writes, bytes } = ran
@@ -371,7 +384,7 @@ function tooLarge(bytesMax: number): Ran['result'] {
 /** Keys between keep-alive calls while a transaction's writes are added to the batch. */
 const KEEP_ALIVE_KEYS = 4_096
 
-/** How often the available storage is measured. */
+/** Retry delay when storage is full. It equals the interval at which free space is measured. */
 const ROOM_MS = 1_000
 
 /** A result up to this size is recorded with its values, even if the session holds too many bytes already. */

@@ -36,19 +36,20 @@ type Mode =
 
 /**
  * Executes client requests on the leader; other nodes redirect them. Each `Respond` is called exactly once, and only
- * when its response is certain (rules C and E of the protocol).
+ * when its response is certain, meaning that a change of leader can no longer invalidate it (rules C and E of the
+ * protocol).
  *
  * The executor is synchronous and deterministic: all times come from its callers and from the host. The host reports
- * the events of consensus in their order, and checks `hasBatch`, `wantsRound` and `wantsTurn` after each call. A
- * `Respond` may call `submit`.
+ * consensus events in order, and checks `hasBatch`, `wantsRound` and `wantsTurn` after each call. A `Respond` may call
+ * `submit`.
  *
- * If a program does not compile or its parameters do not fit, a leader or candidate responds at once, because the
- * response does not depend on any state. Followers redirect before they compile, so that a long program costs only one
- * node.
+ * If a program does not compile or its parameters are invalid, a leader or candidate responds immediately, because the
+ * response does not depend on any state. Followers redirect without compiling, so that only one node spends time on a
+ * long program.
  *
- * The executor works for a limited time in each turn of the event loop. It first sends the responses that are certain, then
- * lets the store merge chosen decrees, and then executes requests. The remaining requests wait in a queue, where sessions
- * take turns. A request that would wait too long is rejected on arrival.
+ * The executor works for a limited time in each turn of the event loop. It first sends the responses that are certain,
+ * then lets the store merge chosen decrees, and then executes requests. The remaining requests wait in a queue that
+ * serves sessions round-robin. A request that would wait too long is rejected on arrival.
  */
 export class Executor {
   readonly #view: ReadView
@@ -72,7 +73,10 @@ export class Executor {
   readonly #time = new DecreeTime()
   readonly #loads = new ProgramLoads()
 
-  /** `view`: the merged state of this node's store. `programs`: the compiler; by default the language's cache. */
+  /**
+   * `view` is the merged state of this node's store. `programs` is the compiler, which defaults to a new
+   * `ProgramCache`.
+   */
   constructor(view: ReadView, host: ExecutorHost, options: Partial<ExecutorOptions> = {}, programs?: Programs) {
     this.#view = view
     this.#host = host
@@ -141,7 +145,7 @@ export class Executor {
     if (this.#term !== null) this.#term.layers.isWatched = isWatched
   }
 
-  /** Accepts a client's request. `nowMs`: the monotonic time, ms, on the same clock as the request's deadline. */
+  /** Accepts a client's request. `nowMs` is the monotonic time in ms, on the same clock as the request's deadline. */
   submit(submitted: Request, respond: Respond, nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     const request = withOpenEnds(inOwnSession(submitted))
@@ -195,10 +199,12 @@ export class Executor {
   }
 
   /**
-   * Ends a turn of the event loop: uses the rest of the turn's time for waiting work, and then renews the budget. `nowMs`:
-   * the monotonic time. Call it after the requests of a turn were submitted, and in each further turn while `wantsTurn` is true.
+   * Finishes a turn of the event loop: spends the remaining time budget on waiting work, and then renews the budget.
+   * Call this after submitting a turn's requests, and in each following turn while `wantsTurn` is true. `nowMs` is the
+   * monotonic time.
    *
-   * Returns false if the turn was long. The executor then does no work until the end of the next turn.
+   * Returns false if the turn overran its budget (see `isTurnLong`). The executor then does no work until the end of
+   * the next turn.
    */
   turn(nowMs: number): boolean {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
@@ -243,9 +249,9 @@ export class Executor {
   }
 
   /**
-   * This node has won a ballot, and the view is complete up to the slot before `slot`. `reproposed`: the body of the
-   * decree that is re-proposed for `slot`; null if there is none. Requests are executed on top of it, but no response
-   * leaves before `established`. `nowMs`: the monotonic time.
+   * Called when this node has won a ballot and the view is complete up to the slot before `slot`. `reproposed` is the
+   * body of the decree that is re-proposed for `slot`, or null if there is none. Requests are executed on top of that
+   * decree, but no response is sent until `established` is called. `nowMs` is the monotonic time.
    */
   leading(slot: number, reproposed: Uint8Array | null, nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
@@ -278,8 +284,8 @@ export class Executor {
    * Seals the batch being built. Returns null if it is empty or another batch is in flight. The host must propose the
    * batch immediately and call `proposed`. Decree timestamps never go backwards, even if the wall clock does.
    *
-   * - `isNeeded`: return the batch even if it is empty, because consensus itself needs a decree.
-   * - `isLearnedByAll`: all members will receive the votes.
+   * Set `isNeeded` if consensus itself needs a decree; the batch is then returned even if it is empty. Set
+   * `isLearnedByAll` if all members will receive the votes.
    */
   takeBatch(isNeeded = false, isLearnedByAll = false): Batch | null {
     const term = this.#term
@@ -292,7 +298,10 @@ export class Executor {
     return term.seal(isLearnedByAll)
   }
 
-  /** The sealed batch has been proposed for `slot`. Requests that did not fit wait for `turn`, so the `accept` leaves first. */
+  /**
+   * Called when the sealed batch has been proposed for `slot`. Requests that did not fit into the batch wait for the
+   * next call to `turn`, so that the `accept` message is sent first.
+   */
   proposed(slot: number): void {
     const term = this.#term
     if (term === null) return
@@ -303,7 +312,10 @@ export class Executor {
     flight.slot = slot
   }
 
-  /** `slot` is chosen in this ballot. Sends the responses of its requests and of the reads that it confirms. */
+  /**
+   * Called when `slot` is chosen in this ballot. Responds to the slot's requests and to the reads that the slot
+   * confirms.
+   */
   chosen(slot: number): void {
     const term = this.#term
     if (term === null || slot <= term.chosenSlot) return
@@ -315,14 +327,14 @@ export class Executor {
     this.#drain(term)
   }
 
-  /** The view contains every slot up to `appliedSlot`, so the layers of these slots are dropped. */
+  /** Called when the view contains every slot up to `appliedSlot`. Drops the layers of those slots. */
   merged(appliedSlot: number): void {
     this.#term?.layers.merged(appliedSlot)
   }
 
   /**
-   * Another node leads, or the leader is unknown. Redirects all waiting requests and those that are not known to be
-   * chosen.
+   * Called when another node leads or the leader is unknown. Redirects all waiting requests, and all executed requests
+   * that are not known to be chosen.
    */
   deposed(leader: Leader | null): void {
     const mode = this.#mode
@@ -332,12 +344,12 @@ export class Executor {
     for (const { respond } of waiting) this.#redirect(respond, leader)
   }
 
-  /** The confirming round `round` starts now. */
+  /** Called when a round of heartbeats starts. The round will confirm the reads that have arrived so far. */
   roundStarted(round: number): void {
     this.#term?.reads.roundStarted(round)
   }
 
-  /** Round `round` has confirmed that this node was still the leader when the round started. */
+  /** Called when `round` has confirmed that this node was still the leader at the start of that round. */
   confirmed(round: number): void {
     const term = this.#term
     if (term === null) return
@@ -345,7 +357,7 @@ export class Executor {
     this.#drain(term)
   }
 
-  /** Whether some reads need a round that starts now. */
+  /** Whether a new heartbeat round should start now to confirm waiting reads. */
   get wantsRound(): boolean {
     const term = this.#term
     if (term?.established !== true) return false
@@ -366,7 +378,8 @@ export class Executor {
     const timeMs = this.#timeMs(term.layers.building.timeMs)
     this.#expiry.findIdle(this.#view, timeMs, this.#options)
     const isRestoring = term.restore !== null && isUnderWay(term.restore)
-    // After an outage, clients get time to renew their keys. A marked owner cannot be renewed, so it does not wait.
+    // After an outage, expiry pauses so that clients can renew their keys. An owner that is marked for deletion cannot
+    // be renewed, so its deletion continues.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
     const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? MARKED_MS : null) : timeMs
     term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs)
@@ -433,7 +446,10 @@ export class Executor {
     return this.#view.mergePending?.(this.#budget) ?? true
   }
 
-  /** If the request had no effect and must be executed again later, returns the queue in which it should wait. */
+  /**
+   * Executes a request. If the request had no effect and must be retried later, returns the queue in which it should
+   * wait.
+   */
   #execute(term: Term, work: Work): WorkQueue | null {
     try {
       term.full = !execute(term, work, this.#nowMs, this.#context)
@@ -498,7 +514,7 @@ export class Executor {
     for (const { respond } of others) this.#redirect(respond, leader)
   }
 
-  /** Null if this node does not lead. The request is then redirected. */
+  /** Returns the current term. If this node is not the leader, redirects the request and returns null. */
   #termOrRedirect(respond: Respond, nowMs: number): Term | null {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     const mode = this.#mode
@@ -507,7 +523,7 @@ export class Executor {
     return null
   }
 
-  /** `proposed`: the request was in a proposed decree and may have been executed. */
+  /** `proposed` means that the request was in a proposed decree and may have been executed. */
   #redirect(respond: Respond, leader: Leader | null, proposed = false): void {
     this.#answer({ respond, response: { type: 'redirect', leader, proposed } })
   }

@@ -4,19 +4,22 @@ import { type Layers, sessionBytes } from './layers.ts'
 import type { ExecutorOptions } from './options.ts'
 import { isUnderWay, type Restore } from './restore-record.ts'
 
-/** Minimum and maximum number of sessions examined in one call if few are opened. The maximum takes about 0.3 ms. */
+/**
+ * Bounds on the number of sessions examined per call to `findIdle`, not counting the extra work for newly opened
+ * sessions. Examining the maximum takes about 0.3 ms.
+ */
 const EXAMINED_MIN = 10
 const EXAMINED_MAX = 500
 /**
- * Extra sessions examined per session opened. A value above one guarantees that every round finishes, however fast
- * sessions are opened, which keeps the session count proportional to that rate.
+ * Extra sessions examined per session opened. A value above one guarantees that every pass over the sessions finishes,
+ * however fast sessions are opened. That keeps the session count proportional to the rate at which they are opened.
  */
 const EXAMINED_PER_OPENED = 2
 /** Maximum extra sessions examined per call (about 3 ms). The remainder carries over to later calls. */
 const EXAMINED_FOR_OPENED_MAX = 5_000
-/** Number of calls in which all sessions are examined, unless there are very many. */
+/** Number of `findIdle` calls over which a full pass is spread, unless there are very many sessions. */
 const CALLS_FOR_ALL = 500
-/** Number of calls between two rounds. */
+/** Number of `findIdle` calls to wait between two passes. */
 const CALLS_BETWEEN = 100
 /** Maximum number of idle sessions that are remembered until they are dropped. */
 const FOUND_MAX = 5_000
@@ -27,7 +30,7 @@ const FOUND_MAX = 5_000
  * together.
  */
 export class Expiry {
-  /** The id examined last; empty at the beginning of a round. */
+  /** The id of the last session examined; empty at the beginning of a pass. */
   #last = ''
   #callsToWait = 0
   #found: string[] = []
@@ -37,7 +40,7 @@ export class Expiry {
   /** Whether a decree should drop sessions even if there are no requests. True at most once after each `findIdle`. */
   isDue = false
 
-  /** Examines more sessions. The leader calls it about every 10 ms. `timeMs`: the time of decrees. */
+  /** Examines the next few sessions. The leader calls this about every 10 ms. `timeMs` is the current decree time. */
   findIdle(view: ReadView, timeMs: number, options: ExecutorOptions): void {
     this.#find(view, timeMs, options)
     this.isDue = this.#found.length > 0

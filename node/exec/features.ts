@@ -60,9 +60,9 @@ export function refusalOfEntries(
 }
 
 /**
- * Whether entries may record their creation revision. Until all members support that, it is lost on the first
- * overwrite. No client has explicitly requested the feature, so offline members count too: they may return running an
- * older version.
+ * Whether entries may record their creation revision. Until all members support the feature, an entry's creation
+ * revision is lost when the entry is first overwritten. Because no client explicitly requests this feature, it also
+ * waits for offline members, which may come back running an older version.
  */
 export function mayTrack(view: ReadView, memberBelow: MemberBelow): boolean {
   return view.isTracked || memberBelow(FEATURES.owners.level) === null
@@ -70,7 +70,8 @@ export function mayTrack(view: ReadView, memberBelow: MemberBelow): boolean {
 
 /**
  * Whether a program may defer deleting an owner's keys to later transactions. A leader running an older version would
- * make the owner visible again. No format check keeps such a node out, so offline members count too.
+ * make the owner visible again. No format check stops such a node from leading, so even offline members must be known
+ * to support the feature.
  */
 export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
   return memberBelow(DEFERRED_DELETES_LEVEL) === null
@@ -78,5 +79,5 @@ export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
 
 const DEFERRED_DELETES_LEVEL = 3
 
-/** Nodes ping each other twice a second. */
+/** Retry delay while a member's feature level is unknown. Nodes ping each other twice a second. */
 const HEARD_MS = 500

@@ -19,7 +19,7 @@ export class ForwardedRequests {
   readonly #waiting = new Set<Waiting>()
   readonly #onRespondError: (error: unknown) => void
 
-  /** `view`: the merged state of this node's store. `onRespondError`: as in `ExecutorOptions`. */
+  /** `view` is the merged state of this node's store. See `ExecutorOptions` for `onRespondError`. */
   constructor(view: ReadView, onRespondError: (error: unknown) => void) {
     this.#view = view
     this.#onRespondError = onRespondError
@@ -31,15 +31,16 @@ export class ForwardedRequests {
    * called repeatedly.
    */
   expect(request: Request, respond: Respond): () => void {
-    // Only the ids of client sessions are unique. A caller may reuse its own request ids: immediately for reads, which
-    // are not recorded, and after ten minutes for writes.
+    // Only client sessions identify a request uniquely, so for other requests a recorded result could belong to an
+    // earlier one. A caller may reuse its own request ids: immediately for reads, which are not recorded, and after ten
+    // minutes for writes.
     if (request.kind.type !== 'program' || !isOfKind('client', request.session)) return () => undefined
     const waiting = { request: inOwnSession(request), respond }
     this.#waiting.add(waiting)
     return () => this.#waiting.delete(waiting)
   }
 
-  /** A decree is chosen and merged into the view. */
+  /** Called when a chosen decree has been merged into the view. Responds to requests whose results are now known. */
   learned(): void {
     for (const waiting of this.#waiting) {
       const { session, number } = waiting.request

@@ -28,14 +28,17 @@ export class Heads {
     this.#view = view
   }
 
-  /** Begins an attempt that may read this many bytes, and at least one entry. */
+  /** Starts a new attempt with a budget of `bytes`. An attempt can always read at least one entry. */
   allow(bytes: number): void {
     this.#bytesLeft = bytes
     this.#smallBytes = bytes / SMALL_ENTRIES
     if (this.#cached.size > CACHED_MAX) this.#cached.clear()
   }
 
-  /** The stored entry of a key. Its value may be a placeholder. Throws `Interrupted` when the attempt has read enough. */
+  /**
+   * Returns the stored entry of a key, possibly with a placeholder instead of its value. Throws `Interrupted` if the
+   * attempt's byte budget is spent.
+   */
   get(key: string): PatchEntry | undefined {
     const cached = this.#cached.get(key)
     if (cached !== undefined) return cached

@@ -49,7 +49,10 @@ export interface ExecutorHost {
   logRedacted?(failure: RedactedFailure): void
   /** A new UUID for each call. */
   uuid(): string
-  /** Parses a shape outside this thread, and reports the result by `Executor.parsed`. It receives one job at a time. */
+  /**
+   * Parses a program shape outside this thread and reports the result by calling `Executor.parsed`. The executor
+   * submits one job at a time.
+   */
   parse(job: ParseJob): void
 }
 
@@ -73,7 +76,7 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   ran(program: Program, cost: number): void
 }
 
-/** What a change of the access tokens or modules, or a restore, needs apart from the term. */
+/** The dependencies, other than the term, of token changes, module changes and restores. */
 export interface ChangeContext extends AccessRules {
   readonly batchBytesMax: number
   /** As in `ExecutionContext`. */

@@ -6,7 +6,10 @@ import type { ExecutorOptions } from './options.ts'
 import { marked } from './owner-deletion.ts'
 import { entryBytes } from './size.ts'
 
-/** Longer than the interval between calls to `findExpired` on an idle leader, ms. */
+/**
+ * A key counts as about to expire within this many ms. The value exceeds the interval between calls to `findExpired` on
+ * an idle leader.
+ */
 const SOON_MS = 200
 
 /**
@@ -16,7 +19,7 @@ const SOON_MS = 200
 export class KeyExpiry {
   /** The next decree deletes the keys that have expired by this time. Null if no key has expired. */
   #dueMs: number | null = null
-  /** The view's revision when no key was about to expire; null if some may be. */
+  /** The view's revision when `findExpired` last found no key about to expire. Null if a key may expire soon. */
   #quietRevision: number | null = null
 
   /** Whether a decree should delete keys even if there are no requests. */
@@ -36,14 +39,15 @@ export class KeyExpiry {
     else if (hasExpiring(view, timeMs)) this.#dueMs = timeMs
   }
 
-  /** Whether no key expires soon after the latest `findExpired`. */
+  /** Whether no key was about to expire at the last call to `findExpired`, and the view has not changed since. */
   isQuiet(view: ReadView): boolean {
     return !view.expires || view.revision === this.#quietRevision
   }
 
   /**
-   * Deletes expired keys, and those that they own, in the layer being built, as one transaction after all others. Stops when
-   * `budget` is spent. The next `findExpired` finds the remaining keys. Returns whether it has deleted a marked owner.
+   * Deletes expired keys and the keys that they own, as the last transaction of the layer being built. Stops when
+   * `budget` is spent; the next `findExpired` finds the remaining keys. Returns whether a marked owner was deleted (see
+   * `owner-deletion.ts`).
    */
   delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): boolean {
     const dueMs = this.#dueMs
@@ -73,7 +77,7 @@ function deleteDue(
 ): void {
   const { expiredMax, ownedMax, batchBytesMax } = options
   const { building, view } = layers
-  // Scales with the batch, so that expiry keeps up with writes as far as its time budget allows.
+  // The limit scales with the batch, so that expiry keeps up with writes as far as its time budget allows.
   let left = Math.max(expiredMax, 2 * building.count)
   // A layer may already have deleted or renewed the key.
   const isOutdated = (key: string): boolean => {

@@ -15,7 +15,7 @@ import { Heads } from './heads.ts'
 import type { Respond, Response } from './requests.ts'
 import { FIELD_BYTES, NUMBER_BYTES } from './size.ts'
 
-/** A response that waits until it is certain. */
+/** A response that is held back until consensus has confirmed the state that it depends on. */
 export interface HeldResponse {
   readonly respond: Respond
   readonly response: Response
@@ -39,11 +39,14 @@ export interface LayerSession {
 export class Layer implements Patch {
   /** The slot for which the batch is proposed; null while it is being built. */
   slot: number | null = null
-  /** Whether it is chosen in this ballot. */
+  /** Whether the batch is chosen in this ballot. */
   chosen = false
   /** Number of transactions. */
   count = 0
-  /** Number of sessions that it may open: one for each one-request session, new or not. */
+  /**
+   * Upper bound on the number of sessions that the batch opens. Every one-request session counts, even if it already
+   * exists.
+   */
   opened = 0
   /** Upper bound for the size of the encoded patch. */
   bytes = 2 * NUMBER_BYTES + FIELD_BYTES
@@ -68,7 +71,7 @@ export class Layer implements Patch {
   isWhole = true
   /** Responses that are sent when the layer is chosen. */
   answers: HeldResponse[] = []
-  /** Approximate memory of these responses. */
+  /** Approximate memory used by `answers`. */
   answersBytes = 0
   readonly #entries = new Map<string, PatchEntry>()
   /** The keys assigned to each owner. Some may have been reassigned since. */
@@ -86,7 +89,7 @@ export class Layer implements Patch {
     return this.#entries
   }
 
-  /** `bytes` must account for every entry, including replaced ones. */
+  /** Sets the entry of a key. The caller must add the entry's size to `bytes`, even if it replaces another entry. */
   put(key: string, entry: PatchEntry): void {
     const replaced = this.#entries.get(key)
     if (replaced === undefined) this.#keys?.add(key)
@@ -120,7 +123,8 @@ export class Layer implements Patch {
   }
 
   /**
-   * The layer of a decree that is re-proposed for `slot`. An empty body changes nothing. `below`: the state underneath.
+   * Builds the layer of a decree that is re-proposed for `slot`, on top of the state `below`. An empty body changes
+   * nothing.
    */
   static decode(body: Uint8Array, slot: number, below: { readonly revision: number; readonly timeMs: number }): Layer {
     const layer = new Layer(below.revision, below.timeMs)
@@ -189,7 +193,7 @@ export class Layers implements ProgramView {
   /** Whether a program has scanned, or has read an entry that is not known to be chosen. */
   #hasSeen = false
 
-  /** `reproposed`: the body of the decree re-proposed for `slot`; null if there is none. */
+  /** `reproposed` is the body of the decree re-proposed for `slot`, or null if there is none. */
   constructor(view: ReadView, slot: number, reproposed: Uint8Array | null) {
     this.view = view
     this.heads = new Heads(view)
@@ -224,7 +228,7 @@ export class Layers implements ProgramView {
     return this.#building.count > 0 ? this.#building : this.#flight
   }
 
-  /** A program begins to read. See `seen`. */
+  /** Call this before running a read-only program. It resets the dependency tracking for `seen`. */
   beginRead(): void {
     this.#hasSeen = false
   }
@@ -264,7 +268,7 @@ export class Layers implements ProgramView {
     return this.changed(key) ?? this.heads.get(key)
   }
 
-  /** The latest entry of a key in the layers; undefined if only the view can have one. */
+  /** Returns the latest entry of a key in the layers, or undefined if no layer has changed the key. */
   changed(key: string): PatchEntry | undefined {
     const entry = this.#building.entries.get(key) ?? this.#flight?.entries.get(key)
     if (entry !== undefined) {
@@ -288,7 +292,10 @@ export class Layers implements ProgramView {
     }
   }
 
-  /** Undefined while no key has an owner, so that deletes incur no extra cost. */
+  /**
+   * The function that lists an owner's keys. It is undefined while no key has an owner, so that deletes incur no extra
+   * cost.
+   */
   get owned(): ProgramView['owned'] {
     if (!this.view.expires && !this.fromTop.some(({ hasOwners }) => hasOwners)) return undefined
     return (owner, from) => (from === undefined ? this.#owned(owner) : this.#ownedFrom(owner, from))
@@ -301,7 +308,7 @@ export class Layers implements ProgramView {
 
   *#ownedFrom(owner: string, from: string): Iterable<string> {
     const given = this.fromTop.flatMap((layer) => [...layer.given(owner)]).filter((key) => compareKeys(key, from) >= 0)
-    // Descending, so that the next key is at the end.
+    // Sort in descending order, so that `pop` returns the next key.
     given.sort((a, b) => compareKeys(b, a))
     for (const stored of this.view.owned(owner, from)) {
       for (let key = given.at(-1); key !== undefined && compareKeys(key, stored) < 0; key = given.at(-1)) {
@@ -355,7 +362,7 @@ export class Layers implements ProgramView {
     return sealed
   }
 
-  /** Marks the layer in flight as chosen; null if there is none. */
+  /** Marks the layer in flight as chosen and returns it. Returns null if no layer is in flight. */
   choose(): Layer | null {
     const layer = this.#flight
     if (layer === null) return null

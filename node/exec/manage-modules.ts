@@ -110,7 +110,10 @@ function listing({ revision }: Layers, modules: readonly Value[]): Result {
   return { type: 'committed', revision, reads: new Map(), value, complete: true }
 }
 
-/** The texts are not compiled here, which could take seconds. If one is invalid, its calls fail. */
+/**
+ * Validates a module's names and sizes. Its programs are not compiled here, because that could take seconds. An invalid
+ * program fails when it is called.
+ */
 function checkModule({ name, source, programs }: StoredModule): Failure | null {
   return (
     checkName(name) ??

@@ -138,7 +138,7 @@ class Clients {
       case 'decide':
       case 'passRounds':
         return nodes[operation.type]()
-      // The normal sequence in one operation, so that histories make progress.
+      // This operation runs the whole normal commit sequence, so that random histories make progress.
       case 'commit':
         nodes.propose(operation.node)
         nodes.decide()
@@ -265,7 +265,7 @@ function check(clients: Clients): void {
       const [response] = responses
       if (response === undefined || !isFinal(response)) continue
       if (response.type === 'failed' && response.code === 'settled') {
-        // Refused because the client has acknowledged an earlier response.
+        // The request was rejected because the client had already acknowledged an earlier response.
         expect(sessions).toContain(request.session)
         expect(deliveries.some((other) => other.responses.some((one) => isFinal(one) && one !== response))).toBe(true)
         continue

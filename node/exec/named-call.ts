@@ -7,8 +7,9 @@ export interface NamedCall {
   readonly name: string
   readonly module: string
   /**
-   * Whether the client has ruled out writes. Only such a call may go unrecorded. The program cannot decide this, because a
-   * deployment may replace it between two copies of the same request.
+   * Whether the client has declared the call read-only. Only read-only calls may run without a recorded result. The
+   * flag cannot be derived from the program, because a deployment may replace the program between a request and its
+   * retry.
    */
   readonly isReadOnly: boolean
   /** Whether the client has declared the call as a read or a write. */

@@ -27,7 +27,10 @@ export interface ExecutorOptions {
    * synchronously. Default 10,000.
    */
   readonly batchRowsMax: number
-  /** For the same reason, a batch is closed at this size, unless the members are far apart. Default 1 MiB. */
+  /**
+   * A batch is also closed at this size, for the same reason as `batchRowsMax`, unless the members are far apart.
+   * Default 1 MiB.
+   */
   readonly nearBatchBytes: number
   /**
    * Maximum expected wait before a request is executed, estimated from the leader's recent throughput. If the estimate
@@ -36,15 +39,16 @@ export interface ExecutorOptions {
    */
   readonly waitMsMax: number
   /**
-   * Maximum number of requests waiting for execution or for the parser; further ones get `overloaded`. One session may
-   * take as many places as are still free. Default 50,000: two and a half times `clientRequestsMax`.
+   * Maximum number of requests waiting for execution or for the parser; further requests fail with `overloaded`. One
+   * session may occupy at most as much of the queue as remains free. Default 50,000: two and a half times
+   * `clientRequestsMax`.
    */
   readonly queueMax: number
-  /** Memory for the texts and parameters of waiting requests, with the same rules. Default 64 MiB. */
+  /** Memory limit for the texts and parameters of waiting requests, enforced like `queueMax`. Default 64 MiB. */
   readonly queueBytesMax: number
   /** Maximum number of reads waiting for confirmation; further requests stay in the queue. Default 10,000. */
   readonly readsMax: number
-  /** Memory for the responses of these reads. Default 32 MiB. */
+  /** Memory limit for the responses of reads that are waiting for confirmation. Default 32 MiB. */
   readonly readsBytesMax: number
   /**
    * Time budget for responding, compiling and executing in one turn of the event loop. Remaining work continues in the
@@ -53,14 +57,14 @@ export interface ExecutorOptions {
   readonly turnMsMax: number
   /** Bytes of stored values read per turn by work that is not charged for them; see `Heads`. Default 8 MiB. */
   readonly headsBytesMax: number
-  /** Memory for the responses of one batch, which is closed before it exceeds this. Default 16 MiB. */
+  /** Memory limit for the responses of one batch. The batch is closed before it exceeds the limit. Default 16 MiB. */
   readonly answersBytesMax: number
   /**
    * Memory for compiled programs. A shape that needs more than 3/8 of it is not cached. Default 40 MiB, with which
    * every program fits. Stored programs have a second cache of the same size.
    */
   readonly programCacheBytes: number
-  /** A larger result is sent in full once, but recorded without its values. Default 64 KiB. */
+  /** A result larger than this is sent in full once, but is recorded without its values. Default 64 KiB. */
   readonly resultBytesMax: number
   /**
    * Maximum number and total size of the results held for one session. The session's record is a single row, which must

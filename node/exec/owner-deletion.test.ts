@@ -29,7 +29,7 @@ async function run(text: string) {
   return responses[0]
 }
 
-/** Lets the leader delete what is due for one decree. */
+/** Lets the leader delete as many due keys as fit into one decree. */
 async function sweep(): Promise<void> {
   leader.executor.expire(0)
   await leader.decree()

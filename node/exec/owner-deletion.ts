@@ -6,13 +6,16 @@ import type { ProgramView, ViewEntry, Written } from '../../lang/index.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { Interrupted } from './heads.ts'
 
-/** The entry that marks an owner. The value stays, because watchers receive this entry. */
+/** Returns the entry that marks an owner as being deleted. The value is kept, because watchers receive this entry. */
 export function marked({ value, version, revision, created }: ViewEntry): Written {
   const createdAt = created ?? (version === 0 ? revision : undefined)
   return { value, version: version + 1, expiresMs: MARKED_MS, ...(createdAt !== undefined && { created: createdAt }) }
 }
 
-/** The program has had no effect, and must run again when a marked owner has been deleted. */
+/**
+ * Thrown when a program accesses a marked owner or one of its keys. The program has had no effect, and must run again
+ * after the owner is deleted.
+ */
 export class OwnerBeingDeleted extends Interrupted {}
 
 /** A view that throws `OwnerBeingDeleted` instead of returning one of `owners` or one of their keys. */

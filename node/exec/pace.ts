@@ -1,10 +1,10 @@
 /**
- * Estimates how long requests wait for their responses. Over each period of 100 ms it counts the responses and the
- * maximum number of requests in progress. The expected wait of a request is the measured time per response, multiplied
- * by the number of requests before it, but at most by that maximum: requests that share a decree take hardly longer
- * than one, so a few slow responses say nothing about many requests.
+ * Estimates how long requests wait for their responses. Over each period of 100 ms, it measures the time per response
+ * and the peak number of requests in progress. A request's expected wait is the time per response multiplied by the
+ * number of requests ahead of it. That number is capped at the measured peak: many requests that share a decree take
+ * hardly longer than a single request, so a few slow responses cannot be extrapolated to many.
  *
- * It applies to one ballot. A new leader expects no wait until it has measured.
+ * The estimate applies to one ballot. A new leader assumes no wait until its first measurement.
  */
 export class Pace {
   /** Milliseconds per response in the last period; 0 before the first measurement. */
@@ -15,7 +15,7 @@ export class Pace {
   #ms = 0
   #answered = 0
   #most = 0
-  /** Time of the latest response, or of the first request after a time without any. */
+  /** Time of the latest response, or of the first request after an idle period. */
   #sinceMs: number
 
   constructor(nowMs: number) {

@@ -43,7 +43,7 @@ test('shapes are parsed one after the other, in the order in which they came; a 
 test('sessions take turns: one that waits for many shapes does not keep another waiting for all of them', () => {
   const cluster = new LoneCluster().lead()
   for (const name of ['one', 'two', 'three', 'four']) cluster.run('s1', 1, `apart ${name}; put a A`)
-  // Requests without a session take turns like a session.
+  // Requests without a session are scheduled round-robin, as if each stream were a session.
   for (const name of ['five', 'three', 'six']) cluster.run('r2', 1, `apart ${name}; get a`)
   cluster.run('r1', 1, 'apart eight; get a')
   const expired = cluster.run('s3', 1, 'apart two; put a A', { deadlineMs: cluster.nowMs + 10 })

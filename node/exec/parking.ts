@@ -16,11 +16,13 @@ interface Shape {
 }
 
 /**
- * Requests whose programs have a shape that is new and too large to be parsed in this thread. Each shape is parsed
- * once, however many requests wait for it, and one at a time. A shape is skipped if no request waits for it any more.
+ * Holds requests whose programs have a shape that is new and too large to parse in this thread. Shapes are parsed one
+ * at a time, and each only once, however many requests wait for it. A shape is skipped if no request is still waiting
+ * for it.
  *
- * Sessions take turns; each session's shapes are parsed in order of arrival. So a session with many new shapes does not
- * delay the others by all of them. One-request sessions cost their sender nothing, so all of one kind share a turn.
+ * Sessions are served round-robin, and each session's shapes are parsed in order of arrival. A session with many new
+ * shapes therefore cannot make other sessions wait for all of those shapes. A client can create one-request sessions at
+ * no cost, so all such sessions of the same kind share one turn.
  */
 export class ParkedWork {
   readonly #room: WaitingRoom
@@ -132,8 +134,8 @@ export class ParkedWork {
 }
 
 /**
- * The key for taking turns: the session, or the client's stream for requests without one. One-request sessions of the
- * same kind share a key.
+ * Returns the key by which a request is scheduled round-robin: its session, or the client's stream if it has no
+ * session. One-request sessions of the same kind share a key.
  */
 function turnOf({ request: { session } }: Parked): string {
   const hasMany = isOfKind('client', session) || isOfKind('reads', session)

@@ -43,7 +43,7 @@ export class Preparation {
     return this.#compiler.stats
   }
 
-  /** Null if a response was sent or the request waits for the parser. */
+  /** Compiles and validates a request. Returns null if the request was already answered or must wait for the parser. */
   prepare(request: Request, respond: Respond): Work | null {
     const { kind } = request
     let program: Program | null = null
@@ -126,7 +126,10 @@ export class Preparation {
   }
 }
 
-/** Adds the notes about the program to its response. They are not part of the recorded result, which is encoded without them. */
+/**
+ * Wraps `respond` to add the compiler's notes about the program to the response. The notes are not part of the recorded
+ * result.
+ */
 function withNotes(work: Work): Work {
   const { respond, program } = work
   const notes = program?.notes ?? []

@@ -5,7 +5,7 @@ export interface ProgramLoad {
   /** The program's name, or else its text on one line, with `?` in place of literals; cut if it is long. */
   readonly text: string
   readonly runs: number
-  /** In the language's units. */
+  /** The total cost of all runs, in the language's cost units. */
   readonly cost: number
   /** A shape that is evicted and runs again restarts from zero, with a new id. */
   readonly id: number
@@ -16,7 +16,7 @@ export class ProgramLoads {
   readonly #loads = new Lru<{ text: string; runs: number; cost: number; id: number }>(BYTES_MAX)
   #lastId = 0
 
-  /** Takes a tenth of a microsecond, unless the shape is new. */
+  /** Records one run of a program. This takes about 0.1 microseconds, unless the shape is new. */
   add(program: Program, cost: number): void {
     const load = this.#loads.get(program.shapeKey)
     if (load !== undefined) {

@@ -14,7 +14,7 @@ export interface Work {
   readonly named?: NamedCall | undefined
 }
 
-/** Whether the request cannot write in any state. */
+/** Whether the request is guaranteed not to write, whatever the stored data. */
 export function isRead({ program, named }: Work): boolean {
   return named?.isReadOnly ?? program?.canWrite === false
 }
@@ -161,5 +161,8 @@ export class WorkQueue {
   }
 }
 
-/** Requests examined per ms between two checks of deadlines. This limits the checks to a few percent of the time. */
+/**
+ * The delay between deadline checks is 1 ms for every this many queued requests, which limits the checks to a few
+ * percent of the time.
+ */
 const EXAMINED_PER_MS = 500

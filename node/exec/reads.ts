@@ -9,7 +9,7 @@ interface WaitingRead {
   readonly saw: Layer | null
   /** Approximate memory of the response. */
   readonly bytes: number
-  /** Number of reads that had arrived before. */
+  /** The number of reads that arrived before this read. */
   readonly number: number
 }
 
@@ -62,14 +62,17 @@ export class WaitingReads {
     if (saw === null) this.#lastFree = this.#arrived
   }
 
-  /** Round `round` starts now. */
+  /** Called when a round starts. Remembers which reads the round will confirm. */
   roundStarted(round: number): void {
     if (this.#arrived === this.#started) return
     this.#rounds.push({ round, arrived: this.#arrived })
     this.#started = this.#arrived
   }
 
-  /** A majority has answered this round without a higher promise. That confirms all earlier rounds too. */
+  /**
+   * Called when a majority has acknowledged `round` without reporting a higher promise. That confirms all earlier
+   * rounds too.
+   */
   roundConfirmed(round: number): void {
     let first = this.#rounds[0]
     while (first !== undefined && first.round <= round) {
@@ -80,8 +83,8 @@ export class WaitingReads {
   }
 
   /**
-   * A slot proposed by this node is chosen. It confirms the `layer.readsBefore` reads that had arrived before the
-   * proposal.
+   * Called when a slot proposed by this node is chosen. That confirms the `layer.readsBefore` reads that arrived before
+   * the proposal.
    */
   layerChosen(layer: Layer): void {
     this.#confirm(layer.readsBefore)
@@ -92,7 +95,7 @@ export class WaitingReads {
     return this.#lastFree > Math.max(this.#confirmed, this.#started)
   }
 
-  /** Whether some reads will be confirmed neither by a round in progress nor by the choice of `flight`. */
+  /** Whether some reads will remain unconfirmed after the rounds in progress finish and `flight` is chosen. */
   isUncovered(flight: Layer | null): boolean {
     return this.size > 0 && this.#arrived > Math.max(this.#confirmed, this.#started, flight?.readsBefore ?? 0)
   }

@@ -6,7 +6,10 @@ import { decodeResult } from './results.ts'
 import { lookUp } from './sessions.ts'
 import type { Term } from './term.ts'
 
-/** Whether the request must not be executed, because its outcome is known. Its response is then sent or waiting. */
+/**
+ * Answers a request from its session's record, if possible. Returns true if a response was sent or queued, in which
+ * case the request must not be executed.
+ */
 export function isAnsweredByRecord(
   term: Term,
   session: string,
@@ -44,7 +47,7 @@ function answerByRecord(
   const { options, answer } = context
   const bytes = result.byteLength
   if (layer !== null && !layer.chosen) {
-    // Limits memory: repeated requests for the same result do not each get a copy.
+    // Limit the memory that retries can use, since each retry holds its own copy of the result.
     if (layer.answersBytes + bytes > options.answersBytesMax) return answer(respond, ASK_AGAIN)
     layer.answersBytes += bytes
     layer.answers.push({ respond, response: decodeRecorded(result) })

@@ -45,5 +45,8 @@ export class Redactor {
   }
 }
 
-/** Beyond this rate, only failures at other places are logged, so that a caller cannot flood the log. */
+/**
+ * Above this rate, a failure is logged only if no failure with the same program, line and code was logged in the same
+ * second. This stops a caller from flooding the log.
+ */
 const LOGGED_PER_SECOND = 20

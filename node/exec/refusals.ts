@@ -24,7 +24,7 @@ export function refusalOf(work: Work): Failure | null {
   return failed('protocol_error', `Request ${number} has no session; open one first.`)
 }
 
-/** `waitMs`: the expected time until a retry can succeed; 0 if unknown. */
+/** Builds an `overloaded` failure. `waitMs` is the expected time until a retry can succeed, or 0 if unknown. */
 export function overloadedFailure(why: string, waitMs: number): Failure {
   const retryAfterMs = Math.ceil(Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, waitMs)))
   return { ...failed('overloaded', `${why}; try again in ${retryAfterMs} ms`), retryAfterMs }
@@ -43,8 +43,8 @@ const RETRY_MS_MIN = 50
 const RETRY_MS_MAX = 1_000
 
 /**
- * Share of a request's remaining time that its expected wait may take. The expectation is a mean, so actual waits can
- * be longer.
+ * The maximum fraction of a request's remaining time that its expected wait may take. The estimate is an average, so
+ * actual waits can be longer.
  */
 const SHARE_OF_TIME = 0.5
 

@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest'
 import { lead } from './testing/lead.ts'
 
-/** The beginning of the programs of the released etcd port, and their loop over the pieces of a range. */
+/**
+ * An excerpt of the programs that the released etcd port sends: their first lines and their loop over the parts of a
+ * range.
+ */
 const RELEASED = `
 holds = true;
 for c in $compare {

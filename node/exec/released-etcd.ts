@@ -5,8 +5,8 @@ const BEGINNING = '\nholds = true;\nfor c in $compare {\n  e = entry(c.key);'
 const LOOP = 'for piece in o.range {'
 
 /**
- * These programs pass an empty `to` for a range without an end, which now selects no key. During a rolling upgrade they
- * reach a new leader, so it replaces the empty bound with null.
+ * Rewrites the etcd programs of release 78228cdf, which can reach a newer leader during a rolling upgrade. They pass an
+ * empty `to` for an unbounded range, but an empty `to` now selects no keys, so it is replaced with null.
  */
 export function withOpenEnds(request: Request): Request {
   const { kind } = request

@@ -9,9 +9,9 @@ export { type ErrorCode, type Failure, failed, type Result } from '../codec/resu
 /** A client's request as passed to the executor. */
 export interface Request {
   /**
-   * Id of the session: `s<revision>` for a client's session, `l<id>` or `x<id>` for a one-request session, empty for
-   * `open`. Requests without a session have `r<lane>`, with a number for their stream. They take turns like a session,
-   * but may only read.
+   * The session id: `s<revision>` for a client's session, `l<id>` or `x<id>` for a one-request session, and empty for
+   * `open`. Requests without a session use `r<lane>`, where the lane is a number that identifies their stream. Such
+   * requests are scheduled like a session, but may only read.
    */
   readonly session: string
   /** The request's number in the session. A retry has the same number. */
@@ -35,7 +35,7 @@ export interface ProgramCall {
   readonly omitsReads?: boolean
   /** Whether the program asks for the guard `TokenGuard.forLeases`. Default: false. */
   readonly managesLeases?: boolean
-  /** Answered by the node that received the request. The executor ignores it. */
+  /** This query is answered by the node that received the request. The executor ignores it. */
   readonly rows?: RowsQuery
 }
 
@@ -52,7 +52,9 @@ export function programCall(
 export type Response =
   | Result
   | { readonly type: 'opened'; readonly session: number }
-  /** This node is not the leader. `proposed`: the request was in a proposed decree and may have been executed. */
+  /**
+   * This node is not the leader. `proposed` means that the request was in a proposed decree and may have been executed.
+   */
   | {
       readonly type: 'redirect'
       readonly leader: { readonly id: string; readonly address: string } | null
@@ -65,7 +67,7 @@ export type Response =
  */
 export const ASK_AGAIN: Response = { type: 'redirect', leader: null, proposed: true }
 
-/** Receives the response to a request. `encoded`: the result as encoded by `encodeResult`, if it exists already. */
+/** Receives the response to a request. `encoded` is the output of `encodeResult`, if it is already available. */
 export type Respond = (response: Response, encoded?: Uint8Array) => void
 
 /** An operation on access tokens. */

@@ -109,7 +109,7 @@ describe('the restore of a backup', () => {
     expect(ending(cluster, piece(2, 4))).toBe(4)
     expect(cluster.view.get('a')?.value).toBe('A')
     run(cluster, 'delete a; delete b; delete c; delete d')
-    // A late copy of the last chunk, and then the same backup again.
+    // Send a delayed copy of the last chunk, and then the same backup again.
     expect(ending(cluster, piece(2, 4))).toBe(4)
     expect(cluster.view.get('c')).toBeUndefined()
     expect(ending(cluster, piece(0, 4))).toBe(4)
@@ -122,7 +122,7 @@ describe('the restore of a backup', () => {
     expect(ending(cluster, piece(0, 4))).toBe(4)
     run(cluster, 'delete b')
     expect(ending(cluster, piece(0, 4))).toContain('was restored here before, and the cluster has entries')
-    // The same in chunks.
+    // Repeat the restore, this time in several chunks.
     expect(ending(cluster, piece(0, 1))).toBe(1)
     expect(ending(cluster, piece(1, 4))).toContain('was restored here before, and the cluster has entries')
     expect(cluster.view.get('b')?.value ?? null).toBeNull()
@@ -146,7 +146,7 @@ describe('the restore of a backup', () => {
       const patch = encodePatch({ revision, timeMs, entries: new Map(), sessions: new Map() })
       return { cluster, end: ending(cluster, piece(0, 0, { entries: 0, patch })) }
     }
-    // A store without any decree has no time.
+    // A store without any decree has no timestamp.
     const { cluster, end } = restored(0, 0)
     expect(end).toBe(0)
     const next = run(cluster, 'put a x') as { revision: number }

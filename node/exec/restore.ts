@@ -32,13 +32,13 @@ type Limits = Omit<ChangeContext, 'isLocalAdmin'>
 
 /** Entries that one step of `undoRestore` deletes: a few milliseconds of work. */
 const UNDONE_PER_STEP = 1_000
-/** Upper bound for the record of the progress in a patch. */
+/** Upper bound on the size of the restore's progress record in a patch. */
 const RECORD_BYTES = 256
 /** More revisions than any cluster can assign in a millisecond. */
 const REVISIONS_PER_MS = 1_000
 /**
- * The lost cluster is assumed to have run for at most a year after the backup. The cap is needed because the backup's
- * timestamp may be wrong, or 0 if no decree preceded it.
+ * The backup's source cluster is assumed to have run for at most a year after the backup. The cap is needed because the
+ * backup's timestamp may be wrong, or 0 if no decree preceded the backup.
  */
 const WORKED_MS_MAX = 366 * 86_400_000
 /** Backups with higher revisions are rejected. Later revisions also serve as session numbers, which are bounded. */
@@ -78,7 +78,7 @@ export function restoreChunk(term: Term, piece: RestoreChunk, respond: Respond, 
   const written = [...patch.entries.keys()].find(
     (key) => !isAboutTokens(key) && (layers.get(key)?.value ?? null) !== null,
   )
-  // A leader running an older version executes programs during a restore.
+  // A key can already exist because a leader running an older version executes programs during a restore.
   if (written !== undefined) return answer(invalid(`a program has written ${JSON.stringify(written)} meanwhile`))
   const isLast = from + patch.entries.size === entries
   let bytes = RECORD_BYTES + (isLast ? restoredTokensBytes(layers, patch) : 0)
@@ -144,7 +144,10 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
   building.answers.push({ respond, response: restoredTo(restored, building.revision) })
 }
 
-/** The keys of all modules come first, and fit into one step of `undoRestore`. */
+/**
+ * Yields the keys to delete when undoing a restore. Module keys come first, and all of them fit into one step of
+ * `undoRestore`.
+ */
 function* restoredKeys(layers: Layers): Iterable<string> {
   for (const [key] of layers.scan(SUMMARY_PREFIX, '')) yield* keysOfModule(key.slice(SUMMARY_PREFIX.length))
   for (const [key] of layers.scan('', '')) yield key
@@ -192,7 +195,7 @@ function hasEntries(layers: Layers, prefix: string): boolean {
   return false
 }
 
-/** A cluster may have these entries before a restore. */
+/** Whether the key stores access tokens or grants. A cluster may contain these keys before a restore. */
 function isAboutTokens(key: string): boolean {
   return key === ACCESS_KEY || key === GRANTS_KEY
 }

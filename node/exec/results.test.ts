@@ -85,7 +85,7 @@ test('a recorded result that is said to be whole is', () => {
       seen.add(`${one.type} ${isSurelyWhole(kept)}`)
       if (isSurelyWhole(kept)) expect(kept).toEqual(one)
     }),
-    // The rarest kind is one of twenty.
+    // The rarest kind of result occurs in one of twenty runs.
     { numRuns: rounds(1_000, 200) },
   )
   expect([...seen].sort()).toEqual([

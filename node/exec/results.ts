@@ -5,7 +5,10 @@ import { CALL_ERROR_CODES } from '../../proto/wire/error-codes.ts'
 import { trustedValue } from '../codec/encoded-value.ts'
 import { type ErrorCode, encodeWhole, failed, type Result } from '../codec/result.ts'
 
-/** The full encoding of a result, and the one that decrees and sessions keep. They are usually the same. */
+/**
+ * The full encoding of a result, and the possibly shortened encoding that is recorded in decrees and sessions. They are
+ * usually the same.
+ */
 export interface EncodedResult {
   readonly whole: Uint8Array
   readonly kept: Uint8Array

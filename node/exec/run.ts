@@ -32,9 +32,9 @@ export function runWithoutWrites(result: Result): Ran {
 }
 
 /**
- * Runs a program on the state of `view`. If it commits with writes, its result has the next revision; without writes,
- * the revision at which it read. Errors of the program become its result. Lists and maps in the result and in the
- * writes are encoded. Throws only errors of the store, and `Interrupted`.
+ * Runs a program on the state of `view`. A program that commits with writes gets the next revision, and one without
+ * writes gets the revision at which it read. A program error is returned as the result. Lists and maps in the result
+ * and in the writes are encoded. Throws only `StoreError` and `Interrupted`.
  */
 export function run(
   program: Program,

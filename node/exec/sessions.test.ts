@@ -267,7 +267,7 @@ test('sessions are dropped as fast as they are opened', () => {
     cluster.wallClockMs += 10
     cluster.nowMs += 10
     cluster.executor.expire(cluster.nowMs)
-    // As the store does when all members have merged the tombstones.
+    // Remove dropped sessions, as the store does once all members have merged their tombstones.
     for (const [id, { dropped }] of cluster.view.sessions) if (dropped) cluster.view.sessions.delete(id)
   }
   expect(cluster.view.held.sessions).toBeLessThan((perCall * calls) / 3)

@@ -8,7 +8,7 @@ export type Known =
   | { readonly type: 'new' }
   /** The request was executed. `layer` contains its result, and is null if the result is in the merged view. */
   | { readonly type: 'recorded'; readonly result: Uint8Array; readonly layer: Layer | null }
-  /** The client has settled it. It is never executed again, and its result is not kept. */
+  /** The client has acknowledged the response. The request is never executed again, and its result is not kept. */
   | { readonly type: 'settled' }
   /** The session does not exist or has expired, so it is unknown whether the request was executed. */
   | { readonly type: 'expired' }
@@ -20,7 +20,8 @@ export function lookUp(layers: Layers, id: string, number: number): Known {
   for (const layer of layers.fromTop) {
     const update = layer.sessions.get(id)
     if (update === undefined) continue
-    // Whatever lies below a dropped session is gone. Layers above it have opened the session again.
+    // Dropping a session discards its state in all lower layers. Any state in higher layers belongs to a reopened
+    // session.
     if (update.dropped) return verdict(id, number, exists, acked)
     const result = update.results.get(number)
     if (result !== undefined) return { type: 'recorded', result, layer }
@@ -35,8 +36,8 @@ export function lookUp(layers: Layers, id: string, number: number): Known {
 }
 
 /**
- * Records how a request ended. `acked` is limited to `number`, because a request whose result is only now recorded
- * cannot be settled.
+ * Records a request's result. `acked` is capped at `number`, because the client cannot have acknowledged a result that
+ * is only now being recorded.
  */
 export function recordResult(layer: Layer, id: string, number: number, acked: number, result: Uint8Array): void {
   const session = layer.session(id)
@@ -64,7 +65,10 @@ export function heldBy(layers: Layers, id: string): { readonly count: number; re
   return { count, bytes }
 }
 
-/** Cached sums. The view returns a new object whenever a session changes. */
+/**
+ * Caches the total size of each session's results. Entries never go stale, because the view returns a new object
+ * whenever a session changes.
+ */
 const SUMS = new WeakMap<Session, number>()
 
 function bytesOf(session: Session): number {

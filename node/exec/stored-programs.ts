@@ -18,7 +18,10 @@ interface State {
   readonly modules: Map<string, Deployment>
 }
 
-/** The call has had no effect. It must be executed again when the parser's thread has finished the job. */
+/**
+ * Thrown when a stored program must be parsed first. The call has had no effect, and must be executed again after the
+ * parser thread finishes `job`.
+ */
 export class NotParsed extends Error {
   readonly text: string
   readonly job: ParseJob
@@ -51,8 +54,9 @@ export class StoredPrograms {
   }
 
   /**
-   * Returns the current version of the program, or null if there is none. `parsed`: the program for which this call has waited,
-   * which may have been replaced since. Throws `NotParsed`.
+   * Returns the current version of the program, or null if it is not deployed. If the call has waited for the parser,
+   * `parsed` is the resulting program, which a deployment may have replaced since. Throws `NotParsed` if the current
+   * version must be parsed first.
    */
   current(state: State, call: NamedCall, parsed: Program | null): Program | Failure | null {
     const deployment = deploymentOf(state, call.module)

@@ -22,7 +22,7 @@ export class Term {
   readonly certain = new Fifo<HeldResponse>()
   /** Responses with recorded results from the merged view. They wait for `established`. */
   held: HeldResponse[] = []
-  /** Approximate memory of these responses. */
+  /** Approximate memory used by the responses in `held`. */
   heldBytes = 0
   /** Whether the first request in the queue does not fit into the batch being built. */
   full = false
@@ -38,7 +38,7 @@ export class Term {
   readonly pace: Pace
   readonly keyExpiry = new KeyExpiry()
 
-  /** `nowMs`: the latest known monotonic time, ms. */
+  /** `nowMs` is the latest known monotonic time. */
   constructor(view: ReadView, slot: number, reproposed: Uint8Array | null, nowMs: number) {
     this.layers = new Layers(view, slot, reproposed)
     this.restore = latestRestore(this.layers)
@@ -85,7 +85,7 @@ export class Term {
     return { body, count: building.count }
   }
 
-  /** The slot in flight is chosen. The responses of its requests become certain. */
+  /** Called when the slot in flight is chosen. The responses to its requests may now be sent. */
   choose(): void {
     const layer = this.layers.choose()
     if (layer === null) return

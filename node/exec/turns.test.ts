@@ -171,7 +171,10 @@ describe('work that does not pay for the size of values', () => {
   const [ADMIN, WRITER] = [callerWith('admin'), callerWith('writer')]
   const VALUE = `"${'x'.repeat(1_000)}"`
 
-  /** Runs a function and then turns and decrees, until `isDone`. Returns the most values that one turn has read. */
+  /**
+   * Calls `act`, then runs turns and decrees until `isDone` returns true. Returns the largest number of values read in
+   * a single turn.
+   */
   async function mostReads(leader: Lead, act: () => void, isDone: () => boolean): Promise<number> {
     const { get } = leader.view
     let [reads, most] = [0, 0]

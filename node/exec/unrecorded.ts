@@ -10,13 +10,13 @@ import type { Term } from './term.ts'
  * therefore hold:
  *
  * - A request that was executed with write permission gets its recorded result.
- * - A request that was rejected without a record is never executed later. For programs that may write, its session does
- *   not exist, as if it had expired.
+ * - A request that was rejected without a record is never executed later. Its session was never stored, so to a program
+ *   that may write, the session looks expired.
  */
 
 /**
- * The lowest number of an unrecorded session. Other sessions are numbered by revision, and revisions never get this
- * high. Clients accept 15 digits.
+ * The lowest number of an unrecorded session. Recorded sessions are numbered by revision, and revisions never get this
+ * high. Clients accept session numbers of up to 15 digits.
  */
 export const FIRST_UNRECORDED = 900_000_000_000_000
 

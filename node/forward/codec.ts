@@ -32,11 +32,12 @@ export const FORWARD_PROTOCOL_VERSION = 1
 
 /**
  * Encodes a `ForwardFrame` with one request. The deadline is sent as the time remaining after `nowMs`, which must come
- * from the same clock. `backing` is this node's backing.
+ * from the same clock. See `Engine.backing` for `backing`.
  */
 export function encodeForwarded(id: number, request: Request, nowMs: number, backing: Backing | null): Uint8Array {
   const { acked, number, deadlineMs, kind } = request
-  // Sessionless requests carry an empty session, because older leaders would mistake the lane for one.
+  // Sessionless requests are sent with an empty session and a separate lane (stream) number, because older leaders
+  // would mistake the lane for a session.
   const isLane = isOfKind('reads', request.session)
   const session = isLane ? '' : request.session
   const lane = isLane ? Number(sessionId(request.session)) : 0
@@ -70,7 +71,7 @@ export function decodeForwarded(
   }
 }
 
-/** Encodes `ForwardAnswers` with one response. `result`: the encoded response, if it already exists. */
+/** Encodes `ForwardAnswers` with one response. Pass `result` if the response is already encoded. */
 export function encodeAnswer(id: number, response: Response, result = encodeResponse(response)): Uint8Array {
   return encodeToSharedBuffer((writer) =>
     writer

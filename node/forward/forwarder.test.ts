@@ -87,7 +87,7 @@ function forwarder(follower: FakeNode): Forwarder {
   return made
 }
 
-/** Longer than any test takes. */
+/** A timeout that is longer than any test takes. */
 const TIMEOUT_MS = 50_000
 
 const ask = (by: Forwarder, request: Partial<Request> = {}): Promise<Response> =>
@@ -112,7 +112,7 @@ describe('a node that passes requests on', () => {
     const { deadlineMs, ...rest } = leader.asked[0]?.request ?? REQUEST
     const { deadlineMs: _, ...sent } = REQUEST
     expect(rest).toEqual(sent)
-    // The remaining time until the deadline.
+    // The leader receives the time that remains until the deadline.
     expect(deadlineMs - performance.now()).toBeGreaterThan(3_000)
     expect(deadlineMs - performance.now()).toBeLessThanOrEqual(TIMEOUT_MS + 1)
   })

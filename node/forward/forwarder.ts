@@ -55,7 +55,7 @@ export class Forwarder implements RequestForwarder {
   #isClosed = false
   #whenIdle: () => void = () => {}
 
-  /** `credentials` are for the connections to other nodes. `passesOn`: see `RequestForwarder`. */
+  /** `credentials` are used for the connections to other nodes. See `RequestForwarder` for `passesOn`. */
   constructor(node: ForwardingNode, credentials: ChannelCredentials = PLAIN_CREDENTIALS, passesOn = true) {
     this.#node = node
     this.passesOn = passesOn
@@ -181,7 +181,8 @@ export class Forwarder implements RequestForwarder {
         underWay.respond(failed('timeout', 'The leader did not answer within the deadline.', 'unknown'))
       }
       if (leader === null || leader.address === address) continue
-      // A node still responds after a handoff. One that is silent until the second check may be dead or partitioned.
+      // A former leader still responds after a handoff, so wait one more check before closing its stream. A node that
+      // has not responded by then may be dead or partitioned.
       if (this.#doubted.has(stream)) stream.end()
       else doubted.add(stream)
     }
@@ -190,7 +191,8 @@ export class Forwarder implements RequestForwarder {
 }
 
 /**
- * Tells the client to repeat its request, without naming the leader. `proposed`: the request may have been executed.
+ * Asks the client to retry its request, without naming the leader. `proposed` means that the request may have been
+ * executed.
  */
 function askAgain(proposed: boolean): Response {
   return { type: 'redirect', leader: null, proposed }

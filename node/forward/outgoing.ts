@@ -11,7 +11,7 @@ import { decodeAnswers, encodeForwarded, FORWARD_PROTOCOL_VERSION } from './code
 export interface RequestToForward {
   readonly request: Request
   readonly respond: Respond
-  /** Number of nodes that it has been sent to. */
+  /** Number of nodes that the request has been sent to. */
   readonly hops: number
 }
 
@@ -26,7 +26,7 @@ export interface UnderWay extends RequestToForward {
 }
 
 export interface StreamEvents {
-  /** `encoded`: the encoded response, which can be copied to a client's stream. */
+  /** Called with the leader's response. `encoded` is its wire form, which can be copied to a client's stream. */
   answered(passed: UnderWay, response: Response, encoded: Uint8Array): void
   /**
    * The stream has ended, and no further event follows. Requests in `unsent` were not executed; those in `sent` may
@@ -35,7 +35,7 @@ export interface StreamEvents {
   ended(sent: readonly UnderWay[], unsent: readonly UnderWay[]): void
 }
 
-/** The leader must accept a stream within this number of checks, made at this interval in ms. */
+/** The leader must accept a stream within `OPEN_LOOKS_MAX` checks, which run every `POLL_MS` milliseconds. */
 const OPEN_LOOKS_MAX = 20
 const POLL_MS = 100
 
@@ -88,7 +88,7 @@ export class LeaderStream {
     return this.#underWay.values()
   }
 
-  /** Sends a request. Throws an Error if it cannot be encoded. `backing`: see `Engine.backing`. */
+  /** Sends a request. Throws an Error if it cannot be encoded. See `Engine.backing` for `backing`. */
   send(passed: RequestToForward, backing: Backing | null): UnderWay {
     this.#lastId += 1
     const part = encodeForwarded(this.#lastId, passed.request, this.#nowMs(), backing)

@@ -13,7 +13,7 @@ export interface HistoryHost {
   soon(run: () => void): void
   /** The clock that deadlines refer to. */
   nowMs(): number
-  /** Why the merged state must not be read, such as an unfinished restore; null if it may. */
+  /** Returns a failure if the merged state must not be read, for example during a restore. Otherwise returns null. */
   refusal(): Failure | null
   readonly workClock?: WorkClock | undefined
 }
@@ -28,14 +28,17 @@ export interface RowsRead {
   respond(result: Page | Failure): void
 }
 
-/** The rows of one step: about a millisecond of work. */
+/** Number of rows read per step, which is about a millisecond of work. */
 const ROWS_PER_STEP = 1_000
 /** Undoing a change that is outside the prefix takes much less time than reading a row. */
 const CHANGES_PER_ROW = 4
-/** What a full step and a finished read cost in `SlicedWork`, which also measures their time. */
+/**
+ * The cost units charged to `SlicedWork` for a full step and for a finished read. `SlicedWork` also measures elapsed
+ * time.
+ */
 const STEP_UNITS = 128 * 1024
 const READ_UNITS = 1_024
-/** Each read in progress can hold a page in memory. */
+/** Maximum number of concurrent reads. Each can hold a page in memory. */
 const ACTIVE_MAX = 64
 /** The estimated memory limit for all queries, and the overhead per read and per range, excluding keys. */
 const QUERIES_BYTES_MAX = 32 * 2 ** 20
@@ -83,7 +86,7 @@ export class History {
     this.#begin(read)
   }
 
-  /** Call it when the node has merged decrees, and at every tick. */
+  /** Starts any waiting reads that can now proceed. Call this after the node merges decrees, and on every tick. */
   wake(): void {
     for (const read of this.#waiting) this.#begin(read)
   }
@@ -135,7 +138,10 @@ export class History {
     return deadlineMs < this.#host.nowMs() ? LATE : null
   }
 
-  /** After `waiting`, the read starts from the beginning. */
+  /**
+   * Runs one step of a read. Returns `later` if more steps are needed, and `waiting` if the read must wait and then
+   * restart from the beginning.
+   */
   #step(query: RowsQuery, progress: Progress): Page | Failure | 'later' | 'waiting' {
     if (!this.mergePending()) return 'later'
     const { window } = this

@@ -12,11 +12,13 @@ export interface Page {
   readonly revision: number
   readonly entries: readonly Keyed<PatchEntry>[]
   readonly more: boolean
-  /** 0 unless the query asks for it. */
+  /** The total number of matching keys, or 0 if the query did not request a count. */
   readonly count: number
 }
 
-/** A page is closed at this size. With the largest entry at its end, it still fits into a message. */
+/**
+ * A page is closed once it reaches this size. It still fits into a message even if its last entry has the maximum size.
+ */
 const PAGE_BYTES = 1024 * 1024
 /** Per-entry overhead in a message, excluding key, owner and value. */
 const ENTRY_BYTES = 48
@@ -47,8 +49,8 @@ export class PageReader implements Page {
   }
 
   /**
-   * Reads about `rowsMax` rows. The state must have caught up in this turn of the event loop. Returns `half deleted` if it meets
-   * an owner that was being deleted at this revision, or one of its keys.
+   * Reads about `rowsMax` rows. `PastState.catchUp` must have finished in the same turn of the event loop. Returns
+   * `half deleted` on reaching an owner that was being deleted at this revision, or one of that owner's keys.
    */
   read(rowsMax: number): 'done' | 'later' | 'half deleted' {
     const marked = this.state.markedOwners()
@@ -74,7 +76,7 @@ export class PageReader implements Page {
     return this.entries.length >= this.#query.limit || this.#bytes >= PAGE_BYTES
   }
 
-  /** Returns the work that the entry took, in rows. */
+  /** Adds an entry to the page unless the page is full. Returns the cost, as an equivalent number of small rows. */
   #add(key: string, entry: PatchEntry): number {
     const { count, keysOnly } = this.#query
     if (count) this.count += 1

@@ -54,9 +54,9 @@ export class HistoryWindow implements MergeObserver {
   #first = 0
   #bytes = 0
   #ticks = 0
-  /** The patches of later slots. */
+  /** The patches of the slots after `slot`, which have not been replayed yet. */
   readonly #waiting = new Map<number, Patch>()
-  /** For the keys of these patches, the entries after `slot`. */
+  /** For each key in the waiting patches, its entry as of the end of `slot`. */
   readonly #base = new Map<string, PatchEntry | undefined>()
   /** The memory of the waiting patches and of the entries that they replace. */
   #waitingBytes = 0
@@ -119,7 +119,10 @@ export class HistoryWindow implements MergeObserver {
     this.#trim()
   }
 
-  /** The changes after `revision`, which must not be before `start`, without the first `skipped` ones. Read them immediately. */
+  /**
+   * Yields the changes after `revision`, omitting the first `skipped` changes. `revision` must not be before `start`.
+   * Consume the iterator immediately.
+   */
   *changesAfter(revision: number, skipped = 0): IterableIterator<Change> {
     const first = Math.max(
       this.#first,

@@ -111,7 +111,7 @@ function flag(isSo: boolean): 0 | 1 {
   return isSo ? 1 : 0
 }
 
-/** Null if there is no limit. */
+/** Returns the limit, or null if it is missing or infinite. */
 function finite(max: number | undefined): number | null {
   return max !== undefined && Number.isFinite(max) ? max : null
 }

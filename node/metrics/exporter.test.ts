@@ -24,7 +24,7 @@ describe('the exported text', () => {
     exporter = await createExporter()
   })
 
-  /** The samples of a metric, without its name's prefix. */
+  /** Returns the samples of a metric. `name` omits the prefix `decree_`. */
   async function samples(name: string, reading: Reading | null = READING): Promise<readonly string[]> {
     const text = await exporter.text(reading)
     return text.split('\n').filter((line) => line.startsWith(`decree_${name}{`) || line.startsWith(`decree_${name} `))

@@ -16,7 +16,7 @@ export type Exporter = Awaited<ReturnType<typeof createExporter>>
  */
 export type Measurements = Exporter['measurements']
 
-/** Loads prom-client, which a node without metrics does not need. */
+/** Creates the exporter. prom-client is imported lazily, because a node without metrics does not need it. */
 export async function createExporter() {
   const { Registry, Counter, Gauge, Histogram, collectDefaultMetrics } = await import('prom-client')
   const registry = new Registry()
@@ -60,11 +60,12 @@ export async function createExporter() {
 
   const measurements = {
     /**
-     * A program was answered. `outcome`: `committed`, `aborted`, `redirected` or the code of an error. `ms`: the time
-     * since the request arrived.
+     * Records the response to a program. `outcome` is `committed`, `aborted`, `redirected` or an error code. `ms` is
+     * the time since the request arrived.
      */
     transaction: (outcome: string, ms: number): void => {
-      // Ten times as fast as prom-client's counter, and there may be tens of thousands of transactions a second.
+      // A plain map is ten times as fast as prom-client's counter, which matters at tens of thousands of transactions
+      // per second.
       outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1)
       if (outcome !== 'redirected') calls.observe(ms / 1_000)
     },
@@ -72,9 +73,9 @@ export async function createExporter() {
     slot: (ms: number): void => slots.observe(ms / 1_000),
     /** Records how long a log write took to reach the disk. */
     sync: (ms: number): void => syncs.observe(ms / 1_000),
-    /** The member at this address has answered a ping. */
+    /** Records the round-trip time of a ping to the member at the address `peer`. */
     roundTrip: (peer: string, ms: number): void => roundTrips.observe({ peer }, ms / 1_000),
-    /** Records that this node became the leader. `isPlanned`: through a handoff from the previous leader. */
+    /** Records that this node became the leader. `isPlanned` is true after a handoff from the previous leader. */
     leading: (isPlanned: boolean): void => leaderships.inc({ planned: String(isPlanned) }),
   }
 

@@ -3,7 +3,7 @@ import { freeAddresses } from '../../proto/testing/addresses.ts'
 import type { NodeStatus } from '../api/index.ts'
 import { type Metrics, serveMetrics } from './index.ts'
 
-/** The only member of its cluster. */
+/** The status of a node that is the only member of its cluster. */
 const STATUS = { id: 'a', members: [{ id: 'a' }], peers: [] } as unknown as NodeStatus
 
 let address: string

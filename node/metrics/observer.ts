@@ -3,14 +3,17 @@ import type { Response } from '../exec/requests.ts'
 import type { PeerMessage } from '../peer/index.ts'
 import type { Measurements } from './exporter.ts'
 
-/** Longer round trips are answers to pings from before this process started. */
+/** Longer round trips are ignored, because they come from pings that were sent before this process started. */
 const ROUND_TRIP_MS_MAX = 60_000
 
-/** Derives measurements from what a node receives and from the state of its core. A node without metrics has none. */
+/**
+ * Derives measurements from the messages that a node receives and from the state of its core. A node has an observer
+ * only if metrics are enabled.
+ */
 export class Observer {
   readonly #to: Measurements
   readonly #nowMs: () => number
-  /** The proposed slot that is not known to be chosen, and since when. */
+  /** The proposed slot that is not yet known to be chosen, and the time at which it was proposed. */
   #proposed: { readonly slot: number; readonly sinceMs: number } | null = null
   /** Counter of the latest ballot in which this node began to lead. */
   #led = 0
@@ -28,7 +31,7 @@ export class Observer {
     this.#to.transaction(outcomeOf(response), ms)
   }
 
-  /** A message of a peer arrives. `config`: the members, as far as they are known. */
+  /** Called for each message from a peer. `config` is the cluster's membership, or null if it is not known yet. */
   received(message: PeerMessage, config: Config | null): void {
     if (message.type === 'core' && message.message.body.type === 'handoff') this.#predecessor = message.message.from
     if (message.type !== 'ping' || message.ping.answer === null) return

@@ -8,7 +8,7 @@ export interface ReadableNode {
   load?(): LoadStatus
   /** The number of slots that the node knows to be chosen but that are not yet complete on its disk. */
   readonly lagSlots: number
-  /** Addresses of the nodes that it is waiting for before it can be part of a cluster. */
+  /** Addresses of the nodes that this node is waiting for before it can be part of a cluster. */
   readonly awaited?: readonly string[]
   readonly stopping: boolean
 }
@@ -23,7 +23,10 @@ export interface Running {
 /** A node's state at the time of a scrape. */
 export type Reading = Awaited<ReturnType<typeof readNode>>
 
-/** `dataDirectory`: null if the data is in memory. `maxBytes`: `--max-bytes`; infinite: no limit except the disk. */
+/**
+ * Reads a node's state for a scrape. `dataDirectory` is null if the data is in memory. `maxBytes` is the value of
+ * `--max-bytes`, or infinite if only the disk limits the data.
+ */
 export async function readNode({ node, countStreams }: Running, dataDirectory: string | null, maxBytes: number) {
   return {
     status: await node.status(false),
@@ -63,7 +66,7 @@ async function sizeOf(file: string): Promise<number> {
   }
 }
 
-/** Members answer pings twice a second. One that has not done so for this long is not reachable. */
+/** A member counts as unreachable if it has not answered a ping for this long. Members are pinged twice a second. */
 const SILENT_MS_MAX = 2_000
 
 /** The addresses of the other members, and whether each is reachable. */

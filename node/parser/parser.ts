@@ -56,7 +56,8 @@ export class Parser {
     const worker = new Worker(script, {
       // Do not inherit the options of this process, which may only suit its main script.
       execArgv: [],
-      // Otherwise Node makes standard output non-blocking, which also affects other processes that write to it.
+      // Without these options, Node makes standard output non-blocking, which also affects other processes that write
+      // to it.
       stdout: true,
       stderr: true,
       resourceLimits: { maxOldGenerationSizeMb: HEAP_MIB_MAX },
@@ -74,7 +75,7 @@ export class Parser {
       this.#onDeath(why ?? new Error(`it exited with code ${code}`))
       this.#finish(null)
     })
-    // Last, because adding a listener undoes `unref`.
+    // Call `unref` last, because adding a listener undoes it.
     worker.unref()
     return worker
   }

@@ -233,8 +233,8 @@ function decodePromised({ promised }: { readonly promised: Ballot | undefined })
 }
 
 /**
- * Accepts an empty cursor, or a table's letter followed by a key. Rejects what no store can use as a position in a
- * snapshot.
+ * Validates a snapshot cursor, which is either empty or a table letter (`e` for entries, `s` for sessions) followed by
+ * a key. Throws a ProtocolError if no store could use the cursor.
  */
 function decodeCursor(cursor: string): string {
   if (!/^([es]|$)/.test(cursor)) {

@@ -11,7 +11,7 @@ import type { PeerMessage } from './transport.ts'
 /** The version of the peer protocol that this software speaks. */
 const PEER_PROTOCOL_VERSION = 1
 
-/** Introduces this node, which others reach at `address`, to a peer. */
+/** Builds the hello that identifies this node to a peer. `address` is where peers can reach this node. */
 export function helloOf(address: string, isLiveness: boolean): PeerHello {
   return { protocolVersion: PEER_PROTOCOL_VERSION, address, liveness: isLiveness }
 }

@@ -17,11 +17,12 @@ import { type OutgoingStream, outgoingStream } from './outgoing.ts'
 import type { PeerEvents, PeerMessage, PeerTransportFactory } from './transport.ts'
 
 /**
- * Connects peers over gRPC. The factory registers the `Peer` service on `server`, which should be a
- * `NodeServer`. Call it once, before peers can connect. If a peer refuses this node's stream, that is reported as
- * `misbehaved`, too: once, until the peer accepts a stream.
+ * Connects peers over gRPC. The returned factory registers the `Peer` service on `server`, which should be a
+ * `NodeServer`. Call the factory once, before peers can connect. A peer that rejects this node's stream is reported
+ * through `misbehaved`, and is not reported again until it has accepted a stream.
  *
- * `credentials` are for the channels to peers. `provesPeers`: whether a peer must have a certificate for its address.
+ * `credentials` are used for the channels to peers. If `provesPeers` is set, a peer must present a certificate for its
+ * address.
  */
 export function grpcPeers(
   server: Server,
@@ -70,7 +71,7 @@ function linkTo(
   credentials: ChannelCredentials,
   events: Pick<PeerEvents, 'unreachable' | 'misbehaved'>,
 ) {
-  /** What was reported since a stream was last opened. */
+  /** Whether a lost connection or a rejection has been reported since a stream was last opened. */
   let [isLost, isRefused] = [false, false]
   let isClosed = false
   const streamFor = (traffic: Traffic): OutgoingStream =>

@@ -11,8 +11,8 @@ import type { PeerEvents } from './transport.ts'
 type PeerCall = ServerDuplexStream<Buffer, PeerAck>
 
 /**
- * Serves the streams that peers open to this node. `provesPeers`: whether a peer must have a certificate for its address.
- * `greeted` is called with the address of each peer that opens a stream.
+ * Serves the streams that peers open to this node. If `provesPeers` is set, a peer must present a certificate for its
+ * address. `greeted` is called with the address of each peer that opens a stream.
  */
 export function incomingStreams(
   events: Pick<PeerEvents, 'received' | 'misbehaved'>,

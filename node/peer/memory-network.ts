@@ -13,7 +13,7 @@ export function createMemoryNetwork(): Network {
         throw new Error(`There is already a node at ${address}. Each cluster needs a separate network.`)
       /** Messages that are sent but not yet delivered, in order. */
       const underWay: { readonly [T in Traffic]: Message[] } = { liveness: [], bulk: [] }
-      /** Whether each node was there at the last attempt or event. */
+      /** The last known reachability of each peer. */
       const reachable = new Map<string, boolean>()
       let isClosed = false
       const tellUnreachable = (peer: string): void => {
@@ -24,7 +24,7 @@ export function createMemoryNetwork(): Network {
       }
       const deliver = (): void => {
         for (const { to, receiver, bytes } of [...underWay.liveness.splice(0), ...underWay.bulk.splice(0)]) {
-          // Dropped if another node has taken the address since.
+          // Drop the message if its receiver has disconnected, even if another node has since taken the address.
           if (nodes.get(to) === receiver) receiver.received(bytes)
         }
       }
@@ -60,7 +60,7 @@ export function createMemoryNetwork(): Network {
 /** A node as seen by its peers. */
 interface Receiver {
   received(bytes: Uint8Array): void
-  /** The node at this address has left. */
+  /** Called when the node at `address` disconnects. */
   left(address: string): void
 }
 

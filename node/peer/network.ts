@@ -21,7 +21,7 @@ export interface Network {
 
 /** Callbacks from the network to a node. They must not be called during `send` or after `close`. */
 export interface NetworkEvents {
-  /** A message has arrived. The node keeps the bytes, so they must not change afterwards. */
+  /** Delivers a message to the node. The node keeps the bytes, so they must not be modified afterwards. */
   received(bytes: Uint8Array): void
   /**
    * Reports that the node at `address`, to which messages were sent, is unreachable. Call it once, and not again until
@@ -45,7 +45,8 @@ export interface Link {
 }
 
 /**
- * The two kinds of messages. `liveness`: heartbeats and elections, up to a few KiB. `bulk`: everything else. Give each
- * its own connection or queue, because a heartbeat that waits behind a large message looks like a failed leader.
+ * The two traffic classes. `liveness` covers heartbeats and election messages, which are at most a few KiB, and `bulk`
+ * covers everything else. Give each class its own connection or queue, because a heartbeat that waits behind a large
+ * message looks like a failed leader.
  */
 export type Traffic = 'liveness' | 'bulk'

@@ -100,7 +100,7 @@ export function outgoingStream(
     clearTimeout(timer)
     if (state === 'closed') return onClosed?.()
     if (REFUSALS.has(end.code)) events.refused(end.details)
-    // An event handler may have closed the stream; the same holds below.
+    // An event handler may have closed the stream, so check after each handler call.
     if (isClosed()) return
     const carried = queue.takeWaiting()
     queue = newQueue()
@@ -141,8 +141,8 @@ export function outgoingStream(
       }
     },
     /**
-     * The peer has just connected to this node, so it is reachable: replace the current attempt or pause by a new
-     * attempt.
+     * Called when the peer has just connected to this node and is therefore reachable. Abandons the current attempt or
+     * backoff delay and reconnects.
      */
     retry: (): void => {
       if (state !== 'failing') return
@@ -185,7 +185,10 @@ const REFUSALS: ReadonlySet<status> = new Set([
   status.UNIMPLEMENTED,
 ])
 
-/** Writes complete in a later turn, but heartbeats must still go out during a long turn; see `KeepAlive`. */
+/**
+ * Maximum number of unfinished writes on the liveness stream. Writes complete only in a later turn of the event loop,
+ * but heartbeats must still go out during a long turn; see `KeepAlive`.
+ */
 const LIVENESS_WRITING_MAX = 16
 
 /** A queue larger than this means that the peer is not keeping up. */

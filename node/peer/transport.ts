@@ -48,7 +48,7 @@ export interface PeerEvents {
 export interface PeerTransport {
   /** Heartbeats and election messages use a dedicated stream, so that they are never queued behind decrees. */
   send(address: string, message: PeerMessage): void
-  /** Idempotent. */
+  /** Closes the transport. Idempotent. */
   close(): Promise<void>
 }
 

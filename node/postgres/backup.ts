@@ -16,9 +16,9 @@ const COUNT_MS_MAX = 600_000
 const SLOT = 1
 
 /**
- * Yields the backup as encoded `BackupPiece`s: first the state, then all entries. It reflects exactly the transactions
- * that had committed when it began. None of them observed an excluded transaction, so this is the state that the store
- * would have without the excluded ones.
+ * Yields the backup as encoded `BackupPiece`s: first the state, then all entries. The backup includes exactly the
+ * transactions that had committed when it began. No included transaction observed an excluded transaction, so the
+ * backup is a consistent state of the store.
  */
 export async function* readBackup(connector: Connector): AsyncGenerator<Uint8Array> {
   const connection = await connector.connect(false)

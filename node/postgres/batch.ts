@@ -49,9 +49,12 @@ export interface Task {
    * restores.
    */
   readonly restores?: boolean
-  /** Retried if it reads data that was not fetched, so it must do all of its reads before changing anything. */
+  /**
+   * Applies the change. This is retried if it reads data that was not fetched, so it must do all of its reads before
+   * changing anything.
+   */
   change(term: Term): void
-  /** Uses the same clock as request deadlines. */
+  /** The task's deadline, on the same clock as request deadlines. */
   readonly deadlineMs: number
   /** Called if the change failed or its outcome is unknown. */
   failed(why: string): void
@@ -68,12 +71,12 @@ export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logReda
   committing(): void
 }
 
-/** Expired keys were found by a batch that may not write. */
+/** Thrown when a read-only batch finds expired keys, which must be deleted. */
 export class MustWrite extends Error {}
 
 /**
- * An entry has a revision that this server has not reached. It was copied from another server, or, on CockroachDB and
- * YugabyteDB, written by an earlier release. See `Connector.raise`.
+ * Thrown when an entry has a revision that the database server has not reached. The entry was copied from another
+ * server, or, on CockroachDB and YugabyteDB, written by an earlier release. See `Connector.raise`.
  */
 export class RevisionsBehind extends Error {
   readonly revision: number
@@ -132,7 +135,7 @@ class Batch {
   readonly #options: BatchOptions
   readonly #isAtOnce: boolean
   readonly #view = new FetchedView()
-  /** Responses that would not wait for a decree. */
+  /** Responses that the executor produced directly, because in a cluster they would not wait for a decree. */
   readonly #certain: HeldResponse[] = []
   readonly #unparsed = new Map<Work, NotParsed>()
   readonly #ids = new Ids()
@@ -141,7 +144,10 @@ class Batch {
   /** Set if the batch sees every transaction up to this revision, and possibly some later ones. */
   #seenAtLeast: number | undefined
 
-  /** `isAtOnce`: the transaction is committed before the programs run, which is enough if they only read what it fetched. */
+  /**
+   * If `isAtOnce` is set, the transaction commits before the programs run. That is sufficient if the programs only read
+   * prefetched data.
+   */
   constructor(connection: Connection, options: BatchOptions, isAtOnce: boolean) {
     this.#connection = connection
     this.#options = options
@@ -178,7 +184,7 @@ class Batch {
     return { ...work, respond }
   }
 
-  /** Returns the requests that did not fit. */
+  /** Executes the requests and then the tasks. Returns the requests that did not fit into the batch. */
   async #execute(term: Term, works: readonly Work[], tasks: readonly Task[]): Promise<readonly Work[]> {
     const left: Work[] = []
     const context = this.#context()
@@ -189,7 +195,8 @@ class Batch {
       if (this.#options.mayWrite && highest > revision) throw new RevisionsBehind(highest)
       this.#deleteExpired(term, deleted)
       const unready: Work[] = []
-      // Each round is a new turn of the event loop. Its first request always runs, so every batch completes one.
+      // Each iteration runs in a new turn of the event loop, so it gets a new time budget. The first request always
+      // runs, so every batch completes at least one request.
       const budget = new TimeBudget(RUN_MS_MAX).renew()
       for (const work of waiting) {
         this.#ids.begin(work)
@@ -339,7 +346,8 @@ class Batch {
     const restoring = restore !== null && isUnderWay(restore) ? restore.session : null
     if (restoring !== this.#restoring) sent.push(this.#connection.run(statements.restoring, [restoring]))
     const hasRestored = [...building.sessions.keys()].some((id) => isOfKind('restore', id))
-    // Needed at the start and end of a restore: restored entries have old revisions, so watches would miss them.
+    // This statement is needed at the start and end of a restore, because restored entries have old revisions and
+    // watches would otherwise miss them.
     if (hasRestored && (restoring === null || this.#restoring === null)) {
       sent.push(this.#connection.run(statements.continueAbove, [building.revision]))
     }

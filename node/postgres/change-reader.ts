@@ -9,7 +9,8 @@ const TRIES_MAX = 10
 
 /**
  * Runs the queries for watches, one at a time, on a dedicated connection. Its snapshots are consistent with all
- * transactions. They never wait for one, because other applications may run transactions that take hours.
+ * transactions. A query never waits for another transaction, because other applications may run transactions that take
+ * hours.
  */
 export type ChangeReader = ReturnType<typeof changeReader>
 
@@ -56,7 +57,7 @@ export function changeReader(connector: Connector) {
 
   return {
     horizons,
-    /** `statement`: see `Statements`. Throws if the database cannot be reached. */
+    /** Runs the statement with the given name (see `Statements`). Throws if the database cannot be reached. */
     read: (statement: Read, values: readonly unknown[]): ReturnType<typeof readAgain> => {
       const shown = values.map((value) => (Buffer.isBuffer(value) ? value.toString('hex') : value))
       const name = `${statement} ${shown.join(' ')}`
@@ -66,7 +67,7 @@ export function changeReader(connector: Connector) {
         waiting.delete(name)
         return readAgain(statement, values)
       })
-      // Watches on the same prefix usually issue identical reads.
+      // Let later callers share this read, because watches on the same prefix usually issue identical reads.
       waiting.set(name, read)
       last = read.catch(() => undefined)
       return read

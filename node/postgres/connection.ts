@@ -9,7 +9,7 @@ export type Row = Readonly<Record<string, unknown>>
 export interface Server {
   /** A connection was lost or the server became read-only. The address may now point to another server. */
   isLost: boolean
-  /** Whether its transactions get revisions above all those reported so far. */
+  /** Whether the server's transactions get revisions above all revisions reported so far. See `Connector.raise`. */
   isRaised: boolean
 }
 
@@ -39,7 +39,7 @@ const ROLLED_BACK = '25P02'
 /** A pipelined connection to the server: statements are sent without waiting for earlier results. */
 export type Connection = ReturnType<typeof connectionBy>
 
-/** `client` is connected. `acceptsWrites`: false if the server is read-only now. */
+/** Wraps a `client` that is already connected. `acceptsWrites` is false if the server is currently read-only. */
 export function connectionBy(
   client: Client,
   statements: Statements,
@@ -87,7 +87,8 @@ export function connectionBy(
     },
     /**
      * Throws if the tables now belong to another store, or if the server has become read-only, in which case the data
-     * may have moved to another server. Takes a row with `store`, as read from the tables, and `reading`.
+     * may have moved to another server. In the row, `store` is the store id read from the tables, and `reading` is true
+     * if the server is read-only.
      */
     check: ({ store, reading }: Row = {}): void => {
       if (reading === true && acceptsWrites) {
@@ -118,7 +119,7 @@ export function connectionBy(
     close: async (): Promise<void> => {
       isClosing = true
       await Promise.race([client.end(), pause(CLOSE_MS_MAX, undefined, { ref: false })])
-      // Otherwise a half-open connection would keep the process alive.
+      // Destroy the socket, because a half-open connection would keep the process alive.
       client.connection.stream.destroy()
     },
   }

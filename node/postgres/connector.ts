@@ -35,7 +35,7 @@ const SILENCE_MS_MAX = 10_000
 const SPARE = 100_000
 /** How long a pooler may take to provide another connection, ms. */
 const POOLER_MS_MAX = 1_000
-/** Other processes may be creating the same tables concurrently. */
+/** Table creation is retried, because other processes may be creating the same tables concurrently. */
 const CREATE_TRIES = 8
 const CREATE_MS = 200
 /** How long a schema change may take, ms. A distributed database waits for all of its servers. */
@@ -43,7 +43,7 @@ const SCHEMA_CHANGE_MS_MAX = 60_000
 
 /** Opens connections to the database schema that holds the data. */
 export class Connector {
-  /** The server without user and password, for messages. */
+  /** The server's URL without user and password, for use in messages. */
   readonly address: string
   readonly horizons = new Horizons()
   readonly #options: ConnectorOptions

@@ -72,7 +72,7 @@ const TICK_MS = 20
  */
 export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly watches: PostgresWatches
-  /** Names the engine in its status. */
+  /** A random id that identifies this engine in its status. */
   readonly id = decodeNodeId(randomBytes(8).toString('hex'))
   readonly #options: EngineOptions
   readonly #connector: Connector
@@ -93,7 +93,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   static async open(options: EngineOptions): Promise<PostgresEngine> {
     const connector = await Connector.at(options)
     const connection = await connector.open()
-    // Before serving clients, record two horizons: it takes two to determine what a transaction has seen.
+    // Record two horizons (see `Horizon`) before serving clients, because `Horizons.knownAt` needs two to determine
+    // what a transaction has seen.
     for (let count = 0; count < 2; count += 1) await measure(connection, connector.horizons)
     return new PostgresEngine(options, connector, connection, await readTokens(connection))
   }
@@ -189,7 +190,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     return readBackup(this.#connector)
   }
 
-  /** For metrics: an engine never lags. */
+  /** Reported in the metrics. This engine has no slots, so it never lags. */
   readonly lagSlots = 0
 
   holderOf(caller: Caller): Holder | null {
@@ -267,9 +268,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   /**
-   * Watches start at the revision of an empty program, so writes submitted later must not get a lower revision. They
-   * use another connection and can overtake the program. If that may have happened, respond with the revision known
-   * beforehand.
+   * Wraps the response to an empty program. Clients start watches at that program's revision, so writes submitted later
+   * must not get a lower revision. Writes use another connection and can overtake the program. If that may have
+   * happened, the response reports the revision that was known at submission.
    */
   #beforeLaterWrites(respond: Respond): Respond {
     const begun = this.#writes.begun()

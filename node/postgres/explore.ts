@@ -25,7 +25,7 @@ export function explore(
       try {
         yield* layers.scan(...range)
       } catch {
-        // The rest was not fetched.
+        // The rest of the range was not fetched, so treat it as empty.
       }
     },
   }

@@ -1,7 +1,10 @@
 import type { ErrorCode } from '../codec/result.ts'
 import { reasonOf } from '../shared/reason.ts'
 
-/** Why a database cannot be used as a store. The message is a sentence with the remedy, and has no password. */
+/**
+ * Thrown when a database cannot be used as a store. The message explains how to fix the problem, and never contains a
+ * password.
+ */
 export class PostgresRefusal extends Error {
   override readonly name = 'PostgresRefusal'
   readonly code: ErrorCode
@@ -43,7 +46,7 @@ export function failureKindOf(error: unknown): FailureKind {
   if (error instanceof ConnectionLost) return 'lost'
   if (error instanceof PostgresRefusal) return error.code === 'unreachable' ? 'lost' : 'failed'
   const code = sqlStateOf(error)
-  // A bug in Decree.
+  // An error without an SQLSTATE code indicates a bug in Decree.
   if (code === null) return 'failed'
   if (CONFLICTS.has(code)) return 'conflict'
   return LOSSES.some((loss) => code.startsWith(loss)) ? 'lost' : 'failed'

@@ -38,7 +38,10 @@ interface Page {
 
 const NOTHING_HELD: Held = { entries: 0, tombstones: 0, sessions: 0, expiredSessions: 0 }
 
-/** The tables have no columns for owners, nor for when a key was created. */
+/**
+ * Implements `MemberBelow` for a database. Feature levels above 1 are reported as unsupported, because the tables have
+ * no columns for a key's owner or creation revision.
+ */
 export function memberBelow(level: number): string | null {
   return level > 1 ? 'a cluster that keeps its data in PostgreSQL' : null
 }
@@ -52,12 +55,15 @@ export class FetchedView implements ReadView {
   readonly #sessions = new Map<string, Session | undefined>()
   #restores: readonly (readonly [string, number])[] = []
   readonly #pages = new Map<string, Page[]>()
-  /** Entries that expire, each with its time. */
+  /** The fetched keys that expire, each with its expiry time. */
   readonly #expiring: (readonly [key: string, timeMs: number])[] = []
   readonly expires = true
   readonly isSecured = false
   readonly isTracked = false
-  /** There are no members to wait for. `Statements.useModulesFormat` keeps older servers out. */
+  /**
+   * Always true, because there are no members whose feature level must be checked. Instead,
+   * `Statements.useModulesFormat` locks out older servers.
+   */
   readonly hasModules = true
   readonly held = NOTHING_HELD
   revision = 0
@@ -67,7 +73,7 @@ export class FetchedView implements ReadView {
 
   // --- For the transaction ---
 
-  /** `found`: those of the `keys` that exist. */
+  /** Records that `keys` were fetched. `found` contains the entries of the keys that exist. */
   addEntries(keys: Iterable<string>, found: readonly (readonly [string, Entry])[]): void {
     for (const key of keys) this.#entries.set(key, undefined)
     this.#add(found)
@@ -158,12 +164,12 @@ export class FetchedView implements ReadView {
     return this.#restores
   }
 
-  /** See `memberBelow`. */
+  /** Always empty, because owners are not supported. See `memberBelow`. */
   owned(): Iterable<never> {
     return []
   }
 
-  /** Keys are deleted when a transaction finds that they have expired. */
+  /** Always empty, because an expired key is instead deleted by the transaction that fetches it. */
   expiring(): Iterable<never> {
     return []
   }

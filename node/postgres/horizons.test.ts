@@ -38,7 +38,7 @@ test('a transaction of another application hides nothing', () => {
   const before = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)
   const ownRange = [own, own + REVISIONS - 1]
   expect(before.unseen).toEqual([[foreign, foreign + REVISIONS - 1], ownRange, allFrom(next)])
-  // A transaction may be long-running, so the database must be queried for its owner.
+  // A transaction may be long-running, so the database must be asked which application it belongs to.
   expect(horizons.add(before)).toBe(true)
   horizons.raise(own)
   const after = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)

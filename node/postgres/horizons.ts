@@ -23,7 +23,7 @@ export type Known = Pick<Horizon, 'ended' | 'unseen'>
 /** The number of horizons retained: ten minutes' worth. */
 const HORIZONS_MAX = 1_200
 
-/** This revision and all later ones. */
+/** Returns the range that covers `revision` and all later revisions. */
 export function allFrom(revision: number): Range {
   return [revision, Number.MAX_SAFE_INTEGER]
 }
@@ -54,8 +54,8 @@ export class Horizons {
   }
 
   /**
-   * Revisions below this one come from the server that the data was moved from. The current server may have assigned
-   * lower revisions to later changes, so they imply no ordering.
+   * Revisions below this value come from the server that the data was moved from. They cannot be used to order changes,
+   * because the current server may have assigned lower revisions to later changes.
    */
   get since(): number {
     return this.#since
@@ -75,7 +75,10 @@ export class Horizons {
     return { ended: Math.max(Number(row?.revision), floor) - 1, next, unseen: [...own, allFrom(next)] }
   }
 
-  /** Returns whether a transaction has been running since the last horizon, or perhaps since before the first one. */
+  /**
+   * Records a horizon. Returns whether a transaction may be long-running, meaning that it was already running at the
+   * previous horizon. For the first horizon, any running transaction counts.
+   */
   add(horizon: Horizon): boolean {
     const last = this.#horizons.at(-1)
     this.#horizons.push(horizon)
@@ -93,7 +96,8 @@ export class Horizons {
     // A read's revision identifies what it has seen. A write transaction's revision only shows when it began.
     if (revision === first + REVISIONS - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ next }) => next <= first)
-    // A transaction takes its snapshot just before it gets its number, and the horizon may fall in between.
+    // Go back one more horizon. A transaction takes its snapshot just before it gets its number, and the horizon at
+    // `index` may have been recorded between those two steps.
     const seen = this.#horizons[index - 1]
     if (seen === undefined) return null
     const earlier = seen.unseen.map(([from, to]): Range => [from, Math.min(to, first - 1)])

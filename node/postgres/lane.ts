@@ -59,7 +59,7 @@ export function openLane(
   const queue = new WorkQueue(host.room)
   const contention = new Contention()
   let waiting: Task[] = []
-  /** Null while there is nothing to do. */
+  /** The running loop that processes batches; null while the lane is idle. */
   let working: Promise<void> | null = null
   let isClosed = false
   let begun = 0
@@ -150,7 +150,10 @@ export function openLane(
     for (const task of tasks) task.failed(trouble)
   }
 
-  /** Answers the requests whose deadlines have passed, and returns the others. `isAgain`: an attempt has failed. */
+  /**
+   * Answers the requests whose deadlines have passed, and returns the remaining ones. `isAgain` is true if an earlier
+   * attempt has failed.
+   */
   const unexpired = ({ works, tasks, mayBeCommitted }: Attempt, isAgain: boolean): Attempt => {
     // Respond early enough for callers to receive the cause before they time out.
     const nowMs = performance.now() + (isAgain ? ANSWER_MS : 0)

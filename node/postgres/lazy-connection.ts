@@ -15,9 +15,12 @@ export function lazyConnection(connector: Connector, mayWrite: boolean, connecti
   return {
     /** The connection, if there is one. */
     held: (): Connection | null => held,
-    /** Call it before each transaction. Throws what `Connector.connect` throws. */
+    /**
+     * Returns a usable connection. Call this before each transaction. Throws the same errors as `Connector.connect`.
+     */
     get: async (): Promise<Connection> => {
-      // While data is being moved, the old server is read-only, so reconnect each time to follow the address.
+      // While the data is being moved, the old server is read-only. Reconnect every time in that case, so that the new
+      // server is used as soon as the address points to it.
       if (held?.isUsable && held.acceptsWrites) return held
       void close()
       held = await connector.connect(mayWrite)

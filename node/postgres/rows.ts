@@ -10,12 +10,15 @@ import { RANGE_BYTES } from './statements.ts'
 
 /** By default, CockroachDB rejects a message above 16 MiB. Arrays are sent as text, which doubles their size. */
 const ARRAYS_BYTES_MAX = 4 * 1024 * 1024
-/** Half the maximum length of a number and its separator as text. */
+/**
+ * The size charged for each array element: half the maximum text length of a number and its separator, because
+ * `ARRAYS_BYTES_MAX` already allows for doubling.
+ */
 const CELL_BYTES = 10
 
 /**
- * Encodes a name as bytes, which every engine sorts as programs do, regardless of the database's encoding and
- * collation.
+ * Encodes a name as bytes. Every database engine sorts bytes in the order in which programs sort keys, regardless of
+ * the database's encoding and collation.
  */
 export function toBytes(name: string): Buffer {
   return Buffer.from(name, 'utf8')
@@ -26,7 +29,7 @@ export function toName(bytes: unknown): string {
   return bytes.toString('utf8')
 }
 
-/** Null if the key is deleted. */
+/** Encodes a value for the `value` column. Returns null for a deleted key. */
 export function encodeValue(value: Value): Uint8Array | null {
   return value === null ? null : encodedBy((writer) => writeValue(writer, value))
 }

@@ -14,11 +14,14 @@ export type Engine = 'postgres' | 'cockroach' | 'yugabyte'
 
 /** The version of the table format. */
 const FORMAT = 1
-/** The format since the first stored module or call grant. Older servers would drop the grants when they rewrite the tokens. */
+/**
+ * The table format that applies once the first module or call grant is stored. It locks out older servers, which would
+ * drop the grants when they rewrite the tokens.
+ */
 export const MODULES_FORMAT = 2
 /**
- * Appended to `meta.store` in that format. Older servers check the format only when they connect, but compare the store's id in
- * every transaction, so this also stops those that are running.
+ * This suffix is appended to `meta.store` in `MODULES_FORMAT`. Older servers check the format only when they connect,
+ * but compare the store's id in every transaction, so the suffix also stops older servers that are already running.
  */
 const MODULES_SUFFIX = `, format ${MODULES_FORMAT}`
 
@@ -31,15 +34,15 @@ export function storeIdOf(column: unknown): string {
 export const REVISIONS = 1_024
 
 /**
- * On CockroachDB and YugabyteDB, a transaction uses its revisions from this one on. Earlier releases, which number transactions
- * differently, name sessions after the revisions below it. Two clients therefore never share a session, even if an old and a
- * new process give their transactions the same number.
+ * On CockroachDB and YugabyteDB, a transaction starts at this offset within its reserved block of revisions. Earlier
+ * releases, which number transactions differently, name sessions after the revisions below this offset. Two clients
+ * therefore never share a session, even if an old and a new process give their transactions the same number.
  */
 const DISTRIBUTED_FIRST = 520
 
 /**
- * Exceeds the number of transactions that can begin while another is running. A snapshot's revision is that of the
- * oldest running transaction.
+ * A safety margin that exceeds the number of transactions that can begin while another is running. It is needed because
+ * a snapshot's revision is that of the oldest running transaction.
  */
 const CONCURRENT_MAX = 1_000_000
 
@@ -63,12 +66,16 @@ export function batchMaxOf(engine: Engine): number {
 export type Statements = ReturnType<typeof statementsFor>
 
 /**
- * Revisions derive from the number of a transaction. On PostgreSQL, that is its id plus `meta.base`. The other engines cannot
- * report which transactions are still running, so there `meta.base` is the number of the last committed transaction, and each
- * writer increments it. A sequence alone would not do: a write could commit with a lower revision than a read that did not see
- * it, and `transact` would miss the conflict. The sequence `revisions` is kept in step for earlier releases, which use only that.
+ * Builds the SQL statements for an engine and schema.
  *
- * `revisions`: instead of `REVISIONS`, for tests. All users of a store must have the same.
+ * Revisions derive from a transaction's number. On PostgreSQL, that number is the transaction id plus `meta.base`. The
+ * other engines cannot report which transactions are still running, so on those engines `meta.base` is the number of
+ * the last committed transaction, and each writer increments it. A sequence alone is not enough: a write could commit
+ * with a lower revision than a read that did not see it, and `transact` would miss the conflict. The SQL sequence
+ * `revisions` is kept up to date for earlier releases, which use only the sequence.
+ *
+ * The parameter `revisions` equals `REVISIONS` except in tests. All processes that share a store must use the same
+ * value.
  */
 export function statementsFor(engine: Engine, schema: string, revisions: number) {
   const name = (table: string): string => `${quoteIdentifier(schema)}.${table}`
@@ -123,9 +130,9 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ? `SELECT 1 FROM pg_indexes WHERE schemaname = ${literal(schema)} AND tablename = 'entries' AND indexdef LIKE '%(key HASH)%'`
       : null,
     /**
-     * `$1`: a revision. Returns `missing`: how far this server's revisions lag behind `$1` or behind those in the data.
-     * Data copied from another server contains revisions that this server has not reached. Client session names are
-     * revisions too. Null on engines where the revision counter is part of the data and is copied with it.
+     * Returns `missing`, which is how far this server's revisions lag behind the revision `$1` or behind the revisions
+     * in the data. Data copied from another server contains revisions that this server has not reached. Client session
+     * names are revisions too. Null on engines where the revision counter is part of the data and is copied with it.
      */
     behind: onlyPostgres(
       prepared(`SELECT greatest(
@@ -134,13 +141,16 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           WHERE id >= 's'::bytea AND id < 't'::bytea), $1::int8) / ${revisions} + 1
         - base - pg_snapshot_xmax(pg_current_snapshot())::text::int8 AS missing FROM ${meta}`),
     ),
-    /** `$1`: how much to add to all later revisions. */
+    /** Raises all future revisions by adding `$1` to `meta.base`. */
     raise: prepared(`UPDATE ${meta} SET base = base + $1::int8`),
-    /** `$1`: the session of the restore in progress, or null if there is none. No program runs during a restore. */
+    /**
+     * Records `$1` as the session of the restore in progress, or null if there is none. No program runs during a
+     * restore.
+     */
     restoring: prepared(`UPDATE ${meta} SET restoring = $1::text`),
     /**
-     * `$1`: a revision. Makes all future revisions higher. Watchers that have not seen a later revision receive all
-     * entries again.
+     * Makes all future revisions higher than the revision `$1`. Watchers that have not seen a later revision receive
+     * all entries again.
      */
     continueAbove: prepared(
       isPostgres
@@ -155,7 +165,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     ),
     /** The sessions of restores, as `sessions` returns them. */
     restores: `SELECT id, record FROM ${sessions} WHERE id >= 'b'::bytea AND id < 'c'::bytea`,
-    /** Begins a transaction that may wait for its client. */
+    /** Begins the transaction for a backup, which may sit idle while it waits for the client. */
     beginBackup: [
       'SET idle_in_transaction_session_timeout = 90000',
       ...(isPostgres || isYugabyte ? ['SET enable_seqscan = on'] : []),
@@ -184,7 +194,10 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      */
     begin: 'BEGIN ISOLATION LEVEL SERIALIZABLE',
     beginReading: READING,
-    /** Makes the transaction wait for its turn. Must be its first statement. */
+    /**
+     * Takes an exclusive lock, so that transactions which run this statement execute one at a time. It must be the
+     * transaction's first statement.
+     */
     takeTurn: onlyPostgres(`LOCK TABLE ${name('turn')} IN EXCLUSIVE MODE`),
     /**
      * Returns `store`, `restoring`, `ms` (the server's time), `revision` (a new number for this transaction) and
@@ -205,16 +218,19 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
             FROM ${meta} WHERE id = 1`
         : `SELECT ${ms}, store, restoring, (base + 1) * ${revisions} AS revision FROM ${meta} WHERE id = 1`,
     ),
-    /** `$1`: keys. */
+    /** Returns the entries for the array of keys in `$1`. */
     entries: prepared(`SELECT key, value, version, revision, expires FROM ${entries} WHERE key = ANY($1::bytea[])`),
-    /** `$1`: the first key; `$2`: the exclusive end key; `$3`: row limit. See `RANGE_BYTES`. */
+    /**
+     * Returns up to `$3` entries, from the key `$1` (inclusive) to the key `$2` (exclusive). The result is also limited
+     * by `RANGE_BYTES`.
+     */
     range: prepared(rangeOf(entries, 'key')),
     /** Like `range`, in descending key order. */
     rangeBack: prepared(rangeOf(entries, 'key DESC')),
     /**
-     * Returns the entries and tombstones whose revisions are in the given ranges, in revision order. `$1` and `$2`: the
-     * first and last revisions of the ranges; `$3` and `$4`: the revision and key to resume after; `$5` and `$6`: a key
-     * range; `$7`: row limit.
+     * Returns the entries and tombstones whose revisions are in the given ranges, in revision order. `$1` and `$2` hold
+     * the first and last revision of each range. `$3` and `$4` are the revision and key to resume after. `$5` and `$6`
+     * bound the keys, and `$7` is the row limit.
      */
     changes: onlyPostgres(
       prepared(`SELECT changed.* FROM unnest($1::int8[], $2::int8[]) AS unseen (first, last), LATERAL (
@@ -223,7 +239,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
               AND key >= $5::bytea AND key < $6::bytea ORDER BY revision, key LIMIT $7::int8) AS changed
           ORDER BY revision, key LIMIT $7::int8`),
     ),
-    /** `$1` and `$2`: as in `changes`; `$3`: row limit. Returns the keys whose revisions are in the ranges. */
+    /** Returns up to `$3` keys whose revisions are in the ranges given by `$1` and `$2`, as in `changes`. */
     names: onlyPostgres(
       prepared(`SELECT key FROM unnest($1::int8[], $2::int8[]) AS unseen (first, last), LATERAL (
             SELECT key FROM ${entries} WHERE revision BETWEEN first AND last ORDER BY revision LIMIT $3::int8) AS changed
@@ -254,36 +270,36 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
               pg_snapshot_xmax(pg_current_snapshot())::text::int8)) * ${revisions} AS floor
           FROM ${meta} WHERE id = 1`),
     ),
-    /** Returns `revision`: tombstones up to it may be gone. */
+    /** Returns the `revision` up to which tombstones may have been dropped. */
     collected: `SELECT revision FROM ${name('collected')}`,
-    /** `$1`: ids. */
+    /** Returns the sessions for the array of ids in `$1`. */
     sessions: prepared(`SELECT id, record FROM ${sessions} WHERE id = ANY($1::bytea[])`),
-    /** Arrays of keys, values, versions, revisions and times. */
+    /** Upserts entries from parallel arrays of keys, values, versions, revisions and expiry times. */
     writeEntries: prepared(`INSERT INTO ${entries} (key, value, version, revision, expires)
         SELECT unnest($1::bytea[]), unnest($2::bytea[]), unnest($3::int8[]), unnest($4::int8[]), unnest($5::int8[])
         ON CONFLICT (key) DO UPDATE SET value = excluded.value, version = excluded.version,
           revision = excluded.revision, expires = excluded.expires`),
-    /** Arrays of ids and records, and the time. */
+    /** Upserts sessions from parallel arrays of ids and records. `$3` is the time of the change. */
     writeSessions:
       prepared(`INSERT INTO ${sessions} (id, record, changed) SELECT unnest($1::bytea[]), unnest($2::bytea[]), $3::int8
         ON CONFLICT (id) DO UPDATE SET record = excluded.record, changed = excluded.changed`),
-    /** Returns `entries` and `sessions`, estimated if there are many, and `bytes`. */
+    /** Returns the counts `entries` and `sessions`, which are estimates for large tables, and their size as `bytes`. */
     usage: onlyPostgres(
       `SELECT ${countOf(entries, 'value IS NOT NULL')} AS entries, ${countOf(sessions, 'true')} AS sessions,
         pg_total_relation_size(${literal(entries)}) + pg_total_relation_size(${literal(sessions)}) AS bytes`,
     ),
-    /** `$1`: number of rows. */
+    /** Returns up to `$1` expired keys, oldest first. */
     expired: prepared(
       `SELECT key FROM ${entries} WHERE expires <= ${now} AND value IS NOT NULL ORDER BY expires LIMIT $1`,
     ),
-    /** `$1`: the maximum number of rows. Returns how many were `dropped`, or no row if none were. */
+    /** Deletes up to `$1` old tombstones. Returns their count as `dropped`, or no row if there were none. */
     dropTombstones: prepared(`WITH gone AS (
         DELETE FROM ${entries} WHERE ${isOldTombstone} AND key IN (
           SELECT key FROM ${entries} WHERE ${isOldTombstone} ORDER BY expires LIMIT $1::int8) RETURNING revision)
       UPDATE ${name('collected')} AS c SET revision = greatest(c.revision, total.revision)
       FROM (SELECT max(revision) AS revision, count(*) AS dropped FROM gone) AS total WHERE total.dropped > 0
       RETURNING total.dropped`),
-    /** `$1`: idle timeout for client sessions, ms; `$2`: idle timeout for one-request sessions. */
+    /** Deletes idle sessions. The idle timeout in ms is `$1` for client sessions and `$2` for one-request sessions. */
     dropSessions: prepared(`DELETE FROM ${sessions}
         WHERE NOT (id >= 'b'::bytea AND id < 'c'::bytea) AND changed < ${now} - CASE WHEN id >= 's'::bytea AND id < 't'::bytea THEN $1::int8 ELSE $2::int8 END`),
   }

@@ -8,9 +8,12 @@ import type { Lane } from './lane.ts'
 import { lazyConnection } from './lazy-connection.ts'
 import { toName } from './rows.ts'
 
-/** How often expired keys are deleted, so that watches are notified. Transactions never see them anyway. */
+/**
+ * How often expired keys are deleted. The deletion notifies watches; programs never see an expired key even before it
+ * is swept.
+ */
 const EXPIRED_MS = 500
-/** How often old records are dropped. */
+/** How often old tombstones and idle sessions are dropped. */
 const RECORDS_MS = 60_000
 /** Maximum number of expired keys deleted per sweep. */
 const EXPIRED_MAX = 500
@@ -46,14 +49,14 @@ export function sweeper(connector: Connector, writes: Lane, hasRead: (tokens: To
     const rows = await connection.run(statements.expired, [EXPIRED_MAX])
     if (rows.length > 0) {
       const keys = rows.map(({ key }) => toName(key))
-      // The transaction deletes the expired ones among the keys that it fetches.
+      // The task needs no `change`, because every transaction deletes the expired keys that it fetches.
       writes.do({ keys, change: () => {}, deadlineMs: performance.now() + EXPIRED_MS, failed: () => {} })
     }
     if (performance.now() < nextRecordsMs) return
     nextRecordsMs = performance.now() + RECORDS_MS * (0.5 + Math.random())
     const [row] = await connection.run(statements.dropTombstones, [TOMBSTONES_MAX])
     if (Number(row?.dropped) === TOMBSTONES_MAX) {
-      // The next sweep drops more of them.
+      // More tombstones may remain, so continue in the next sweep.
       nextRecordsMs = 0
       return
     }

@@ -18,7 +18,7 @@ const ROWS_MAX = 1_000
  */
 export type PostgresWatch = ReturnType<typeof postgresWatch>
 
-/** `after` and `wake`: as in `Watch` of `node/watch`. Calls `failed` when it can read no further. */
+/** Creates a watch. See `Watch` in `node/watch` for `after` and `wake`. `failed` is called if reading fails. */
 export function postgresWatch(
   prefix: string,
   after: number | null,
@@ -63,7 +63,10 @@ export function postgresWatch(
     }
   }
 
-  /** All entries, as one batch. Returns null if it must be read again. */
+  /**
+   * Yields all entries as one batch, and returns what the client has then seen. Returns null if the entries must be
+   * read again.
+   */
   async function* entries(): AsyncGenerator<Batch, Known | null> {
     let from: Buffer | null = toBytes(later(prefix, FIRST_USER_KEY))
     let since: Horizon | null = null
@@ -115,7 +118,7 @@ export function postgresWatch(
       },
     )
   }
-  /** Some of the keys may have changed. */
+  /** Called when some of the watched keys may have changed. */
   const look = (): void => {
     isDue = true
     stopWaiting?.()

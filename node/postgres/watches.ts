@@ -40,7 +40,7 @@ export function postgresWatches(connector: Connector) {
       watches.delete(watch)
       watch.close()
     },
-    // A watch never waits for others.
+    // These watches never wait for other watches.
     await: () => undefined,
   }
 
@@ -99,7 +99,7 @@ export function postgresWatches(connector: Connector) {
       nextPollMs = 0
       poll()
     },
-    /** Call it about every 20 ms. `nowMs`: monotonic. */
+    /** Call this about every 20 ms with the monotonic time. */
     tick: (nowMs: number): void => {
       if (nowMs >= nextPollMs) {
         nextPollMs = nowMs + POLL_MS

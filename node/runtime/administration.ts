@@ -22,7 +22,8 @@ export function administer(engine: Engine, store: Store, log: Log): AdminHandler
       if (answer.type !== 'refused') return { leader: leader(), why: '', temporary: false }
       return { leader: leader(), why: answer.why, temporary: answer.isTemporary }
     },
-    // This, `manageModules` and `restore` resolve once the outcome is certain or this node loses the leadership.
+    // `changeTokens`, `manageModules` and `restore` resolve once the outcome is certain or this node loses the
+    // leadership.
     changeTokens: (request, caller) =>
       new Promise((resolve) => {
         engine.changeTokens(request, caller, (response) => resolve(tokensResponse(leader(), response)))
@@ -31,7 +32,7 @@ export function administer(engine: Engine, store: Store, log: Log): AdminHandler
       new Promise((resolve) => {
         engine.manageModules(request, caller, (response) => resolve(modulesResponse(leader(), response)))
       }),
-    // Includes every transaction that this node has answered.
+    // The backup includes every transaction that this node has answered.
     backup: (revision = 0) =>
       readBackup(store, engine.config?.cluster ?? '', Math.max(revision, engine.executor.revision)),
     restore: ({ undo, ...piece }) =>

@@ -182,7 +182,7 @@ test('who was away ends with what all decrees have left, whatever was collected 
 test('a key stays deleted when the decree before comes late, to a node that was waited for by nobody', async () => {
   const member = new Member(C)
   await member.start()
-  // All other members have merged both slots: this one was away for too long.
+  // All other members have merged both slots, and this member was offline for too long.
   await member.hear(A, { type: 'heartbeat', ballot: { counter: 1, node: A }, chosen: 2, round: 1, collectable: 2 })
   await member.hear(A, { type: 'chosen', slot: 2, decree: decree(2, { entries: { a: null } }, CONFIG) })
   expect(member.store.view.get('a')).toBeUndefined()

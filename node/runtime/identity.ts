@@ -30,7 +30,8 @@ export function checkMembership(
   if (strangers.length === 0) return
   const said = `--node-ips lists ${addresses.join(' ')}, but the data belongs to the cluster of ${known.join(' ')}`
   const hasCommon = known.some((each) => each !== self.address && addresses.includes(each))
-  // A sole member has no other members to list, and if this node has moved, the others may have moved too.
+  // Two cases only get a warning. A sole member has no other members to list. And if this node's address has changed,
+  // the other members' addresses may have changed too.
   if (!hasCommon && members.length > 1 && self.address === address) {
     throw new Error(`This data belongs to another cluster: ${said}.`)
   }

@@ -128,7 +128,7 @@ export class LocalNode {
       if (this.#run !== run) return null
       throw error
     })
-    // A crashed disk never responds.
+    // Also resolve when the node stops, because a status read from a crashed disk never finishes.
     return Promise.race([status, run.ended])
   }
 

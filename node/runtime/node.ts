@@ -29,7 +29,7 @@ import { Ticker } from './ticker.ts'
 export type { Log } from '../engine/event-log.ts'
 
 export interface NodeOptions extends Omit<EngineOptions, 'id' | 'restored' | 'view' | 'merged' | 'seed' | 'hash'> {
-  /** Already open; the node closes it. */
+  /** An open store. The node closes it when it stops. */
   readonly store: Store
   readonly peers: PeerTransportFactory
   /** Whether to accept a store whose node has moved here from another address. Default false. */
@@ -49,7 +49,7 @@ export interface NodeOptions extends Omit<EngineOptions, 'id' | 'restored' | 'vi
 
 /** How long a stopping leader waits for its last decree to be chosen and for a successor to take over. */
 const HANDOFF_MS_MAX = 1_000
-/** The polling interval during that wait. */
+/** The polling interval while waiting for a handoff. */
 const HANDOFF_POLL_MS = 5
 
 /** One running node: an engine on a store, a transport and the event loop. */
@@ -57,7 +57,7 @@ export class Node implements ApiHandler {
   readonly id: NodeId
   readonly engine: Engine
   readonly administration: AdminHandler
-  /** Must be set before clients are served. */
+  /** Forwards requests to the leader. It must be set before clients are served. */
   forwarder: RequestForwarder | undefined
   readonly #options: NodeOptions
   readonly #store: Store

@@ -18,7 +18,7 @@ test('the memory of a process is told, of none is not', () => {
 
 test('what this process holds for itself grows with what it keeps', () => {
   const before = ownMemoryBytes()
-  // Far more than garbage collection may free meanwhile.
+  // Allocate far more than garbage collection could free in the meantime.
   const kept = Buffer.alloc(256 * MiB, 1)
   expect(ownMemoryBytes() - before).toBeGreaterThan(128 * MiB)
   expect(kept).toHaveLength(256 * MiB)

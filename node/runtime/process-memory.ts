@@ -11,7 +11,7 @@ export interface Memory {
   readonly ownBytes: number
 }
 
-/** Null if the operating system does not provide `/proc`. */
+/** Returns the memory use of a process, or null if the operating system does not provide `/proc`. */
 export function memoryOf(pid: number): Memory | null {
   const status = read(`/proc/${pid}/status`)
   const [residentBytes, ownBytes] = ['VmRSS', 'RssAnon'].map((name) => {
@@ -37,7 +37,7 @@ export function ownMemoryBytes(): number {
  * Respects any limit on the process, as in a container, and the JavaScript heap limit set by `--max-old-space-size`.
  */
 export function freeMemoryBytes(): number {
-  // 0 if there is no limit, or it is unknown.
+  // `constrainedMemory` returns 0 if there is no limit or the limit is unknown.
   const limit = constrainedMemory() || Number.POSITIVE_INFINITY
   const { heap_size_limit: heapMax, used_heap_size: heap } = getHeapStatistics()
   return Math.max(0, Math.min(freemem(), limit - ownMemoryBytes(), heapMax - heap))

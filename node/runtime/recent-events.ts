@@ -9,9 +9,9 @@ export const SAMPLE_MS = 250
  * view of a node that was suspended.
  */
 const SAMPLES_MIN = 4
-/** Members answer a ping twice a second. */
+/** A member counts as unreachable after this long without a response. Members are pinged twice a second. */
 const SILENT_MS_MAX = 1_000
-/** Under load, every node is a few slots behind. */
+/** A node counts as lagging once it is this many slots behind. Under load, every node is a few slots behind. */
 const LAG_SLOTS_MIN = 100
 
 type Problem = Pick<ClusterEvent, 'type' | 'address'>

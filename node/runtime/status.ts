@@ -9,7 +9,9 @@ import { VERSION } from '../shared/version.ts'
 import { hashState, type ReadView, type Store } from '../store/index.ts'
 import { ownMemoryBytes } from './process-memory.ts'
 
-/** The status of a node, except for its process. `wantsHash`: whether to compute the hash of its state. */
+/**
+ * Returns a node's status, without the process section. The hash of its state is computed only if `wantsHash` is set.
+ */
 export async function statusOf(
   engine: Engine,
   store: Store,
@@ -51,7 +53,7 @@ function changeOf(config: Config | null): NodeStatus['change'] {
   return { add, remove: config.members.find(({ id }) => id === remove) ?? null, timeMs }
 }
 
-/** The part of a node's status about stored data, memory and tombstones. `nowMs`: milliseconds since 1970. */
+/** The part of a node's status about stored data, memory and tombstones. `nowMs` is in milliseconds since 1970. */
 function heldBy(engine: Engine, view: ReadView, nowMs: number): HeldStatus {
   const { usage, warning, ownShortage } = engine.capacity
   return {

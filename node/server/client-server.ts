@@ -26,7 +26,7 @@ export interface Entrance {
   readonly connectionsMax: number
   /** Null if TLS is disabled. */
   readonly protection: Protection | null
-  /** Written to the log, if set. */
+  /** The node's id, which is logged if set. */
   readonly id?: string
 }
 
@@ -58,7 +58,8 @@ export class ClientServer {
     const clients = this.#clients
     if (clients === null) throw new Error('a call arrived before its handler was registered')
     const call = new ServedThreadCall(threadCall)
-    // The first frames may arrive before the token is known here.
+    // Pause the call until its access token has been checked, because its first frames may arrive before this node
+    // knows the token.
     call.pause()
     this.#gate.enter(call, () => {
       clients.accept(threadCall.method, call)

@@ -45,7 +45,7 @@ export async function startEmbedded(settings: SettingOptions, options: EmbeddedO
     hasEnded = () => resolve(failure)
   })
   let stopping: Promise<void> | null = null
-  /** Idempotent. Rejects if something could not be released. */
+  /** Stops the server. Idempotent. Rejects if a resource could not be released. */
   const stop = (): Promise<void> => {
     stopping ??= run.end().finally(hasEnded)
     return stopping

@@ -36,7 +36,10 @@ const CONNECTIONS_MAX = 1_000
 /** How often the node reports to the etcd port whether it knows a leader, in ms. */
 const LEADER_REPORT_MS = 100
 
-/** The thread knows that a call had no effect if it is rejected before any response, and tries other nodes. */
+/**
+ * The rejection for calls that arrive while the node is starting. A call rejected before any response has had no
+ * effect, so the thread retries it on other nodes.
+ */
 const NOT_YET = { code: status.UNAVAILABLE, details: 'This node is starting.' } as const
 
 /**
@@ -67,7 +70,8 @@ export class HttpThread {
       // The process is exiting, so nothing is waiting for the thread.
       if (this.#isClosing) return
       const resourceLimits = { maxOldGenerationSizeMb: HEAP_MIB_MAX }
-      // Otherwise Node makes standard output non-blocking, which also affects other processes that write to it.
+      // Without these options, Node makes standard output non-blocking, which also affects other processes that write
+      // to it.
       const output = { stdout: true, stderr: true }
       const worker = new Worker(this.#frontend.script, { workerData: this.#options, resourceLimits, ...output })
       this.#worker = worker

@@ -20,7 +20,10 @@ export async function listen(server: NodeServer, address: string): Promise<numbe
   }
 }
 
-/** Returns normally on timeout. Listening then fails, and the caller reports the reason. */
+/**
+ * Waits for a host name to resolve. A timeout is not an error here: listening then fails, and the caller reports the
+ * reason.
+ */
 async function awaitName(host: string): Promise<void> {
   if (isIP(host) !== 0 || host.startsWith('[')) return
   for (const endMs = performance.now() + NAME_MS_MAX; performance.now() < endMs; await after(NAME_MS)) {

@@ -70,7 +70,7 @@ test('the journal is known by the device and the number of its socket', () => {
   const file = openSync(import.meta.filename, 'r')
   const { dev, ino } = fstatSync(file)
   expect(isJournal(file, { JOURNAL_STREAM: `${dev}:${ino}` })).toBe(true)
-  // Variables are inherited by processes whose output goes elsewhere.
+  // A process can inherit `JOURNAL_STREAM` even though its output does not go to the journal.
   expect(isJournal(file, { JOURNAL_STREAM: `${dev}:${ino + 1}` })).toBe(false)
   expect(isJournal(file, {})).toBe(false)
   closeSync(file)

@@ -17,9 +17,11 @@ const HIDDEN = new Set(['level', 'time', 'pid', 'hostname', 'node', 'msg'])
 const LEVEL = /^\{"level":(\d+)/
 
 /**
- * Opens the log of a server, which goes to standard output, one line per event. `json`: an object with `level` (pino's:
- * 30 info, 40 warn, 50 error, 60 fatal), `time` (ms since 1970), `node` (its address), `msg` and the event's fields.
- * `pretty`: time, level and message, then the fields as `name=value`.
+ * Opens the log of a server, which goes to standard output, one line per event.
+ *
+ * In the `json` format, each line is an object with `level` (pino's numbers: 30 info, 40 warn, 50 error, 60 fatal),
+ * `time` (ms since 1970), `node` (the node's address), `msg` and the event's fields. In the `pretty` format, each line
+ * contains the time, level and message, followed by the fields as `name=value`.
  *
  * With `prioritized`, each line begins with its priority, for systemd's journal.
  *
@@ -57,7 +59,7 @@ export function describe({ err, ...line }: Record<string, unknown>): string {
   const fields = Object.entries(line)
     .filter(([name]) => !HIDDEN.has(name))
     .map(([name, value]) => `${name}=${plain(value)}`)
-  // pino turns errors into objects with these fields. Anything else can be thrown, too.
+  // pino turns errors into objects with these fields, but `err` may also be a thrown value that is not an Error.
   const { message, code, stack } = Object(err) as { readonly [field: string]: unknown }
   const reason = err === undefined ? '' : `: ${message || code || plain(err)}`
   // The stack begins with the message, which may contain untrusted text.

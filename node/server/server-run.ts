@@ -32,7 +32,7 @@ export type ServerEnd =
   | { readonly type: 'usage'; readonly error: UsageError }
   /** The node is no longer a member of its cluster. */
   | { readonly type: 'removed'; readonly why: string }
-  /** The reason is in the log. */
+  /** The server has failed, and the reason has been logged. */
   | { readonly type: 'failed'; readonly why: string; readonly error: unknown }
 
 type OnEnd = (end: ServerEnd) => void
@@ -46,11 +46,11 @@ export class ServerRun {
   readonly #log: ServerLog
   readonly #ended: OnEnd
   readonly #metrics: Metrics | null
-  /** Called by `end`, in this order. */
+  /** Cleanup functions, which `end` calls in this order. */
   readonly #releases: (() => unknown)[] = []
   /** See `start`. */
   #httpReady: Promise<void> = Promise.resolve()
-  /** Before there is a node, no client is waiting and the data on disk is safe. */
+  /** Stops the node. Until a node exists, this only logs, because no client is waiting and the data on disk is safe. */
   #stopNode = async () => this.#log.info({}, 'stopped')
   #stopping: Promise<void> | null = null
   #deletedFiles: DeletedFiles | null = null
@@ -229,7 +229,7 @@ export class ServerRun {
         failures.push(error)
       }
     }
-    // Later failures follow from the first one.
+    // Report only the first failure, because later failures are its consequences.
     if (failures.length > 0) throw failures[0]
   }
 
@@ -282,7 +282,7 @@ export class ServerRun {
   }
 }
 
-/** Without `--metrics`, nothing is loaded. */
+/** Starts the metrics server. Without `--metrics`, returns null and does not load the metrics module. */
 async function openMetrics(
   { metrics: address, dataDirectory, maxBytes }: Settings,
   log: ServerLog,
@@ -305,7 +305,7 @@ function localAdminOf(dataDirectory: string | null, log: ServerLog): string | un
   if (dataDirectory === null) return undefined
   const path = join(dataDirectory, ADMIN_TOKEN_FILE)
   try {
-    // An existing file would keep its permissions.
+    // Delete any existing file first, because overwriting it would keep its old permissions.
     rmSync(path, { force: true })
     const secret = newSecret()
     writeFileSync(path, `${secret}\n`, { mode: 0o600, flag: 'wx' })

@@ -8,12 +8,12 @@ import { type ServerEnd, ServerRun } from './server-run.ts'
 import { isJournal, notifyReady, withPriority } from './service-manager.ts'
 import type { StopSignals } from './stop-signals.ts'
 
-/** pino's level. */
+/** pino's numeric level for errors. */
 const ERROR = 50
 
 /**
- * The `server` command: runs one node until a signal arrives. Exit status: 0 stopped, 1 failed, 2 wrong usage, or the node
- * was removed from the cluster.
+ * The `server` command, which runs one node until a signal arrives. The exit status is 0 after a normal stop, 1 after a
+ * failure, and 2 after a usage error or the node's removal from the cluster.
  */
 export async function serve(signals: StopSignals): Promise<void> {
   keepHeapHeadroom()

@@ -23,7 +23,7 @@ export class SyncTimes {
     this.#current.record(Math.min(HISTOGRAM.highest, Math.max(HISTOGRAM.lowest, Math.round(ms * 1_000))))
   }
 
-  /** All zeros if there were no writes. */
+  /** Statistics of recent writes. All values are zero if there were no writes. */
   get summary(): SyncsStatus {
     this.#turn()
     const all = createHistogram(HISTOGRAM)

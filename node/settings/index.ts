@@ -15,7 +15,7 @@ export function postgresOf({ store }: { readonly store: string | null }): string
   return store !== null && isPostgresUrl(store) ? store : null
 }
 
-/** Throws `UsageError`. `args`: the arguments without the program's name. */
+/** Parses and validates the settings. `args` excludes the executable's name. Throws `UsageError`. */
 export function parseSettings(args: readonly string[], environment: Environment = {}) {
   const { given, warnings } = gather(args, environment)
   const address = given['my-ip'].value
@@ -46,7 +46,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
     /** `host:port` that the server listens on. It differs from `address` behind a proxy or a forwarded port. */
     listen,
     ...place,
-    /** Maximum size of the data in bytes. Infinity: the capacity of the disk, less a reserve. */
+    /** Maximum size of the data in bytes. Infinity means the capacity of the disk, minus a reserve. */
     maxBytes: given['max-bytes'].value,
     /** Undefined if the node keeps no history. */
     history: historyOf(given),

@@ -11,7 +11,7 @@ export interface Kind<T> {
   readonly argument: string | null
   /** The unit of the value that `read` returns. */
   readonly unit: string | null
-  /** The allowed values, as they follow "use" in an error message. */
+  /** A description of the allowed values, worded to follow "use" in an error message. */
   readonly range: string
   /** Whether the help text must list the allowed values, because they cannot be guessed. */
   readonly isClosed: boolean
@@ -34,7 +34,7 @@ export const ADDRESS: Kind<string> = {
   },
 }
 
-/** For services that have no default port. */
+/** An address that must include a port, for services that have no default port. */
 export const ADDRESS_WITH_PORT: Kind<string> = {
   ...USUAL,
   argument: '<ip:port>',
@@ -113,7 +113,10 @@ export const SWITCH: Kind<boolean> = {
   read: ([text]) => (text === 'true' || text === '1' ? true : text === 'false' || text === '0' ? false : undefined),
 }
 
-/** The smallest limit. Regardless of the data, a node stores its latest decrees, which can take nearly as much. */
+/**
+ * The smallest allowed size limit. Even without data, a node stores its latest decrees, which can take nearly this much
+ * space.
+ */
 const SIZE_BYTES_MIN = 16 * 2 ** 20
 
 const UNIT_BYTES: Readonly<Record<string, number>> = {

@@ -14,7 +14,7 @@ export interface Lead {
   readonly executor: Executor
   readonly view: ReadView
   wallClockMs: number
-  /** A member lacks the features of this level and above. */
+  /** Simulates a member that lacks the features of this level and above. */
   outdatedBelow: number
   /** Jobs given to the parser and not finished. */
   readonly jobs: ParseJob[]
@@ -22,7 +22,10 @@ export interface Lead {
   readonly redacted: RedactedFailure[]
   /** Submits a program, in a new session unless one is given. The returned list receives the responses. */
   submit(text: string, session?: string): readonly Response[]
-  /** Chooses and merges the batch that has been built; if there is none, confirms the waiting reads. `inFlight` runs before the choice. */
+  /**
+   * Chooses and merges the batch that has been built, or confirms the waiting reads if there is no batch. `inFlight` is
+   * called before the batch is chosen.
+   */
   decree(inFlight?: () => void): Promise<void>
   /** Finishes the parser's next job. */
   parse(): void

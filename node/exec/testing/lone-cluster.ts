@@ -13,7 +13,7 @@ export interface Sent {
   readonly responses: Response[]
 }
 
-/** An executor whose test plays the part of consensus: it decides what is proposed, chosen or lost. */
+/** An executor without real consensus. The test decides which decrees are proposed, chosen or lost. */
 export class LoneCluster {
   readonly view: MergedView
   readonly executor: Executor
@@ -34,7 +34,7 @@ export class LoneCluster {
   #round = 0
 
   /**
-   * `view`: what the node has when it starts. Each step of work takes 1 ms, so `turnMsMax` is the number of steps in a turn.
+   * `view` is the node's initial state. Each step of work takes 1 ms, so `turnMsMax` is the number of steps in a turn.
    * By default there is no limit.
    */
   constructor(options: Partial<ExecutorOptions> = {}, view = new MergedView()) {
@@ -66,7 +66,9 @@ export class LoneCluster {
     return this
   }
 
-  /** Loses the ballot and wins another one. `survives`: whether the decree in flight is re-proposed or lost. */
+  /**
+   * Loses the ballot and wins a new one. The decree in flight is re-proposed if `survives` is set, and lost otherwise.
+   */
   leadAgain(survives: boolean): void {
     this.executor.deposed(null)
     this.mergeAll()
@@ -113,7 +115,7 @@ export class LoneCluster {
     return { request, responses }
   }
 
-  /** Proposes the batch that has been built; false if there is none. `isLearnedByAll`: see `Layer`. */
+  /** Proposes the batch that has been built. Returns false if there is none. See `Layer` for `isLearnedByAll`. */
   propose(isLearnedByAll = false): boolean {
     const batch = this.executor.takeBatch(false, isLearnedByAll)
     if (batch === null) return false
@@ -129,7 +131,7 @@ export class LoneCluster {
     this.executor.turn(this.nowMs)
   }
 
-  /** Runs turns and decrees until nothing is left to do. Returns how many it took. */
+  /** Runs turns and decrees until no work is left. Returns the number of turns. */
   finish(): number {
     let turns = 0
     for (; this.executor.wantsTurn || this.executor.hasBatch; turns += 1) {

@@ -4,7 +4,7 @@ import { isModuleKey } from '../../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../../access/index.ts'
 import { decodePatch, type Entry, type Held, type ReadView, type Session } from '../../store/index.ts'
 
-/** The merged state of a store, without a store. Slots are merged in order. */
+/** An in-memory substitute for the merged state of a store. Slots are merged in order. */
 export class MergedView implements ReadView {
   readonly entries = new Map<string, Entry>()
   readonly sessions = new Map<string, Session>()

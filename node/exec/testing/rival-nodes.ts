@@ -16,7 +16,7 @@ export interface Delivery {
 interface Decree {
   readonly slot: number
   readonly body: Uint8Array
-  /** Whether it is chosen in the ballot of this proposal. The proposer may not know that yet. */
+  /** Whether the decree is chosen in the ballot of this proposal. The proposer may not know that yet. */
   decided: boolean
 }
 
@@ -24,14 +24,14 @@ interface Rival {
   readonly parser: { isBusy: boolean }
   readonly executor: Executor
   readonly view: MergedView
-  /** Whether it believes that it leads. */
+  /** Whether the node believes that it is the leader. */
   leads: boolean
   isEstablished: boolean
-  /** The latest slot that it knows to be chosen in its ballot. */
+  /** The latest slot that the node knows to be chosen in its ballot. */
   heard: number
-  /** Its decree in flight. */
+  /** The decree that the node has in flight. */
   flight: Decree | null
-  /** Rounds started in its current term. `passed`: a majority has responded. */
+  /** The rounds started in the node's current term. `passed` is set once a majority has responded. */
   rounds: { readonly round: number; passed: boolean }[]
 }
 
@@ -90,7 +90,10 @@ export class RivalNodes {
     return delivery
   }
 
-  /** Elects `node` and completes its state. It finds the undecided decree number `ghost`, if there are that many. */
+  /**
+   * Elects `node` and brings its state up to date. The node recovers the undecided decree at index `ghost`, if that
+   * decree exists.
+   */
   elect(node: number, ghost: number): void {
     const rival = this.#rival(node)
     if (rival.leads) this.depose(node)
@@ -136,7 +139,7 @@ export class RivalNodes {
     rival.executor.proposed(slot)
   }
 
-  /** A majority accepts the decree in flight of the node with the highest ballot. */
+  /** Makes a majority accept the in-flight decree of the node with the highest ballot. */
   decide(): void {
     const flight = this.rivals[this.#leader]?.flight ?? null
     if (flight === null || flight.decided) return
@@ -146,7 +149,7 @@ export class RivalNodes {
     this.#ghosts = []
   }
 
-  /** The node learns that its decree in flight is chosen. */
+  /** Notifies the node that its decree in flight is chosen. */
   hear(node: number): void {
     const rival = this.#rival(node)
     const { flight } = rival
@@ -174,7 +177,7 @@ export class RivalNodes {
     rival.executor.roundStarted(this.#round)
   }
 
-  /** A majority answers the rounds of the node with the highest ballot. */
+  /** Makes a majority acknowledge the rounds of the node with the highest ballot. */
   passRounds(): void {
     for (const round of this.rivals[this.#leader]?.rounds ?? []) round.passed = true
   }
