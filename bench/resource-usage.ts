@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { type Memory, memoryOf } from '../node/runtime/process-memory.ts'
 import type { DecreeSystem } from '../test/harness/systems/decree.ts'
 
-/** The resources that a cluster holds. */
+/** The disk and memory usage of a cluster. */
 export interface ResourceUsage {
   /** Total size of a node's files. */
   readonly diskBytes: number

@@ -24,7 +24,7 @@ export interface ConnectOptions extends AccessOptions, NoteWarningsOption {
   readonly servers: string | readonly string[]
   /** Milliseconds until `connect` fails with `unreachable`. Default 5,000. */
   readonly timeoutMs?: number | undefined
-  /** When it fires, `connect` fails with `cancelled`. */
+  /** Aborting this signal makes `connect` fail with `cancelled`. */
   readonly signal?: AbortSignal | undefined
   /** Called when a server is found or lost, starting with the first connection attempt. */
   readonly onServer?: (event: ServerEvent) => void

@@ -23,14 +23,15 @@ export function variable(name: keyof typeof VARIABLES): string | undefined {
   return text === '' ? undefined : text
 }
 
-/** The servers that the environment names, or this machine. */
+/** Returns the server addresses from the environment, defaulting to this machine. */
 export function serversInEnvironment(): string {
   return variable('serverIp') ?? '127.0.0.1'
 }
 
 /**
- * Describes a misspelled variable; undefined if there is none. The client would silently use its default instead, such as
- * the server 127.0.0.1. Variables of the server and unrelated ones are ignored.
+ * Returns an error message if an environment variable looks like a misspelled client variable, otherwise undefined.
+ * Without this check, the client would silently use a default, such as the server 127.0.0.1. Server variables and
+ * unrelated variables are ignored.
  */
 export function misspelledVariable(): string | undefined {
   const known: readonly string[] = Object.values(VARIABLES)
@@ -79,7 +80,7 @@ function accessInEnvironment(given: AccessOptions): AccessOptions {
   const [ca, cert, key] = [variable('ca'), variable('cert'), variable('key')]
   const isNamed = given.tls === undefined && (ca ?? cert ?? key) !== undefined
   const access = {
-    // If `ca` is missing, that is an error.
+    // `ca` may be missing despite the cast, which the validation below reports as an error.
     ...(isNamed && { tls: { ca, cert, key } as TlsOptions }),
     ...(given.token === undefined && { token: variable('token') }),
   }

@@ -24,7 +24,10 @@ export type ErrorCode = LanguageErrorCode | CallErrorCode | 'conflict'
 
 export const ERROR_CODES: readonly ErrorCode[] = [...LANGUAGE_ERROR_CODES, ...CALL_ERROR_CODES, 'conflict']
 
-/** `none`: the call had no effect, and will have none. `unknown`: the call may have taken effect, at most once. */
+/**
+ * Whether a failed call took effect. `none` means that it did not and never will. `unknown` means that it may have
+ * taken effect, at most once.
+ */
 export type Outcome = 'none' | 'unknown'
 
 /** The optional properties of a `DecreeError`. */
@@ -60,17 +63,21 @@ export class DecreeError extends Error {
    * effect (`Database.outcome`): a repeated call is a new transaction.
    */
   readonly retryable: boolean
-  /** The program that was called, such as `bank.transfer`. Absent unless it is a program of a module. */
+  /**
+   * The name of the program that was called, such as `bank.transfer`. Present only if the program belongs to a module.
+   */
   declare readonly program?: string
   /** Where the error is in the program; undefined if the error has no position there. */
   readonly position: Position | undefined
   /** Names the request for `Database.outcome`. Set if `outcome` is `unknown` and the call was sent. */
   readonly requestId: string | undefined
-  /** With `overloaded`: milliseconds to wait before the next attempt. Undefined if there is no estimate. */
+  /** For an `overloaded` error, how many milliseconds to wait before retrying. Undefined if there is no estimate. */
   readonly retryAfterMs: number | undefined
   /** Warnings about likely mistakes in the program that failed. Absent if there are none. */
   declare readonly notes?: readonly Note[]
-  /** With `not_allowed`: the key prefixes that the access token may read. Absent if the error is not about a key. */
+  /**
+   * For a `not_allowed` error, the key prefixes that the access token may read. Absent if the error is not about a key.
+   */
   declare readonly readable?: readonly string[]
   /**
    * What the server rejected: the name of a language limit (`limit_exceeded`), the name of a parameter
@@ -112,7 +119,7 @@ export function copyError(error: DecreeError, changes: DecreeErrorDetails = {}):
   return new DecreeError(error.code, error.message, { ...error, cause: error.cause, ...changes })
 }
 
-/** The error code in a server's response; `internal` if this version does not know it. */
+/** Parses the error code in a server's response. Unrecognized codes become `internal`. */
 export function errorCode(code: string): ErrorCode {
   return ERROR_CODES.find((known) => known === code) ?? 'internal'
 }
@@ -127,7 +134,7 @@ export function isCompileError(code: ErrorCode): boolean {
   return code === 'syntax_error' || code === 'unknown_name'
 }
 
-/** The error for a value whose type this version does not know. */
+/** Creates the error for a value whose type the client does not recognize. */
 export function missingKind(): DecreeError {
   return new DecreeError('protocol_error', 'the server sent a value of an unknown type', { outcome: 'unknown' })
 }

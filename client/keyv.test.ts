@@ -31,7 +31,7 @@ describe('a Keyv', () => {
   test('reads, writes and deletes many entries, and clears only its own namespace', async () => {
     const [many, other] = [open('many'), open('many/other')]
     await other.set('kept', 1)
-    // Together they exceed what one transaction can write.
+    // Together, these entries exceed what one transaction can write.
     const value = 'x'.repeat(10_000)
     const keys = Array.from({ length: 1_200 }, (_, n) => `k${n}`)
     await many.setMany(keys.map((key) => ({ key, value })))

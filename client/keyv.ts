@@ -30,11 +30,14 @@ const RUN_OPTIONS = { reads: false, noteWarnings: false }
 
 const SET = 'for key, item in $items { put key item[0] ttl item[1]; }'
 /**
- * `$items` adds three nesting levels, which is too many for the deepest values. `inParts` then falls back to this
- * program.
+ * Writes a single entry. `SET` wraps each value in three more nesting levels, which is too many for the deepest values.
+ * `inParts` then splits the batch until this program is used.
  */
 const SET_ONE = 'put $key $value ttl $ttl;'
-/** An expired key exists until the cluster deletes it, but Keyv's `get` no longer returns it. */
+/**
+ * Checks the expiry time too, to agree with Keyv's `get`, which hides an expired key even before the cluster deletes
+ * it.
+ */
 const HAS = 'return exists $key && (expires $key == null || expires $key >= now());'
 const DELETE = `
   found = [];
@@ -46,24 +49,26 @@ const DELETE = `
 const CLEAR = 'entries = scan $start limit $limit; for key, value in entries { delete key; } return len(entries);'
 
 /**
- * A key that the store would reject, such as a long one, is replaced by its hash. Its value is then stored as a list of the
- * original key, in JSON, and the value. Keys that look like such a hash are hashed too, so that no two keys collide.
+ * Matches a hashed key. A key that the store would reject, for example for its length, is replaced by its hash, and the
+ * entry is stored as `[original key as JSON, value]`. Keys that already match this pattern are hashed too, so that no
+ * two keys collide.
  */
 const HASHED = /#keyv-decree-sha256:[0-9a-f]{64}$/
 
 /**
- * Stores the entries of a Keyv in a cluster: `new Keyv({ store: new KeyvDecree(db) })`. Works with Keyv 5 and 6, and so with
- * cache-manager. The database stays open when the Keyv disconnects.
+ * A Keyv storage adapter for a Decree cluster: `new Keyv({ store: new KeyvDecree(db) })`. Works with Keyv 5 and 6, and
+ * therefore with cache-manager. The database stays open when Keyv disconnects.
  *
- * Each Keyv with a namespace needs an adapter of its own, because it sets `namespace`. Methods throw `DecreeError`.
+ * Each Keyv instance with a namespace needs a separate adapter, because Keyv sets the adapter's `namespace`. Methods
+ * throw `DecreeError`.
  *
- * The adapter must not get a method `hasMany`. With it, Keyv 6 would set `namespace` instead of adding the namespace to each
- * key, and would no longer find the entries that are already stored.
+ * Do not add a `hasMany` method. Keyv 6 would then set `namespace` instead of adding the namespace to each key, and
+ * would no longer find existing entries.
  */
 export class KeyvDecree {
   /** Set by Keyv 5. */
   namespace: string | undefined
-  /** Keyv 5 iterates only over the kinds of stores that it knows. */
+  /** Claims to be Redis, because Keyv 5 supports iteration only for store types that it recognizes. */
   readonly opts: Record<string, unknown> = { dialect: 'redis', url: '' }
   readonly #db: Store
   readonly #prefix: string
@@ -74,7 +79,10 @@ export class KeyvDecree {
     this.#prefix = prefix
   }
 
-  /** Keyv 6 reads this to learn that `set` takes a duration. Keyv 5 does not, which tells the two versions apart. */
+  /**
+   * Keyv 6 reads this property to learn that `set` takes a duration. Keyv 5 never reads it, so the getter also detects
+   * the version.
+   */
   get capabilities(): { readonly expires: false } {
     this.#isKeyv6 = true
     return { expires: false }
@@ -85,7 +93,7 @@ export class KeyvDecree {
     return value
   }
 
-  /** Absent keys are undefined. */
+  /** Returns the values in the order of `keys`, with undefined for each missing key. */
   getMany(keys: readonly string[]): Promise<unknown[]> {
     return inParts(keys.map(this.#stored), async (part) => {
       const found = await this.#db.getMany(part)
@@ -103,8 +111,8 @@ export class KeyvDecree {
       const stored = this.#stored(key)
       // An entry with a negative ttl has expired already.
       if (ttl !== undefined && ttl < 0) return [stored, [null, null]] as const
-      // The store rejects a longer TTL. Keyv still hides the entry when it expires, because the value contains the
-      // expiry time.
+      // An entry whose TTL exceeds the store's maximum is stored without a TTL. Keyv still hides the entry when it
+      // expires, because the value contains the expiry time.
       const ttlMs = ttl && ttl <= TTL_MS_MAX ? Math.ceil(ttl) : null
       return [stored, [HASHED.test(stored) ? [JSON.stringify(key), value] : value, ttlMs]] as const
     })
@@ -126,7 +134,10 @@ export class KeyvDecree {
     return (await this.#delete([key])).includes(true)
   }
 
-  /** Resolves with whether any of the keys existed. Keyv 6 expects one result for each key, and gets that instead. */
+  /**
+   * Resolves with whether any of the keys existed. Under Keyv 6, it resolves with one boolean per key instead, as that
+   * version expects.
+   */
   deleteMany(keys: readonly string[]): Promise<boolean>
   async deleteMany(keys: readonly string[]): Promise<boolean | boolean[]> {
     const existed = await this.#delete(keys)
@@ -165,7 +176,7 @@ export class KeyvDecree {
     return this.#prefix + (this.namespace === undefined ? '' : `${encodeURIComponent(this.namespace)}/`)
   }
 
-  /** The key in the store. */
+  /** Converts a Keyv key to its stored key. */
   readonly #stored = (key: string): string => {
     const plain = this.#start + key
     if (plain.isWellFormed() && keyProblem(plain) === undefined && !HASHED.test(plain)) return plain

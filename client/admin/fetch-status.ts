@@ -145,7 +145,8 @@ function classifyStatusError({
   details,
   metadata,
 }: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
-  // A partitioned node may not know the access token, and reports this with a different code.
+  // A partitioned node may not know the access token. It reports that with a different status code, so the error's
+  // subject is checked too.
   const subject = metadata?.get(SUBJECT_TRAILER)[0] ?? legacySubject('unreachable', details)
   const isAboutAccess = code === codes.UNAUTHENTICATED || code === codes.PERMISSION_DENIED || subject === TOKEN_SUBJECT
   return {

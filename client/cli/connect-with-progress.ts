@@ -19,7 +19,8 @@ export type Connect = (willWrite: boolean) => Promise<ClusterConnection>
 export function createConnector(given: SharedOptions, { stderr }: Streams): Connect {
   const say = (what: string) => void stderr.write(`${what}\n`)
   const note = given.verbose ? throttleRepeats(say) : undefined
-  // `--verbose` prints these messages anyway, and `--json` promises a single line.
+  // Do not report the delay with `--verbose`, which already prints every failure, or with `--json`, whose output must
+  // be a single line.
   const isQuiet = given.verbose || given.json
   const { servers, credentials } = clusterOf(given)
   const timeoutMs = timeoutOf(given) ?? LIMITS.timeoutMs

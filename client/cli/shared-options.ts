@@ -117,7 +117,7 @@ export function addressOf(text: string, command: string): string {
   throw new UsageError(`${command} takes the address of one member, not ${JSON.stringify(text)}.`)
 }
 
-/** Parses `texts` into `host:port` addresses. Throws a UsageError that mentions `from`. */
+/** Parses `texts` into `host:port` addresses. `from` names their source in the `UsageError` for an invalid address. */
 export function addressesIn(texts: readonly string[], from: string): readonly string[] {
   try {
     return parseAddresses(texts)

@@ -43,14 +43,17 @@ export function exitWithUsage(error: unknown): Promise<never> {
   })
 }
 
-/** Parses a whole number from 1 to `max`. Throws `UsageError`, which names `from`. */
+/** Parses a whole number from 1 to `max`, or throws `UsageError`. `from` names the option in the error message. */
 export function parseCount(text: string, from: string, max: number): number {
   const count = Number(text)
   if (/^\d+$/.test(text) && count >= 1 && count <= max) return count
   throw new UsageError(`${from} takes a whole number from 1 to ${max}, not ${JSON.stringify(text)}.`)
 }
 
-/** Parses a time such as `250ms`, `5s` or `5000` into milliseconds. Throws `UsageError`, which names `from`. */
+/**
+ * Parses a duration such as `250ms`, `5s` or `5000` into milliseconds, or throws `UsageError`. `from` names the option
+ * or environment variable in the error message.
+ */
 export function parseTimeout(text: string, from: string): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s)?$/.exec(text)
   const ms = match === null ? Number.NaN : Number(match[1]) * (match[2] === 's' ? 1_000 : 1)

@@ -50,7 +50,10 @@ function asEntry(item: WireValue): Pair | undefined {
   return key === undefined || value === undefined || extra !== undefined ? undefined : { key, value }
 }
 
-/** A column for each field, if all values are maps that together fill more than half of the cells. */
+/**
+ * Returns one column per field. Returns undefined if a value is not a map, or if at least half of the cells would be
+ * empty.
+ */
 function fieldColumns(values: readonly WireValue[]): readonly Column[] | undefined {
   const maps = values.map(asPairs)
   if (!maps.every((pairs) => pairs !== undefined)) return undefined

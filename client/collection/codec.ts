@@ -9,7 +9,7 @@ import type { WatchChange } from '../watch/options.ts'
 import { decodeBy, encodeBy, isSchema, type Schema } from './schema.ts'
 import { withUnknownFields } from './unknown-fields.ts'
 
-/** The option of a collection's `scan` and `watch` for stored values that do not fit the schema. */
+/** Controls how a collection's `scan` and `watch` handle stored values that do not match the schema. */
 export interface InvalidOption {
   /**
    * Called with the key and the `type_error` of each invalid value, which is then skipped. By default, the iteration
@@ -30,7 +30,7 @@ export class Codec<T> {
     this.#schema = schema
   }
 
-  /** The key in the store. */
+  /** Returns the key as it is stored, including the prefix. */
   fullKey(key: unknown): string {
     if (typeof key !== 'string') throw invalid('a key must be a string')
     return this.#prefix + key
@@ -42,8 +42,9 @@ export class Codec<T> {
   }
 
   /**
-   * Returns the value to store. It keeps the fields of the stored value `replaced` that the schema does not know. Throws
-   * `invalid_argument` if the value does not fit the schema, or if it could not be read back.
+   * Returns the value to store. `replaced` is the stored value being overwritten; any of its fields that the schema
+   * does not define are preserved. Throws `invalid_argument` if the new value does not match the schema or could not be
+   * read back.
    */
   async encode(key: string, value: T, replaced: Value = null): Promise<Input> {
     const full = this.fullKey(key)
@@ -76,7 +77,10 @@ export class Codec<T> {
     } while (limit)
   }
 
-  /** Decodes a change of a watch. If only its previous value is passed to `onInvalid`, the change is kept without that value. */
+  /**
+   * Decodes a change from a watch. If the new value is valid but the previous value is not, `onInvalid` is called and
+   * the change is returned without `previous`.
+   */
   async decodeChange({ previous, ...change }: WatchChange, option: InvalidOption): Promise<WatchChange<T> | undefined> {
     const decoded = await this.decodeEntry(change, option)
     if (decoded === undefined || previous === undefined) return decoded
@@ -84,7 +88,7 @@ export class Codec<T> {
     return replaced === undefined ? decoded : withJson({ ...decoded, previous: replaced.value })
   }
 
-  /** Decodes an entry of a scan or a change of a watch. Returns undefined for one that was passed to `onInvalid`. */
+  /** Decodes a scanned entry or a watched change. Returns undefined if its value was reported to `onInvalid`. */
   async decodeEntry<Entry extends { readonly key: string; readonly value: Value }>(
     entry: Entry,
     { onInvalid }: InvalidOption,
@@ -100,7 +104,10 @@ export class Codec<T> {
     }
   }
 
-  /** What `get` would return. The store changes some types: a small bigint becomes a number, and a Buffer a Uint8Array. */
+  /**
+   * Returns what `get` would return after storing `encoded`. The store changes some types: a small bigint becomes a
+   * number, and a Buffer becomes a Uint8Array.
+   */
   async #readBack(full: string, encoded: Input): Promise<T> {
     const stored = asStored(encoded)
     return decodeBy(this.#schema, full, stored, (issues, cause) =>
@@ -108,7 +115,10 @@ export class Codec<T> {
     )
   }
 
-  /** Whether the schema has a transform that every read and write applies again. `read`: what `value` became after one write. */
+  /**
+   * Whether the schema has a transform that changes the value further on every read and write. `read` is the result of
+   * writing `value` once and reading it back.
+   */
   async #compounds(full: string, value: T, read: T): Promise<boolean> {
     const encodedAgain = await encodeBy(this.#schema, full, read)
     // A schema may normalize a value, for example by trimming it.
@@ -124,7 +134,8 @@ export class Codec<T> {
       const known = await encodeBy(this.#schema, full, await decodeBy(this.#schema, full, asStored(replaced)))
       if (isDeepStrictEqual(known, replaced)) return encoded
       const merged = withUnknownFields(replaced, known, encoded)
-      // A schema that migrates old fields does know them. Keeping those fields could undo the change.
+      // If the schema migrates old fields, they look unknown but still affect decoding, so keeping them could undo the
+      // caller's change. Use the merged value only if it decodes to the same result.
       const readMerged = await this.#readBack(full, merged)
       if (isDeepStrictEqual(readMerged, read)) return merged
       // Decoded values that contain functions are never equal, but their encodings can be.

@@ -95,7 +95,7 @@ describe('a collection', () => {
     expect(await failure(old.get('dan'))).toMatchObject(expected)
     expect(await failure(old.change('dan', () => ann))).toMatchObject(expected)
     expect(await failure(old.scan().next())).toMatchObject(expected)
-    // The first batch can be older than the entry.
+    // The first batch may be from a revision before the entry was written.
     const watch = async () => {
       for await (const { changes } of old.watch({ after: 0 })) expect(changes).toEqual([])
     }

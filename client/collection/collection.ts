@@ -66,8 +66,8 @@ export class Collection<T> {
   }
 
   /**
-   * Changes a value with a function. Null stands for a key that does not exist, both as the argument and as the result of the
-   * function. Stored fields that the schema does not know are kept.
+   * Updates a value with a function. The function receives null if the key does not exist, and can return null to
+   * delete the key. Stored fields that the schema does not define are preserved.
    */
   async change(
     key: string,
@@ -85,12 +85,13 @@ export class Collection<T> {
 
   /** Iterates over the entries, in key order. */
   async *scan(options: ScanOptions & InvalidOption = {}): AsyncGenerator<ScanEntry<T>, void, undefined> {
-    // Follow-up scans make up for skipped entries, and must see the same state as the first scan.
+    // If invalid entries are skipped, further scans are needed to reach the limit. Fix the revision here, so that all
+    // scans see the same state.
     const at = options.at === 'now' ? await this.#db.revision(options) : options.at
     yield* this.#codec.scan((prefix, range) => this.#use().scan(prefix, range), { ...options, at })
   }
 
-  /** Returns the number of keys. Their values are not read, so those that do not fit the schema count too. */
+  /** Returns the number of keys. Values are not read, so the count includes entries that do not match the schema. */
   async count(options: CountOptions = {}): Promise<number> {
     return this.#use().count(this.prefix, { ...options, after: options.after && this.#codec.fullKey(options.after) })
   }
@@ -112,7 +113,9 @@ export class Collection<T> {
     }
   }
 
-  /** Returns the database, for a call that would be a mistake inside a transaction. */
+  /**
+   * Returns the database. Warns if called from a `transact` callback, because the call would bypass the transaction.
+   */
   #use(): Untyped {
     this.#untracked.check(this.prefix)
     return this.#db

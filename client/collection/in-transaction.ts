@@ -12,8 +12,8 @@ interface Untyped {
 }
 
 /**
- * A collection whose reads and writes are part of a transaction. Made by `Transaction.collection`. Keys and errors are those
- * of `Collection`.
+ * A collection whose reads and writes are part of a transaction. Created by `Transaction.collection`. It handles keys
+ * and errors in the same way as `Collection`.
  */
 export class TransactionCollection<T> {
   readonly #tx: Untyped
@@ -28,7 +28,7 @@ export class TransactionCollection<T> {
   /** Returns a value, or null if the key does not exist. */
   get(key: string): Promise<T | null>
   async get(key: string, options?: unknown): Promise<T | null> {
-    // The transaction rejects the option `at`.
+    // The options are forwarded only so that the transaction can reject `at`.
     return this.#codec.decode(key, await this.#tx.get(this.#codec.fullKey(key), options))
   }
 

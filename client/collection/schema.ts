@@ -10,7 +10,7 @@ export interface Schema<T = unknown> {
   readonly '~standard': {
     readonly version: 1
     readonly vendor: string
-    /** Checks a stored value, and returns what the application gets. */
+    /** Validates a stored value, and converts it to the value that the application receives. */
     readonly validate: (value: unknown) => Validated<T> | Promise<Validated<T>>
   }
   /**
@@ -50,13 +50,16 @@ function encoderOf(schema: Schema): Schema['encode'] {
   }
 }
 
-/** Whether this is a schema of a library that supports Standard Schema. */
+/** Whether `value` implements Standard Schema. */
 export function isSchema(value: unknown): value is Schema {
   const { '~standard': standard } = Object(value) as Partial<Schema>
   return typeof standard?.validate === 'function'
 }
 
-/** Decodes a stored value. If it does not fit the schema, throws the error of `reject`: by default a `type_error`. */
+/**
+ * Decodes a stored value. If it does not match the schema, throws the error that `reject` creates, which is a
+ * `type_error` by default.
+ */
 export function decodeBy<T>(
   schema: Schema<T>,
   key: string,

@@ -17,14 +17,16 @@ export function withUnknownFields(stored: Value | undefined, known: Input | unde
 }
 
 /**
- * An unchanged element keeps its unknown fields wherever it has moved. A changed element keeps those of the element that it
- * replaces, if the list has kept its length. Otherwise it counts as new.
+ * Preserves the unknown fields of list elements. An unchanged element keeps its unknown fields even if it has moved. A
+ * changed element inherits the unknown fields of the old element at its index, provided that the list's length is
+ * unchanged. Any other element is treated as new.
  */
 function mergeLists(stored: readonly Value[], known: readonly Input[], next: readonly Input[]): Input {
   if (stored.length !== known.length) return next
   const [before, after] = [known.map(fingerprint), next.map(fingerprint)]
   const isInPlace = (index: number) => known.length === next.length && before[index] === after[index]
-  // The indexes of the old elements that are not matched yet. They descend, so that `pop` matches equal elements in order.
+  // The indexes of the unmatched old elements, by fingerprint. Each list is in descending order, so that `pop` matches
+  // equal elements from first to last.
   const unmatched = new Map<string, number[]>()
   for (const [index, print] of [...before.entries()].reverse()) {
     const indexes = unmatched.get(print) ?? []
@@ -48,7 +50,7 @@ function isMap(value: unknown): value is { readonly [name: string]: Input } {
   return typeof value === 'object' && value !== null && isPlain(value)
 }
 
-/** As in the store, a member that is undefined does not exist. */
+/** Returns a map's fields. Omits undefined fields, as the store does. */
 function fieldsOf<T>(map: { readonly [name: string]: T }): ReadonlyMap<string, T> {
   return new Map(Object.entries(map).filter(([, value]) => value !== undefined))
 }

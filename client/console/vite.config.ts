@@ -12,7 +12,7 @@ export default defineConfig({
   root: here,
   // A proxy may serve the page under a path prefix.
   base: './',
-  // Replaced in each response, see client/frontends/http/console.ts.
+  // The node replaces this placeholder in each response; see client/frontends/http/console.ts.
   html: { cspNonce: 'NONCE-OF-THE-RESPONSE' },
   plugins: [languageForBrowsers()],
   worker: { format: 'es', plugins: () => [languageForBrowsers()] },

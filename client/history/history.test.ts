@@ -137,7 +137,8 @@ describe('reads at a revision', () => {
     const scan = db.scan('restart/', { at: 'now' })
     await scan.next()
     const at = await db.revision()
-    // A node can learn its last decrees again when it starts, so a single write may stay in its history.
+    // A restarted node can relearn its last decrees, which puts them back in its history. One later write would
+    // therefore not be enough.
     for (const value of [1, 2, 3]) await db.put('restart/later', value)
     await cluster.nodes[0]?.restart()
     expect(await codeOf(all(scan))).toBe('compacted')

@@ -4,9 +4,11 @@ import type { CallOptions } from '../session/call.ts'
 /** Options of a read that can see an earlier state. */
 export interface ReadOptions extends CallOptions {
   /**
-   * Read the state after this revision. `'now'`: the state when the first request arrives, for all pages. The call fails with
-   * `compacted` if the revision has left the node's history, with `future_revision` if it does not exist yet, and with
-   * `version_mismatch` if the server keeps no history. Default: each request reads the current state.
+   * Reads the state as of this revision. With `'now'`, all pages read the state that was current when the first request
+   * arrived. By default, each request reads the current state.
+   *
+   * The call fails with `compacted` if the revision is no longer in the node's history, with `future_revision` if it
+   * does not exist yet, and with `version_mismatch` if the server keeps no history.
    */
   readonly at?: bigint | number | 'now' | undefined
 }
@@ -19,9 +21,13 @@ export function parseAt(at: unknown): number | undefined {
   throw invalid(`at is ${describeArgument(at)}; it must be a revision, which is a non-negative integer, or "now"`)
 }
 
-/** Throws `invalid_argument` if the options contain `at`. Ignoring it would return the current state as an earlier one. */
+/**
+ * Throws `invalid_argument` if the options contain `at`. If the option were ignored, the caller would mistake the
+ * current state for an earlier state.
+ */
 export function rejectAt(options: unknown, operation: string): void {
-  // Callbacks such as those of `map` receive arrays, which inherit a method `at`.
+  // Check only own properties. A method used as a `map` callback can receive the array as its options, and arrays
+  // inherit an `at` method.
   if (!Object.hasOwn(options ?? {}, 'at') || (options as ReadOptions).at === undefined) return
   throw invalid(`${operation} cannot read at a revision; only get, scan and count outside transact have the option at`)
 }

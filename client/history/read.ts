@@ -18,8 +18,9 @@ export interface RowsPage {
 const DEFAULTS = { revision: 0, limit: 0, reverse: false, keysOnly: false, count: false, local: false }
 
 /**
- * Reads one page of entries, and counts keys, at the current revision or a recent one. `RowsQuery` in store.proto describes the
- * query. A page may have fewer entries than `limit`: continue after its last key, at its revision, while it has `more`.
+ * Reads one page of entries, and optionally counts keys, at the current or a recent revision. `RowsQuery` in
+ * store.proto describes the query. A page may have fewer entries than `limit`. While `more` is set, request the next
+ * page after the last key and at the same revision.
  *
  * Rejects with `compacted`, `future_revision`, or `version_mismatch` if the server keeps no history.
  */

@@ -5,7 +5,7 @@ import { startError } from './start-error.ts'
 
 /** A node's host name is this prefix followed by a number. */
 const HOST = 'node-'
-/** Part of the nodes' addresses only: nothing listens on this port. The nodes differ by host name. */
+/** A placeholder port for the nodes' addresses. Nothing listens on it, and the nodes differ only by host name. */
 const PORT = 50_051
 
 /** The address of the only node of `openLocal`. */
@@ -15,7 +15,7 @@ export function addressOf(number: number): string {
   return `${HOST}${number}:${PORT}`
 }
 
-/** The number in the name of the host. */
+/** Extracts the node number from an address. */
 export function numberOf(address: string): number {
   return Number(hostOf(address).slice(HOST.length))
 }
@@ -57,7 +57,7 @@ export async function storedMembers(
 async function readMembers(places: readonly DataPlace[], isAlone: boolean): Promise<readonly Members[]> {
   try {
     const reading = places.map((place) => membersIn(place, isAlone))
-    // If one fails, the others must have closed their files before the caller can try again.
+    // Wait for all reads even if one fails, so that their files are closed before the caller retries.
     await Promise.allSettled(reading)
     return (await Promise.all(reading)).filter((members) => members !== null)
   } catch (error) {

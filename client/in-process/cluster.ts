@@ -24,11 +24,11 @@ export interface ClusterNode {
    */
   kill(): Promise<void>
   /**
-   * Starts the node on its existing data; stops it first if it runs. A node whose data was lost waits for it and logs a
-   * warning. To replace it, `remove` the node and `add` another one.
+   * Starts the node on its existing data, stopping it first if it is running. If the data was lost, the node logs a
+   * warning and waits for the data. To replace such a node, call `remove` and then `add`.
    *
-   * Throws `DecreeError` as `startCluster` does, `closed` if the cluster is closed, and `invalid_argument` if the node was
-   * removed.
+   * Throws `DecreeError` as `startCluster` does, `closed` if the cluster is closed, and `invalid_argument` if the node
+   * was removed.
    */
   restart(): Promise<void>
   /** Partitions the node from all other nodes until `heal`, even across restarts. Clients can still reach it. */
@@ -36,7 +36,7 @@ export interface ClusterNode {
   /** Reconnects the node with every node that is not isolated. */
   heal(): void
 }
-/** Only for `instanceof`: `startCluster` and `Cluster.add` make the nodes. */
+/** Exported only for `instanceof` checks. Nodes are created by `startCluster` and `Cluster.add`. */
 export const ClusterNode: abstract new (...args: never) => ClusterNode = LocalNode
 
 /** A cluster inside this process, made by `startCluster`. */

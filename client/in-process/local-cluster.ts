@@ -30,7 +30,7 @@ export const START_MS = 10_000
 export const SILENT: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 /** The default timeout for a membership change. */
 const CHANGE_MS = 10_000
-/** Ten years, as for the expiry of keys. */
+/** Ten years, which is also the maximum TTL of a key. */
 const ADVANCE_MS_MAX = 315_360_000_000
 
 interface LocalClusterOptions {
@@ -54,7 +54,7 @@ export class LocalCluster implements Cluster {
   readonly #network: DividedNetwork
   readonly #nodes = new Map<string, LocalNode>()
   readonly #databases = new Set<Database>()
-  /** The highest number that is part of a node's name. */
+  /** The highest node number used so far. */
   #last: number
   /** Serializes membership changes. */
   #turn: Promise<unknown> = Promise.resolve()
@@ -302,7 +302,8 @@ export function startAlone(
 }
 
 /**
- * Throws unless a majority of these nodes is available. The leader itself takes a moment to detect that a node is down.
+ * Throws unless a majority of `nodes` is available. This is checked here because the leader takes a moment to detect
+ * that a node is down.
  */
 function checkMajority(nodes: readonly ClusterNode[], trouble: string): void {
   const down = nodes.filter((node) => !node.isRunning || node.isIsolated)

@@ -186,7 +186,7 @@ class JsonEncoder {
 const SAFE_DIGITS = 15
 /** Longer strings are left to Node's encoder. */
 const ASCII_UNITS_MAX = 1024
-/** A tag, and the length 0. */
+/** The size of an empty field: one byte for the tag and one for the length. */
 const EMPTY_FIELD_BYTES = 2
 
 const SPACE = 0x20

@@ -11,7 +11,10 @@ export class JsonWriter extends Output {
   /** Whether the text has characters beyond printable ASCII, some of which may be invisible. */
   #mayHide = false
 
-  /** `isSpaced`: a space follows each comma and colon. Throws `protocol_error` if the value is invalid. */
+  /**
+   * Formats a value. With `isSpaced`, a space follows each comma and colon. Throws `protocol_error` if the value is
+   * invalid.
+   */
   format(wire: WireValue | undefined, isSpaced: boolean): string {
     this.#isSpaced = isSpaced
     this.#mayHide = false
@@ -164,7 +167,7 @@ const DELETE = 0x7f
 
 const BYTES_KEY = [...Buffer.from('"$bytes"')]
 const ESCAPED_DOLLAR = '\\u0024'
-/** How `JSON.stringify` writes the characters up to the backslash. */
+/** The JSON form of each character up to and including the backslash, indexed by character code. */
 const ESCAPES = Array.from({ length: BACKSLASH + 1 }, (_, code) =>
   JSON.stringify(String.fromCharCode(code)).slice(1, -1),
 )

@@ -78,8 +78,8 @@ function changeText({ key, value, revision }: KeyChange): string {
 const PATIENCE_MS = 1_000
 
 /**
- * Reports when and why no node is serving changes, and when service resumes. Starts in the outage state until the first
- * node serves. `examine` returns the cluster's health.
+ * Reports when and why no node is sending changes, and when the changes resume. The time before the first node responds
+ * also counts as an outage. `examine` returns the cluster's health.
  */
 export function reportingOutages(examine: () => Promise<Health>, say: (sentence: string) => void) {
   let timer: NodeJS.Timeout | undefined

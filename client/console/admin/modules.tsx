@@ -6,7 +6,7 @@ import { useAction } from '../ui/action.ts'
 import { ProblemMessage } from '../ui/message.tsx'
 import { Table } from '../ui/table.tsx'
 
-/** In JSON, a time is an ISO 8601 string. */
+/** The JSON form of a module, in which the deployment time is an ISO 8601 string. */
 type Json<Module> = Omit<Module, 'deployed'> & { readonly deployed: string }
 
 const COLUMNS = [['Program', 'rest'], ['Access']] as const

@@ -9,7 +9,10 @@ export interface AskOptions {
   readonly signal?: AbortSignal
 }
 
-/** Sends a request to the node, such as `v1/status`. Asks the user for an access token if it needs one. Throws a `Problem`. */
+/**
+ * Requests a path such as `v1/status` from the node. Prompts the user for an access token if the node requires one.
+ * Throws a `Problem` on failure.
+ */
 export async function ask(path: string, options: AskOptions = {}): Promise<Response> {
   for (;;) {
     const secret = token.value
@@ -46,7 +49,7 @@ async function send(
 export class Problem extends Error {
   /** The HTTP status, or 0 if there was no response. */
   readonly status: number
-  /** See docs/reference/errors.md; `unreachable` without a response. */
+  /** An error code from docs/reference/errors.md. It is `unreachable` if there was no response. */
   readonly code: string
   readonly position: Described['position'] | undefined
   /** For a failed precondition, the key's revision, or 0 if the key does not exist. */
@@ -75,7 +78,7 @@ async function problemIn(response: Response): Promise<Problem> {
   const { code, outcome } = described
   const isWithoutAnswer = code === 'timeout' || code === 'unreachable'
   if (!isWithoutAnswer || !/\/v1\/(kv|run)\b/.test(response.url)) return new Problem(described)
-  // Replace the node's message, which refers to servers and headers.
+  // Replace the node's message, whose references to servers and HTTP headers do not help a console user.
   const effect =
     outcome === 'none' ? 'Nothing was changed.' : 'The change may still take effect. You can safely try again.'
   return new Problem({ ...described, detail: `The cluster did not answer in time. ${effect}` })

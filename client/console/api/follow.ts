@@ -12,7 +12,7 @@ const PAUSE_MS_MAX = 5_000
 export interface Following {
   /** Returns the path for the next stream, which resumes where the previous one stopped. */
   readonly next: () => Promise<string>
-  /** Must not throw. */
+  /** Called for each event. Must not throw. */
   readonly hear: (event: ServerEvent) => void
   /** Called on every connection, even if there was no interruption. */
   readonly onOpen?: () => void
@@ -37,7 +37,8 @@ export async function follow({ next, hear, onOpen, onLost, signal }: Following):
     try {
       const either = AbortSignal.any([signal, hidden])
       const thisTurnMs = turnMs
-      // The first event may take longer than a turn to arrive, so lengthen the turns until it does.
+      // The stream may be closed before its first event arrives, so double each stream's lifetime until an event is
+      // received.
       turnMs *= 2
       const onEvent = (event: ServerEvent) => {
         if (event.type === 'problem') throw new Problem(JSON.parse(event.data))

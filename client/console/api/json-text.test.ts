@@ -25,7 +25,7 @@ describe('JSON text', () => {
     ['1e21', 'float'],
     ['"1.0"', 'string'],
     ['{"$bytes":"AQI="}', 'bytes'],
-    // How nodes write a map that looks like bytes.
+    // Nodes escape the `$` in a map that would otherwise be mistaken for bytes.
     ['{"\\u0024bytes":"AQI="}', 'map'],
     ['[]', 'list'],
     ['{}', 'map'],

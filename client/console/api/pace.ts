@@ -1,11 +1,14 @@
-/** A slower request has mostly waited for the network, so a longer pause would not help the cluster. */
+/**
+ * The maximum pause between requests. A request that takes longer than this has mostly waited for the network, so a
+ * longer pause would not relieve the cluster.
+ */
 const PAUSE_MS_MAX = 50
 
 let queue: Promise<unknown> = Promise.resolve()
 
 /**
- * Sends one request of a long scan. All scans of the page take turns, and each request is followed by a pause of the same
- * length, which leaves the leader free for other clients.
+ * Sends one request of a long scan. The page sends one such request at a time, and then pauses for as long as the
+ * request took, which leaves the leader free for other clients.
  */
 export function sendPaced<T>(request: () => Promise<T>): Promise<T> {
   let startMs = 0

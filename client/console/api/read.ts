@@ -36,7 +36,10 @@ export async function read(
   }
 }
 
-/** Like `read`, but parses the returned value. That rounds large ints, so stored values must be returned as text. */
+/**
+ * Like `read`, but parses the program's return value. Parsing rounds large ints, so the program must return stored
+ * values as text.
+ */
 export async function readValue<T>(program: string, parameters: object, signal?: AbortSignal): Promise<T> {
   return JSON.parse((await read(program, parameters, signal)).get('value') ?? 'null')
 }

@@ -24,8 +24,8 @@ export function askForToken(): void {
 }
 
 /**
- * Resolves with whether a token is available other than `refused`, which the node rejected. Prompts the user if
- * necessary.
+ * Call this when the node has rejected the token `refused`. Resolves with whether another token is available, after
+ * prompting the user if necessary.
  */
 export function anotherToken(refused: string): Promise<boolean> {
   if (token.value !== refused) return Promise.resolve(true)

@@ -1,11 +1,14 @@
 const MULTIPLES = [1, 2, 5, 10, 20, 50, 100, 200, 500]
 const STEPS_MAX = 4
 
-/** Round ticks from 0 to at least `max`. `base` is the ratio between units: 1,024 for bytes, otherwise 1,000. */
+/**
+ * Returns axis ticks at round numbers from 0 to at least `max`. `base` is the ratio between units: 1,024 for bytes,
+ * otherwise 1,000.
+ */
 export function ticksUpTo(max: number, base: number): number[] {
   for (let unit = 1; ; unit *= base) {
     for (const multiple of MULTIPLES) {
-      // Half of the next unit leads to 1 MiB and 1.5 MiB, where 500 KiB would lead to 1000 KiB.
+      // For bytes, step by 512 instead of 500, so that the ticks fall on 1 MiB and 1.5 MiB rather than 1000 KiB.
       const step = (multiple === 500 ? base / 2 : multiple) * unit
       const steps = Math.max(1, Math.ceil(max / step))
       if (steps <= STEPS_MAX) return Array.from({ length: steps + 1 }, (_, index) => index * step)

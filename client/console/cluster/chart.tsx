@@ -30,7 +30,7 @@ export function Chart({ title, lines, format, base = 1_000 }: ChartProps) {
   const latest = useRef(data)
   latest.current = data
 
-  // A chart's names and format never change.
+  // The effect needs no dependencies, because a chart's line names and format never change.
   useEffect(() => {
     const element = place.current
     if (element === null) return

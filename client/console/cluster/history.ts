@@ -13,8 +13,8 @@ export interface Moment extends Rates {
 }
 
 /**
- * The minimum lag, in slots, for a node to count as lagging. Under heavy writes, every sample finds it a few slots
- * behind.
+ * The minimum lag, in slots, for a node to count as lagging. Under heavy writes, even a healthy follower is always a
+ * few slots behind.
  */
 const LAG_SLOTS_MIN = 100
 

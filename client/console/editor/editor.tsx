@@ -48,7 +48,8 @@ export function Editor({ class: look, text, onChange, features, marks }: EditorP
     editor.current = view
     return () => view.destroy()
   }, [])
-  // This must run before the next keystroke, which stale text would undo.
+  // A layout effect updates the editor before the next keystroke. A later update would overwrite that keystroke with
+  // stale text.
   useLayoutEffect(() => {
     const view = editor.current
     if (view === null || text === known.current) return

@@ -5,7 +5,7 @@ const selection = { background: 'var(--marked)' }
 
 /** The theme for all editors, based on the page's colours. */
 export const theme: Extension = [
-  // Permits the styles that editors add to the page.
+  // The nonce lets editors add styles to the page under its Content Security Policy.
   EditorView.cspNonce.of(document.querySelector<HTMLElement>('[nonce]')?.nonce ?? ''),
   EditorView.theme({
     '&': { backgroundColor: 'var(--surface)', color: 'var(--text)', fontSize: 'var(--size-text)' },

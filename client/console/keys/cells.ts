@@ -11,7 +11,7 @@ export interface TableRow {
   readonly json: string
   /** The preview of each field. Empty unless the value is a map with at most `COLUMNS_MAX` fields. */
   readonly fields: readonly (readonly [name: string, json: string])[]
-  /** In bytes. Null if the value is too large for a program to convert to text. */
+  /** The value's size in bytes, or null if the value is too large for a program to convert to text. */
   readonly size: number | null
   readonly expiresMs: number | null
   readonly owner: string | null
@@ -22,7 +22,10 @@ export interface Column {
   readonly isNumeric: boolean
 }
 
-/** A column for each field, with lists and maps last because they are wide. None if there are too many different fields. */
+/**
+ * Returns one column per field, with lists and maps last because they are wide. Returns no columns if there are too
+ * many distinct fields.
+ */
 export function columnsOf(rows: readonly Pick<TableRow, 'fields'>[]): readonly Column[] {
   const types = new Map<string, ValueType[]>()
   for (const [name, json] of rows.flatMap(({ fields }) => fields)) {
@@ -37,7 +40,7 @@ export function columnsOf(rows: readonly Pick<TableRow, 'fields'>[]): readonly C
 }
 
 const BYTES = /\{"\$bytes":"[\w+/=]*(?:"\}|"?$)/g
-/** A string, which may be cut off inside of an escape, or a separator. */
+/** Matches a separator or a string. The string may be truncated, even in the middle of an escape sequence. */
 const TOKEN = /"((?:[^"\\]|\\u\w{4}|\\[^u])*)(?:"|\\?\w*$)|[,:]/g
 
 export function cellType(json: string): ValueType {

@@ -6,10 +6,13 @@ import { countText } from '../ui/format.ts'
 import type { KeyChange } from '../watch/batch.ts'
 import { LiveQuery, type Steps } from './live-query.ts'
 
-/** The keys that one request counts. This takes the leader about a millisecond. */
+/** The maximum number of keys that one request counts. Such a request takes the leader about a millisecond. */
 const KEYS_MAX = 1_000
 
-/** Unlike `GET /v1/count`, a count in steps can be paced and paused, and shows its progress. */
+/**
+ * Counts one batch of keys. Unlike `GET /v1/count`, counting in batches can be throttled and paused, and can show its
+ * progress.
+ */
 const COUNT = `
 entries = scan $prefix after $after limit $limit;
 if len(entries) < $limit { return [len(entries), null]; }
@@ -35,7 +38,7 @@ async function* countKeys(prefix: string): Steps<number> {
 /** The number of keys in each folder that has been shown, including its subfolders. */
 export class Counts {
   readonly #queries = new Map<string, LiveQuery<number>>()
-  /** The lengths of the folders' names, for finding the folders of a key. */
+  /** The distinct lengths of the folder names. Cutting a key at each length finds the folders that contain it. */
   readonly #lengths = new Set<number>()
 
   of(folder: string): LiveQuery<number> {
@@ -52,7 +55,7 @@ export class Counts {
   }
 }
 
-/** `1,234 keys`, or `1,000+ keys` while the count is in progress. */
+/** Shows a count such as `1,234 keys`, or `1,000+ keys` while counting is in progress. */
 export function KeyCount({ query }: { readonly query: LiveQuery<number> }) {
   useEffect(() => query.show(), [query])
   const count = query.result.value

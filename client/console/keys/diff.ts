@@ -6,10 +6,13 @@ export interface DiffLine {
 
 /** Unchanged lines that are shown on each side of a change. */
 const CONTEXT_LINES = 1
-/** If the texts do not agree again within this many lines, the rest counts as replaced. This bounds the work. */
+/**
+ * How many lines ahead to search for a matching line, which bounds the running time. If there is no match, the rest of
+ * the text is treated as replaced.
+ */
 const DISTANCE_MAX = 1_000
 
-/** Compares two texts line by line. The result is empty if they are equal. It is not always the shortest possible one. */
+/** Compares two texts line by line. The diff is empty if the texts are equal, and is not guaranteed to be minimal. */
 export function diffLines(before: string, after: string): readonly DiffLine[] {
   if (before === after) return []
   const [old, now] = [before.split('\n'), after.split('\n')]
@@ -30,7 +33,7 @@ export function diffLines(before: string, after: string): readonly DiffLine[] {
   )
 }
 
-/** The positions of the next equal lines, or else the ends of both texts. */
+/** Returns the indexes of the next pair of equal lines, or the lengths of both texts if none is found. */
 function nearestMatch(old: readonly string[], now: readonly string[], i: number, j: number): [number, number] {
   for (let distance = 0; distance <= DISTANCE_MAX; distance++) {
     for (let removed = 0; removed <= distance && i + removed < old.length; removed++) {

@@ -12,7 +12,7 @@ export interface WholeEntry {
   readonly version: string
   /** The transaction that last wrote the key. Used to detect changes. */
   readonly revision: string
-  /** In ms since 1970; null if it never expires. */
+  /** The expiry time in ms since 1970, or null if the key never expires. */
   readonly expiresMs: number | null
   /**
    * The key whose deletion also deletes this one. Null if there is none, or `HIDDEN_OWNER` if the access token may not
@@ -24,7 +24,10 @@ export interface WholeEntry {
 /** How long a key lives. */
 type Lifetime = Pick<WholeEntry, 'expiresMs' | 'owner'>
 
-/** The value is returned in `reads`, because wrapping it in a map could exceed the nesting limit. */
+/**
+ * Reads an entry's metadata. The value arrives separately, in the response's `reads`, because wrapping it in the
+ * returned map could exceed the nesting limit.
+ */
 const READ = `
 if !exists $key { return null; }
 get $key;
@@ -78,7 +81,8 @@ export async function writeEntry(
   { expiresMs, owner }: Lifetime = { expiresMs: null, owner: null },
   current: Lifetime | null = null,
 ): Promise<Outcome> {
-  // The key may have an owner that the access token cannot read. A PUT would make such a key permanent.
+  // The key may have an owner that the access token cannot read. A PUT would detach the key from that owner and make it
+  // permanent, so write it with `ttl keep` instead.
   if (revision !== null && expiresMs === null && current?.expiresMs === null && current.owner === owner) {
     const answer = await run(REPLACE, key, revision, json)
     if (answer?.get('value') === 'true') return { revision: answer.get('revision') ?? '' }
@@ -118,7 +122,10 @@ delete $key;
 return true;
 `
 
-/** Runs a program that writes one key. Returns the members of the response, or null if the servers are too old to have owners. */
+/**
+ * Runs a program that writes one key. Returns the members of the response, or null if the servers are too old to
+ * support key ownership.
+ */
 async function run(
   program: string,
   key: string,
@@ -169,8 +176,8 @@ function isConflict(error: unknown): error is Problem {
 }
 
 /**
- * The key goes in the query string, which proxies leave unchanged. They may decode and normalize a path, which would
- * address a different key.
+ * Puts the key in the query string, which proxies leave unchanged. A proxy may decode and normalize the URL's path, so
+ * a key in the path could turn into a different key.
  */
 function pathOf(key: string): string {
   return `v1/kv?${new URLSearchParams({ key, timeoutMs: String(TIMEOUT_MS) })}`

@@ -45,7 +45,7 @@ export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) 
   const { entry, expiry } = fields
   const fault = faultIn(fields)
   const stored = isDeleted ? null : latest
-  // While a save is in progress, the new revision may be the user's own.
+  // While a save is in progress, a new revision may come from that save, so it is not treated as a conflict.
   const hasConflict = stored?.revision !== entry.revision && !isBusy
   const [chosenView, setView] = useState<Format | null>(null)
   const views = useMemo(() => viewsOf(fields), [fields.format, fields.text])
@@ -68,7 +68,8 @@ export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) 
       remember(entry.key, { done: 'Saved', before: stored, revision: outcome.revision })
       end()
     })
-  // A conflict can appear just before a click or a key press, so only a separate button overwrites the other version.
+  // Save never overwrites a conflicting version, because the conflict may have appeared just before the click or key
+  // press. Overwriting has a separate button.
   const save = () => canSave && !hasConflict && write()
 
   return (

@@ -123,7 +123,7 @@ function Facts({ entry: { json, version, revision } }: { readonly entry: WholeEn
   return <p class="muted">{`${type}, ${sizeText(size)}, version ${version}, revision ${revision}`}</p>
 }
 
-/** Strings and bytes as they are, everything else as JSON. */
+/** Downloads a value as a file. Strings and bytes are saved verbatim, and other values as JSON. */
 function download({ key, json }: WholeEntry): void {
   const name = key.split('/').at(-1) || 'value'
   const type = typeOf(json)

@@ -19,8 +19,9 @@ export function expiryIn(text: string, nowMs: number): number | null | undefined
 }
 
 /**
- * The expiry to save with an edited value. If the user has not changed the field since it showed `shownMs`, the key keeps its current
- * expiry, which another client may have renewed. Undefined if the entered text is invalid or the time has passed.
+ * Returns the expiry to save with an edited value. `shownMs` is the expiry that the field initially showed. If the user
+ * has not edited the field, the key keeps its current expiry, which another client may have renewed. Returns undefined
+ * if the text is invalid or the time has passed.
  */
 export function expiryToSave(
   text: string,
@@ -33,6 +34,6 @@ export function expiryToSave(
 }
 
 function timeIn(text: string): number {
-  // Browsers parse a date without a time of day as UTC.
+  // Add a time of day to get local time, because browsers parse a bare date as UTC.
   return TIME.test(text) ? Date.parse(text.includes(' ') ? text.replace(' ', 'T') : `${text}T00:00`) : Number.NaN
 }

@@ -40,9 +40,10 @@ export interface Found {
 }
 
 /**
- * Reads keys in small batches. If a batch ends inside a folder, the scan skips the rest of that folder. Offsets in the
- * lowercased key are applied to the original key. For the few characters where the offsets differ, the folder ends at a
- * deeper level.
+ * Reads keys in small batches. If a batch ends inside a folder, the scan skips the rest of that folder.
+ *
+ * The program locates the search text in the lowercased key, but applies that offset to the original key. Lowercasing
+ * changes the length of a few characters, so a key that contains them may be grouped into a deeper folder.
  */
 const FIND = `
 last = $after; start = $from; items = []; reads = 0; size = min(10, $reads); next = null;
@@ -73,7 +74,7 @@ for step in range(100) {
 }
 return {items: items, reads: reads, next: next};`
 
-/** Finds keys and folders. The work is bounded, so `next` can be set although nothing was found. */
+/** Finds keys and folders. Each call reads a limited number of keys, so it can return no items and still set `next`. */
 export async function find(
   { prefix, text, separator, foldersOnly = false }: Search,
   place: Place,

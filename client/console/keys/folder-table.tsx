@@ -50,7 +50,7 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
   /** The last key of each earlier page. */
   const [cursors, setCursors] = useState<readonly string[]>([])
   const after = cursors.at(-1) ?? null
-  // The counts are replaced whenever changes may have been missed.
+  // `counts` is replaced whenever changes may have been missed, so depending on it reloads the rows in that case.
   const query = useMemo(() => new LiveQuery(() => readPage(folder, filter, after)), [after, counts])
   useEffect(() => query.show(), [query])
   useEffect(() => query.skipRest(), [ownChanges.value])
@@ -62,7 +62,7 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
   const skipped = cursors.length * PAGE_ROWS
   const range = rows.length === 0 ? '' : `Rows ${countText(skipped + 1)}–${countText(skipped + rows.length)}`
   const progress = outage.value !== null ? LATER : reads === 0 ? 'Loading' : `Searched ${countText(reads)} keys so far`
-  // Most steps of a long search find nothing, and need not draw the rows again.
+  // Memoized because most steps of a long search find no new rows.
   const table = useMemo(() => <Rows key={after} folder={folder} rows={rows} />, [rows.at(-1)])
   return (
     <>
@@ -86,7 +86,7 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
 
 function Rows({ folder, rows }: { readonly folder: string; readonly rows: readonly TableRow[] }) {
   const selected = currentPlace().key
-  // The keys of the whole store have little in common.
+  // Show no field columns at the top level, where the entries have few fields in common.
   const columns = folder === '' ? [] : columnsOf(rows)
   const headings = columns.map(({ name, isNumeric }) => [name, isNumeric ? 'code number' : 'code'] as const)
   return (

@@ -1,17 +1,23 @@
 import { signal } from '@preact/signals'
 
-/** Before a query is repeated, it rests this many times as long as it took. */
+/** The pause before a query is repeated, as a multiple of the query's running time. */
 const REST_FACTOR = 10
 const REST_MS_MIN = 500
-/** A longer step has waited, for example during an outage. Waiting does not count as work. */
+/**
+ * The most that one step adds to a query's running time. A slower step was mostly waiting, for example during an
+ * outage.
+ */
 const STEP_MS_MAX = 50
 
 /** Yields a partial result after each request, and returns the complete one. */
 export type Steps<T> = AsyncGenerator<T, T, undefined>
 
-/** A query of many requests. It advances only while it is shown, and is repeated when its data has changed. */
+/** A query that takes many requests. It runs only while it is displayed, and is repeated when its data changes. */
 export class LiveQuery<T> {
-  /** Null until the first response. A complete result stays until the next one is complete. */
+  /**
+   * Null until the first response. During a refresh, the previous complete result is kept until the new result is
+   * complete.
+   */
   readonly result = signal<T | null>(null)
   readonly isComplete = signal(false)
   readonly problem = signal<unknown>(null)
@@ -69,7 +75,7 @@ export class LiveQuery<T> {
     this.#run()
   }
 
-  /** Returns the time that the steps took, in ms. */
+  /** Runs steps until the query finishes or is no longer displayed. Returns their running time in ms. */
   async #advance(steps: Steps<T>): Promise<number> {
     let workMs = 0
     while (this.#steps !== null && this.#viewers > 0) {

@@ -7,7 +7,7 @@ type Listener = (changes: readonly KeyChange[]) => void
 
 const listeners = new Set<{ readonly current: Listener }>()
 
-/** Receives the changes that `useWatch` follows. */
+/** Calls `listener` with the changes that `useWatch` receives. */
 export function useChangeListener(listener: Listener): void {
   const latest = useRef(listener)
   latest.current = listener

@@ -9,7 +9,7 @@ interface OwnerDialogProps {
   readonly onClose: () => void
 }
 
-/** Asks before an owner is deleted, because Undo cannot bring its keys back. */
+/** Asks for confirmation before deleting a key that owns other keys, because Undo cannot restore the owned keys. */
 export function OwnerDialog({ name, keys: { count, examples }, onDelete, onClose }: OwnerDialogProps) {
   const amount = count === 1 ? '1 other key' : `${count?.toLocaleString('en-US') ?? 'thousands of'} other keys`
   return (

@@ -20,12 +20,12 @@ import './page.css'
 
 const SEPARATORS = ['/', ':', '.', '-']
 
-/** The keys as a tree, a folder as a table, and a key with its value. */
+/** The Data page. It shows a tree of keys, a table of the selected folder, and the value of the selected key. */
 export function DataPage() {
   const { text, separator, folder, key: selected } = currentPlace()
   const [isNew, setNew] = useState(false)
   const unsaved = keysWithWork().filter((key) => key !== selected)
-  // The tree stays as it is when another key is selected.
+  // The tree is rebuilt when the watch misses changes (a gap), but not when another key is selected.
   const [gaps, countGap] = useReducer((count: number) => count + 1, 0)
   const last = useRef<Tree>(undefined)
   const next = useMemo(

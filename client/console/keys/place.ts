@@ -2,9 +2,9 @@ import { route, urlOf } from '../route.ts'
 
 const DEFAULT_SEPARATOR = '/'
 
-/** The state of the Data page that its URL contains. */
+/** The part of the Data page's state that is stored in the URL. */
 interface Place {
-  /** The search for key names. */
+  /** The text to search for in key names. */
   readonly text: string
   readonly separator: string
   /** The folder that is shown as a table, and the filter on its values. */
@@ -24,7 +24,7 @@ export function currentPlace(): Place {
   }
 }
 
-/** The URL of the current place with some changes. */
+/** Returns the Data page's current URL with the given fields replaced. */
 export function urlWith(changed: Partial<Place>): string {
   const { text, separator, folder, filter, key } = { ...currentPlace(), ...changed }
   return urlOf('data', text, {

@@ -5,7 +5,7 @@ import { CELL_LENGTH, COLUMNS_MAX, type TableRow } from './cells.ts'
 import type { Steps } from './live-query.ts'
 
 export const PAGE_ROWS = 50
-/** The values that one request compares with a filter. This takes the leader a few milliseconds. */
+/** The maximum number of values that one request filters. Such a request takes the leader a few milliseconds. */
 const READS_MAX = 250
 
 export interface TablePage {
@@ -15,7 +15,10 @@ export interface TablePage {
   readonly reads: number
 }
 
-/** Filters and shortens values on the leader. It avoids recent additions to the language, which an older leader would reject. */
+/**
+ * Filters and truncates values on the leader. The program avoids recent language features, which an older leader would
+ * reject.
+ */
 const ROWS = String.raw`
 rows = []; reads = 0; last = null;
 for key, value in scan $prefix after $after limit $limit {
@@ -41,7 +44,7 @@ for key, value in scan $prefix after $after limit $limit {
 }
 return [rows, reads, last];`
 
-/** For servers that have no function `entry`. */
+/** The fallback for servers without the `entry` function. */
 const ROWS_WITHOUT_OWNERS = ROWS.replace('entry(key).owner', 'null')
 
 /** Reads the page of a folder's table that follows the key `after`. */
@@ -71,7 +74,10 @@ export async function* readPage(prefix: string, filter: string, after: string | 
   }
 }
 
-/** `status: paid` looks for the `part` "paid" in maps that have the `field` "status", and for the `whole` text in other values. */
+/**
+ * Parses a filter such as `status: paid`. If a value is a map with the field "status" (`field`), that field is searched
+ * for "paid" (`part`). Any other value is searched for the entire filter text (`whole`).
+ */
 function parseFilter(filter: string) {
   const whole = filter.trim()
   const [, field = '\0', part = whole] = /^(.+?)\s*:\s*(.*)$/.exec(whole) ?? []

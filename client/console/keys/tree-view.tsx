@@ -48,7 +48,10 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
     const start = next * ROW_HEIGHT
     element.scrollTop = Math.max(start + ROW_HEIGHT - element.clientHeight, Math.min(element.scrollTop, start))
   }
-  /** A folder is selected first, and expands only on request, because its keys would push the other folders out of sight. */
+  /**
+   * Activates a row. The first activation of a folder only selects it, unless `toggles` is set, because expanding it
+   * would push the other folders out of view.
+   */
   const use = (row: Row, toggles = false) => {
     if (row.type === 'more') tree.load(row.parent, true)
     else if (row.item.type === 'folder' && (toggles || isSelected(row.item))) tree.toggle(row.item.name)
@@ -97,7 +100,8 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
           return (
             // biome-ignore lint/a11y/useKeyWithClickEvents: the tree has the focus and hears the keys
             <div
-              // The key includes the time, so that each change restarts the highlight.
+              // The element's `key` includes the time of the change, so that each change remounts the row and restarts
+              // the highlight.
               key={
                 row.type === 'item' ? `${row.item.type} ${name} ${isMarked ? row.changedMs : ''}` : `more ${row.parent}`
               }

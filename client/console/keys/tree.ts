@@ -43,7 +43,10 @@ const EMPTIED_MAX = 5
 /** The name of the top level. It cannot collide with a folder name. */
 const TOP = ''
 
-/** All keys, or those that contain a text. Each folder is loaded when it is opened, a page at a time. */
+/**
+ * A tree of all keys, or of the keys that contain a search text. Each folder is loaded when it is opened, a page at a
+ * time.
+ */
 export class Tree {
   readonly text: string
   readonly #separator: string
@@ -191,7 +194,10 @@ export class Tree {
     return this.text === '' && !this.#roots.includes('')
   }
 
-  /** Prefix matches come first, because they are fast to find regardless of the number of keys. */
+  /**
+   * Returns the searches that load a folder. The prefix search runs before the substring searches, because it is fast
+   * regardless of the number of keys.
+   */
   #searchesOf(folder: string): readonly Search[] {
     const { text } = this
     const separator = this.#separator

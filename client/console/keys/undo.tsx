@@ -7,9 +7,9 @@ import { deleteEntry, type WholeEntry, writeEntry } from './entries.ts'
 
 /** The user's last change of a key, which can be undone until the key is written again. */
 interface Change {
-  /** Such as `Saved`. */
+  /** The text that describes the change, such as `Saved`. */
   readonly done: string
-  /** Null if the key did not exist. Undefined if the change cannot be undone. */
+  /** The entry before the change. Null if the key did not exist, and undefined if the change cannot be undone. */
   readonly before: WholeEntry | null | undefined
   /** The key's revision after the change, or null if it was deleted. */
   readonly revision: string | null

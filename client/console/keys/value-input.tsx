@@ -6,7 +6,8 @@ import { late } from '../ui/late.tsx'
 import { bytesJson, conversionsOf, convertValue, type Fault, type Format, viewOf, type Written } from './value-text.ts'
 
 /**
- * Preloads the editor's code. The editor also loads it on demand, but may not be rendered until the value has arrived.
+ * Loads the editor's code. Call this early to preload it: otherwise loading starts when the editor is first rendered,
+ * which may be only after the value has arrived.
  */
 export const loadEditor = async () => (await import('./value-editor.tsx')).ValueEditor
 

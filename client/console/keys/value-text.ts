@@ -43,7 +43,10 @@ export function conversionsOf(written: Written): readonly Format[] {
   return isBinary ? ['json', 'bytes'] : FORMATS
 }
 
-/** Changes the type of a value: the string `12` becomes the JSON `12`, which is an int, or the bytes of its UTF-8. */
+/**
+ * Changes the type of a value. For example, the string `12` becomes the int 12 when converted to JSON, or its UTF-8
+ * encoding when converted to bytes.
+ */
 export function convertValue(written: Written, to: Format): Written {
   if (to === 'json') return { format: to, text: written.text }
   return toEdit(to === 'text' ? JSON.stringify(textOf(written)) : bytesJson(bytesOf(written)))

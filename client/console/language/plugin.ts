@@ -5,7 +5,10 @@ import { shapeGrammar } from '../../../lang/parse/grammar.ts'
 
 const BUFFER = fileURLToPath(new URL('./buffer.ts', import.meta.url))
 
-/** The Ohm modules that match input. The others parse grammars and make up a third of the library. */
+/**
+ * The Ohm modules needed to match input against a grammar. The omitted modules parse grammar definitions and make up a
+ * third of the library.
+ */
 const MATCHING = ['main-kernel.js', 'deferredInit.js'].map((name) =>
   JSON.stringify(fileURLToPath(new URL(`src/${name}`, import.meta.resolve('ohm-js')))),
 )
@@ -30,8 +33,9 @@ const BUILTINS_MODULE = `export const builtins = new Map([${[...builtins.values(
 )}])`
 
 /**
- * Lets the language check programs in browsers, by replacing what depends on Node: the loading of the grammar, the built-in
- * functions, and `Buffer`, which measures and copies text faster than the web APIs.
+ * Makes the language code able to check programs in browsers. Replaces the three parts that depend on Node: grammar
+ * loading, the built-in functions, and `Buffer`. (The language uses `Buffer` because it measures and copies text faster
+ * than the web APIs.)
  */
 export function languageForBrowsers(): Plugin {
   return {

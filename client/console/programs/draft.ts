@@ -47,7 +47,7 @@ export const examined = computed(() => {
 
 /** Finds out what the program does, or what is wrong with it. */
 export async function analyse(text: string): Promise<void> {
-  // Servers reject longer programs anyway, and browser storage is limited.
+  // Do not store an oversized program. Servers would reject it anyway, and browser storage is limited.
   if (text.length <= limits.programBytesMax) sessionStorage.setItem(PLACE, text)
   const outcome = await askLanguage('explain', text)
   if (program.value === text) analysis.value = { text, outcome }
@@ -69,7 +69,7 @@ export function runDraft(): void {
   start(program.value, entered.value)
 }
 
-/** Leaves a program with errors as it is; the editor shows them. */
+/** Formats the draft. A program with errors is left unchanged, and the editor already shows those errors. */
 export async function formatDraft(): Promise<void> {
   const text = program.value
   const outcome = await askLanguage('format', text)

@@ -2,17 +2,17 @@ import { type Entered, isJson } from './parameters.ts'
 
 /** A program from the recipes in the documentation. */
 export interface Example {
-  /** The heading above it. */
+  /** The heading under which the program appears. */
   readonly topic: string
   readonly name: string
   readonly program: string
   readonly entered: Entered
 }
 
-/** A heading, or a program with its name. */
+/** Matches a heading, or a code block that contains a named program. */
 const PART = /^## (.+)$|^```decree (\S+)\n([\s\S]*?)^```$/gm
 
-/** The first line of a program, with the values of its parameters. */
+/** Matches the comment on a program's first line that lists its parameter values. */
 const PARAMETERS = /^\/\/ (\$.+)\n/
 
 /** Extracts the named programs from the text of docs/recipes.md. */

@@ -1,10 +1,12 @@
 import { parametersIn } from '../../../lang/tools/parameters.ts'
 import { typeOf, type ValueType } from '../api/json-text.ts'
 
-/** What was entered for each parameter, by its name without `$`. */
+/** The text entered for each parameter, keyed by the parameter's name without `$`. */
 export type Entered = Readonly<Record<string, string>>
 
-/** The type of an entered value: JSON if it is valid JSON, otherwise a string, as with `--param` of the client. */
+/**
+ * Returns the type of an entered value. As with `client --param`, text that is not valid JSON is treated as a string.
+ */
 export function kindOf(entered: string): ValueType {
   return isJson(entered) ? typeOf(entered.trim()) : 'string'
 }

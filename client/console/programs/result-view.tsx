@@ -123,7 +123,7 @@ function Entries({ caption, entries }: EntriesProps) {
   )
 }
 
-/** Formatting a few million characters takes a second. */
+/** Longer JSON text is not pretty-printed, because formatting a few million characters takes a second. */
 const PRETTY_MAX = 300_000
 
 interface JsonTextProps {

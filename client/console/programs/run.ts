@@ -41,7 +41,7 @@ export type Run =
 
 export const run = signal<Run>({ is: 'none' })
 
-/** Runs a program. Its outcome is in `run`. */
+/** Runs a program, and publishes its outcome in the `run` signal. */
 export function start(program: string, entered: Entered): void {
   if (run.value.is === 'running') return
   remember(program)
@@ -61,12 +61,12 @@ async function send(program: string, body: string, key: string): Promise<void> {
     const shown = stopping.signal.aborted
       ? new Error('You stopped waiting for the result. The program may have run.')
       : error
-    // With the same key, the program takes effect once, even if the first request did arrive.
+    // A retry reuses the idempotency key, so the program takes effect only once even if the first request did arrive.
     run.value = { is: 'failed', program, error: shown, repeat: () => void send(program, body, key) }
   }
 }
 
-/** `crypto.randomUUID` needs HTTPS. */
+/** Returns a random idempotency key. Avoids `crypto.randomUUID`, which requires HTTPS. */
 function nextKey(): string {
   return Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) => part.toString(36)).join('-')
 }

@@ -26,7 +26,7 @@ export function Workbench() {
   const place = useRef<HTMLElement>(null)
   const openHere = (program: string, given?: Entered) => {
     open(program, given)
-    // On small screens, the lists are far below the editor.
+    // Move to the editor, because on small screens the examples and the history are far below it.
     place.current?.focus({ preventScroll: true })
     // Wait for the new program to render, which determines the panel's height.
     queueMicrotask(() => place.current?.scrollIntoView({ block: 'nearest' }))

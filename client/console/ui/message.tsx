@@ -5,7 +5,7 @@ import { Button } from './button.tsx'
 
 interface ProblemMessageProps {
   readonly error: unknown
-  /** Offers to try again. */
+  /** If set, a “Try again” button is shown that calls this function. */
   readonly onRetry?: () => void
 }
 

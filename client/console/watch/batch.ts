@@ -20,7 +20,7 @@ export interface KeyChange {
   readonly revision: string
 }
 
-/** Reads the data of an event. */
+/** Parses the JSON data of a watch event. */
 export function batchIn(json: string): Batch {
   const members = membersOf(json)
   return {

@@ -11,7 +11,7 @@ interface Watch {
    * revision.
    */
   readonly after?: number | undefined
-  /** Gets the data of each event. Must not throw. */
+  /** Called with the data of each event. Must not throw. */
   readonly hear: (data: string) => void
   /** Called on every connection, with the revision after which the stream starts. */
   readonly onOpen?: (after: number) => void

@@ -4,7 +4,7 @@ import type { Batch, KeyChange } from './batch.ts'
 /** The number of lines that are kept. */
 export const LINES_MAX = 500
 
-/** A line of the list: a change, or a remark about what is below it. */
+/** A line in the change list: either a change, or a remark about the lines below it. */
 export type Line = { readonly number: number; readonly at: Date } & (
   | { readonly is: 'remark'; readonly text: string }
   | ({ readonly is: 'created' | 'changed' | 'deleted' | 'entry'; readonly before: string | undefined } & KeyChange)
@@ -36,7 +36,7 @@ export function filterLines(lines: readonly Line[], text: string): readonly Line
   return lines.filter((line) => line.is !== 'remark' && `${line.key} ${line.value}`.toLowerCase().includes(wanted))
 }
 
-/** One JSON object for each change, the oldest first. Values keep all their digits. */
+/** Formats the changes as JSON Lines, oldest first. Numbers keep their full precision. */
 export function jsonLines(lines: readonly Line[]): string {
   const changes = lines.flatMap((line) => {
     if (line.is === 'remark') return []

@@ -1,19 +1,20 @@
 import { escapeOf, FIRST_ESCAPE, plainLength } from './keys.ts'
 import { afterPrefix, characterFrom, fitsKey, type Span } from './spans.ts'
 
-// etcd sorts keys by their bytes. Decree stores zero bytes and invalid UTF-8 as escapes, which sort after all plain
-// characters (see keys.ts). A key is therefore on the wrong side of a bound only if an escape is involved where the two
-// first differ. Following the bound one character at a time finds all such places.
+// etcd sorts keys by their bytes. Decree stores zero bytes and invalid UTF-8 as escape characters, which sort after all
+// plain (unescaped) characters; see keys.ts. The two orders can disagree about a key and a range bound only if there is
+// an escape at the first position where the key and the bound differ. Walking the bound one character at a time finds
+// all such positions.
 
 /**
- * The stored keys that start with `prefix` and continue with bytes that sort at or after `bound`. The result has up to two
- * spans for each byte of the bound.
+ * Returns the spans of stored keys that start with `prefix` and whose remaining bytes sort at or after `bound`. There
+ * are up to two spans for each byte of the bound.
  */
 export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
   /** The keys at which spans begin and end, alternately. */
   const edges: string[] = []
 
-  /** Records whether the keys from `key` onwards are included. Calls are in stored order. */
+  /** Records whether the keys from `key` onwards are included. Must be called in the order of the stored keys. */
   const mark = (key: string, isIncluded: boolean): void => {
     if (isIncluded === (edges.length % 2 === 1) || !fitsKey(key)) return
     if (edges.at(-1) === key) edges.pop()
@@ -36,9 +37,10 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     }
 
     mark(head + escapeOf(0), false)
-    // Other ASCII bytes are never escaped.
+    // Nonzero ASCII bytes are never escaped.
     if (byte > 0 && byte < 0x80) return mark(head + escapeOf(0x80), true)
-    // A whole plain character is never escaped either, so a key that escapes its first byte differs before its end.
+    // A complete plain character is never escaped. If the bound has such a character here, a key that escapes the same
+    // first byte must differ within that character, so the rest of the bound is irrelevant.
     visit(head + escapeOf(byte), rest.subarray(1, length || rest.length))
     if (byte < 0xff) mark(head + escapeOf(byte + 1), true)
   }
@@ -48,7 +50,10 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
   return edges.flatMap((from, index): Span[] => (index % 2 === 0 ? [[from, edges[index + 1] ?? end]] : []))
 }
 
-/** The first plain character that sorts after bytes that do not start with one. If there is none, the first escape. */
+/**
+ * Returns the first plain character that sorts after `bytes`, or the first escape character if there is none. `bytes`
+ * must not start with a plain character.
+ */
 function firstCharacterAfter(bytes: Buffer): string {
   let [low, high] = [1, FIRST_ESCAPE]
   while (low < high) {

@@ -14,9 +14,15 @@ export interface EtcdCall {
   /** Fires when the client goes away. */
   readonly signal: AbortSignal
   readonly sessions: SessionPool
-  /** Counts memory against the limit of a connection that has concurrent calls. Throws an `EtcdError` beyond the limit. */
+  /**
+   * Charges memory to the limit that a connection's concurrent calls share. Throws an `EtcdError` if the limit is
+   * exceeded.
+   */
   readonly reserve?: ((bytes: number) => void) | undefined
-  /** Whether reads fail unless their revision identifies the state that they saw. On PostgreSQL, it may not. */
+  /**
+   * If true, a read fails unless its revision identifies exactly the state that it saw. The PostgreSQL backend does not
+   * always guarantee that.
+   */
   readonly needsExactState?: boolean
 }
 
@@ -29,7 +35,7 @@ export interface Codec<Message> {
   toJSON(message: Message): unknown
 }
 
-/** Resolves when the client can take more. */
+/** Sends a response. Resolves when the client is ready for the next response. */
 export type Send<Response> = (response: Response) => Promise<void>
 
 /** The handlers for the methods of an etcd service. Calls to methods without a handler are rejected. */
@@ -49,10 +55,11 @@ type Serve<Method> = Method extends {
   : never
 
 /**
- * Runs a program. Its result has `reads` only on request. Rejects with a `DecreeError` or an `EtcdError`.
+ * Runs a program. The result includes the values that were read only if the `reads` option is set. Rejects with a
+ * `DecreeError` or an `EtcdError`.
  *
- * With `managesLeases`, the program may write and scan the keys of leases regardless of the token's prefixes. Never set it for a
- * program that writes a key which the client has named.
+ * With `managesLeases`, the program may write and scan lease keys regardless of the token's prefixes. Never set that
+ * option for a program that writes a client-supplied key.
  */
 export async function run(
   call: EtcdCall,
@@ -64,7 +71,8 @@ export async function run(
   const program = { ...encodeProgram(text, parameters, !reads), managesLeases: managesLeases || undefined }
   const isWrite = mayWrite(text)
   const answer = await withSession(call, ({ session }) => session.execute(program, isWrite, { timeoutMs, signal }))
-  // Responses may have piled up since the request was admitted. A write has had its effect, so only a read can still be rejected.
+  // Check the memory limit again, because unsent responses may have accumulated since the request was admitted. Only a
+  // read can still be rejected, since a write has already taken effect.
   if (!isWrite) call.reserve?.(0)
   if (call.needsExactState && !stateOf(answer).isExact) throw compacted()
   if (answer.$case === 'committed') noteRevision(call.sessions, answer.value.revision)

@@ -97,7 +97,7 @@ async function headerNow(call: EtcdCall): Promise<ResponseHeader> {
   return headerOf(await run(call, ''))
 }
 
-/** The id of a node; 0 if there is none. */
+/** Converts a node id to an etcd member id. An empty id becomes 0. */
 function idOf(id: string): bigint {
   return BigInt(`0x${id || 0}`)
 }

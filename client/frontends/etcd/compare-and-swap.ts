@@ -35,7 +35,8 @@ export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promi
   if (answer === undefined) return undefined
   if (answer.$case === 'aborted') throw leaseNotFound()
   const { revision, value, complete } = answer.value
-  // After a retry, the cluster may no longer have the result, whose absence would look like success.
+  // After a retry, the cluster may no longer have the program's return value. A missing value reads as null, which
+  // would be mistaken for a successful swap.
   if (!complete) throw resultLost()
   const header = innerHeader(revision)
   const succeeded = isNull(value)

@@ -16,7 +16,10 @@ const SIGNS: { readonly [sign: number]: string } = {
   [Sign.GREATER]: '>',
 }
 
-/** For each numeric target, its field in requests and entries, and its name in the programs. */
+/**
+ * Maps each numeric comparison target to its field name in etcd's messages and its property name in the transaction
+ * programs.
+ */
 const NUMBERS: {
   readonly [target: number]: readonly [field: 'version' | 'createRevision' | 'modRevision' | 'lease', property: string]
 } = {
@@ -26,7 +29,7 @@ const NUMBERS: {
   [Target.LEASE]: ['lease', 'lease'],
 }
 
-/** The number that the key is compared with. An operand that was given for another target counts as zero. */
+/** Returns a comparison's numeric operand, or zero if the operand does not match the comparison's target. */
 export function numberIn({ target, targetUnion }: Compare): bigint {
   return targetUnion?.$case === NUMBERS[target]?.[0] && typeof targetUnion?.value === 'bigint' ? targetUnion.value : 0n
 }
@@ -35,7 +38,7 @@ function valueIn({ targetUnion }: Compare): Buffer {
   return targetUnion?.$case === 'value' ? targetUnion.value : Buffer.alloc(0)
 }
 
-/** A comparison, without its keys, as a parameter of the programs. */
+/** Encodes a comparison, excluding its keys, as a parameter for the transaction programs. */
 export function encodeComparison(comparison: Compare): { readonly [name: string]: Input } {
   const { result, target } = comparison
   const sign = SIGNS[result] ?? null
@@ -44,7 +47,10 @@ export function encodeComparison(comparison: Compare): { readonly [name: string]
   return { sign, property: NUMBERS[target]?.[1] ?? null, with: target === Target.LEASE ? leaseText(number) : number }
 }
 
-/** A text that sorts like the signed id: its hexadecimal digits, after a "p" unless the id is negative. */
+/**
+ * Encodes a lease id as a string that sorts in signed numeric order. The string is the id in hexadecimal, prefixed with
+ * "p" if the id is not negative.
+ */
 function leaseText(id: bigint): string {
   return (id < 0n ? '' : 'p') + leaseKey(id).slice(LEASES.length)
 }

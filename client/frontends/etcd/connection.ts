@@ -43,12 +43,12 @@ export function detectProtocol(socket: Socket, found: (isHttp2: boolean) => void
 }
 
 /**
- * Accepts gRPC calls on a socket whose HTTP/2 preface has arrived. `serve` must end each call, and must not reject. Its signal fires when the connection
- * closes.
+ * Accepts gRPC calls on a socket whose HTTP/2 preface has arrived. `serve` must end each call, and must not reject. Its
+ * `disconnected` argument fires when the connection closes.
  */
 export function acceptCalls(socket: Socket, serve: (call: GrpcCall, disconnected: AbortSignal) => Promise<void>): void {
   const shared: Shared = { socket, heldBytes: 0 }
-  /** Includes calls that the client has reset, whose work may continue. */
+  /** The number of calls being served. Includes calls that the client has reset, because their work may continue. */
   let serving = 0
   const disconnected = new AbortController()
   const called = (headers: Headers, accept: (events: StreamEvents) => Stream): void => {
@@ -72,7 +72,10 @@ export class GrpcCall {
   readonly #stream: Stream
   /** A buffered request that `receive` has not returned yet. The stream is paused until then. */
   #request: Buffer | null = null
-  /** Why no further request follows. `finished`: the client has sent all of them. */
+  /**
+   * Why the request stream has ended, or null while it is open. `finished` means that the client has sent all its
+   * requests.
+   */
   #last: 'finished' | EtcdError | null = null
   #wakeReceiver: (() => void) | null = null
   /** For each response that has not been written, the function that resolves its `send`. */
@@ -187,7 +190,10 @@ export class GrpcCall {
     this.#wakeReceiver?.()
   }
 
-  /** Headers, messages and trailers of all calls that are ready at the same time share one system call. */
+  /**
+   * Corks the socket until the next tick, so that the pending headers, messages and trailers of all calls are written
+   * with one system call.
+   */
   #batchWrites(): void {
     const { socket } = this.#shared
     if (socket.writableCorked > 0) return
@@ -196,7 +202,10 @@ export class GrpcCall {
   }
 }
 
-/** Escapes only what gRPC requires. Clients compare these texts, and grpc-js does not decode an escaped colon. */
+/**
+ * Escapes only the characters that gRPC requires. Clients match on error messages, and grpc-js does not decode an
+ * escaped colon.
+ */
 function percentEncode(text: string): string {
   return Buffer.from(text)
     .toString('latin1')

@@ -29,7 +29,8 @@ export function keyValue(key: string, { value, version, revision, created, owner
 }
 
 /**
- * Decodes a result of `entry(key)`; undefined if there is no such key. If its value is null, the value is in `reads`.
+ * Decodes a result of `entry(key)`. Returns undefined if the key does not exist. If the program has set the entry's
+ * `value` field to null, the value is taken from `reads` instead.
  */
 export function foundEntry(key: string, entry: WireValue | undefined, reads?: Reads): KeyValue | undefined {
   if (isNull(entry)) return undefined

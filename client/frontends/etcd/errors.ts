@@ -32,7 +32,10 @@ export const permissionDenied = () => new EtcdError(status.PERMISSION_DENIED, 'p
 export const compacted = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision has been compacted')
 export const futureRevision = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision is a future revision')
 export const leaseNotFound = (code = status.NOT_FOUND) => new EtcdError(code, 'requested lease not found')
-/** A transaction was committed, but its result cannot be read. Clients take this error to mean that it may have had an effect. */
+/**
+ * The error for a committed transaction whose result is unavailable. etcd clients interpret a timeout as meaning that
+ * the request may have taken effect.
+ */
 export const resultLost = () => new EtcdError(status.UNAVAILABLE, 'request timed out')
 export const leaseExists = () => new EtcdError(status.FAILED_PRECONDITION, 'lease already exists')
 export const leaseTooLong = () => new EtcdError(status.OUT_OF_RANGE, 'too large lease TTL')

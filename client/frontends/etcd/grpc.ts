@@ -19,7 +19,8 @@ export async function serveGrpc(grpc: GrpcCall, port: Port, disconnected: AbortS
     const isLong = method.answer === undefined || method.waits
     // Creating a signal for every short call would add noticeable overhead.
     const signal = isLong ? grpc.signal : disconnected
-    // A client that waits for a lock must not lose its place because of other calls.
+    // Long calls do not reserve further memory, so that other calls' memory use cannot cost a client its place in a
+    // lock's queue.
     const reserve = isLong ? undefined : grpc.reserve
     const call = { token, timeoutMs: timeoutOf(headers['grpc-timeout']), signal, sessions, reserve }
     const send = (response: unknown) => grpc.send(method.responseType.encode(response).finish())
@@ -51,7 +52,7 @@ function decode(type: Codec<unknown>, bytes: Buffer): unknown {
 
 const UNITS: { readonly [unit: string]: number } = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 0.001, n: 0.000_001 }
 
-/** The header `grpc-timeout`, such as `5S`, in ms. */
+/** Parses a `grpc-timeout` header, such as `5S`, into milliseconds. */
 function timeoutOf(header = ''): number {
   const [, digits, unit = ''] = /^(\d{1,8})([HMSmun])$/.exec(header) ?? []
   const timeoutMs = digits === undefined ? LIMITS.timeoutMs : Number(digits) * (UNITS[unit] ?? 1)

@@ -21,7 +21,7 @@ export interface RangeState {
   readonly count: bigint
   /** The latest revision when the read began. */
   readonly current: number
-  /** Whether the access token may not read the lease of an entry. */
+  /** Whether any entry has a lease that the access token may not read. */
   readonly hasHiddenLeases: boolean
 }
 
@@ -75,8 +75,8 @@ export class History {
   }
 
   /**
-   * Reads the range of a request at `at`, or at the current revision if that is 0, without the keys in `excluded`. Rejects with
-   * an `EtcdError`, or with an error for which `lacksHistory` is true.
+   * Reads the requested range at revision `at`, or at the current revision if `at` is 0. Skips the keys in `excluded`.
+   * Rejects with an `EtcdError`, or with an error for which `lacksHistory` is true.
    */
   async read(request: RangeRequest, at: number, excluded: readonly (readonly Span[])[] = []): Promise<RangeState> {
     const needed = neededFor(request)
@@ -111,7 +111,8 @@ export class History {
       const lastRead = page.entries.at(-1)?.key
       if (!page.more || lastRead === undefined) continue
       let rest = subtract(spans, [isReverse ? [lastRead, END] : ['', afterKey(lastRead)]])
-      // Even when the limit is reached, a key that is stored later may sort before the last entry.
+      // Stored order differs from etcd's byte order. Even after the limit is reached, keep reading the spans whose keys
+      // precede the last entry in byte order.
       const last = entries[limit - 1]?.key
       if (last !== undefined)
         rest = subtract(rest, spansOf(isReverse ? rangeOf(ZERO, following(last)) : rangeOf(last, ZERO)))
@@ -161,18 +162,22 @@ function readConfirmed(call: EtcdCall, query: Query): Promise<RowsPage> {
   return withSession(call, ({ session }) => readRows(session, query, { timeoutMs, signal }))
 }
 
-/** Asks the leader only if the node is behind a revision that it has reported, and answers even if no leader responds. */
+/**
+ * Reads the node's local state. Contacts the leader only if that state is older than a revision already reported to a
+ * client, and returns a result even if no leader responds.
+ */
 async function readLocally(call: EtcdCall, query: Query): Promise<RowsPage> {
   const { sessions, token, timeoutMs, signal } = call
   const seen = seenRevision(sessions)
-  // `withSession` fails immediately while the cluster has no leader.
+  // Avoid `withSession`, which fails immediately while the cluster has no leader.
   const read = () =>
     sessions.with(token, ({ session }) => readRows(session, { ...query, local: true }, { timeoutMs, signal }))
   const page = await read().catch((error: unknown) => {
     if (!hasCode(error, 'future_revision') || (query.revision ?? 0) > seen) throw error
   })
   if (page !== undefined && page.current >= Math.max(1, seen)) return page
-  // The query waits until the node has merged the leader's revision. If it fails, the stale state is the best answer.
+  // This empty query waits for the node to catch up with the leader's revision. If the query fails, fall back to the
+  // stale state.
   await readConfirmed({ ...call, timeoutMs: Math.min(timeoutMs / 2, CATCH_UP_MS) }, { ranges: [] }).catch(() => {})
   return read()
 }
@@ -190,7 +195,7 @@ function countName(revision: number, key: Buffer, end: Buffer): string {
   return `${revision} ${key.length} ${key.toString('latin1')}${end.toString('latin1')}`
 }
 
-/** The revision that a range names; 0 for the current one. */
+/** Returns the revision that a range request asks for, or 0 for the current revision. */
 export function revisionOf({ revision }: RangeRequest): number {
   return Math.max(0, Math.min(Number(revision), Number.MAX_SAFE_INTEGER))
 }

@@ -8,7 +8,10 @@ const TEXT_BYTES_MAX = (LIMITS.requestBytesMax * 4) / 3
 
 const [QUOTE, BACKSLASH, OPEN, CLOSE] = Buffer.from('"\\{}')
 
-/** The requests in a body, which is a sequence of JSON objects. Yields each one as soon as it is complete. Throws an `EtcdError`. */
+/**
+ * Parses a body that is a sequence of JSON objects, and yields each request as soon as it is complete. Throws an
+ * `EtcdError`.
+ */
 export async function* requestsIn(body: AsyncIterable<Buffer>, type: Codec<unknown>): AsyncGenerator<unknown, void> {
   let parts: Buffer[] = []
   let [bytes, depth, isInString, isEscaped] = [0, 0, false, false]
@@ -49,7 +52,7 @@ function parse(text: string, type: Codec<unknown>): unknown {
   }
 }
 
-/** Some clients write `rangeEnd` where others write `range_end`. */
+/** Converts field names to snake case, because some clients send `rangeEnd` instead of `range_end`. */
 function withNames(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withNames)
   if (typeof value !== 'object' || value === null) return value
@@ -63,7 +66,10 @@ function snakeCase(name: string): string {
 
 const BASE64 = /^[\w+/\r\n-]*={0,2}$/
 
-/** The generated code converts anything: it skips characters that are not base64, and reads `"false"` as true. */
+/**
+ * Validates a field's JSON type. The generated decoder accepts anything: it skips characters that are not base64, and
+ * reads `"false"` as true.
+ */
 function checkField(name: string, given: unknown, decoded: unknown): void {
   if (given === undefined || given === null) return
   const expect = (isValid: boolean, what: string): void => {

@@ -116,7 +116,7 @@ function responds(call: EtcdCall): Promise<boolean> {
   )
 }
 
-/** Resolves when the client can take more, or the response is over. */
+/** Writes `text`. Resolves when the client is ready for more data or the response has closed. */
 function written(response: ServerResponse, text: string): Promise<void> {
   if (response.destroyed || response.writableEnded || response.write(text)) return Promise.resolve()
   return new Promise((resolve) => {

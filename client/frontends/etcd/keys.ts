@@ -20,7 +20,10 @@ export function keyOf(bytes: Buffer): string {
   return key
 }
 
-/** The stored form of any bytes. Escapes sort after all other characters, unlike their bytes: see byte-order.ts. */
+/**
+ * Converts arbitrary bytes to a stored key. This does not preserve byte order, because escapes sort after all other
+ * characters; see byte-order.ts.
+ */
 export function textOf(bytes: Buffer): string {
   if (isPlain(bytes)) return bytes.toString()
   let text = ''
@@ -32,7 +35,7 @@ export function textOf(bytes: Buffer): string {
   return text
 }
 
-/** The character that is stored for a byte that is not part of a plain character. */
+/** Returns the escape character that represents a byte in a stored key. */
 export function escapeOf(byte: number): string {
   return String.fromCodePoint(FIRST_ESCAPE + byte)
 }

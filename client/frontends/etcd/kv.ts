@@ -23,8 +23,8 @@ import type { Operation } from './txn-plan.ts'
 import type { Found } from './txn-responses.ts'
 import { checkKey, checkPut, checkRange, checkTransaction } from './validation.ts'
 
-// The most frequent requests have dedicated programs. Other writes are transactions of one operation, and other reads use the
-// node's history. Servers without a history answer those reads with programs too.
+// The most frequent requests have dedicated programs. Other writes run as single-operation transactions. Other reads
+// use the node's history, or fall back to programs if the server keeps no history.
 
 const GET = 'get $key; e = entry($key); if e != null { e.value = null; } return e;'
 const PUT = 'put $key $value;'
@@ -36,12 +36,13 @@ export const keyValues = {
     if (request.rangeEnd.length === 0 && revision === 0 && !request.serializable) return readKey(call, request)
     try {
       const history = new History(call, request.serializable)
-      // A node reads an old revision without asking the leader, but the header must include all finished writes.
+      // A node reads an old revision without asking the leader, but the header's revision must cover all completed
+      // writes, so it is fetched separately.
       const latest = revision > 0 && !request.serializable ? history.currentRevision() : 0
       const [{ entries, count, current }, confirmed] = await Promise.all([history.read(request, revision), latest])
       return { header: headerAt(Math.max(current, confirmed)), ...chosen(request, entries, count) }
     } catch (error) {
-      // The revision of the first page can leave the history while later pages are read.
+      // The first page's revision can be compacted while later pages are being read.
       const isOvertaken = revision === 0 && error instanceof EtcdError && error.code === status.OUT_OF_RANGE
       if (!isOvertaken && !lacksHistory(error)) throw error
       return rangeWithoutHistory(call, request)
@@ -79,7 +80,7 @@ export const keyValues = {
     return (await compareAndSwap(call, request)) ?? runTransaction(call, request)
   },
 
-  /** Changes nothing, because the history is limited by age and size. */
+  /** Only validates the revision. Decree trims its history automatically, by age and size. */
   async compact(call, { revision }) {
     const header = headerOf(await run(call, ''))
     if (revision < 0n) throw compacted()

@@ -23,7 +23,10 @@ export class Leadership {
     if (this.#isLost()) throw clusterHasNoLeader()
   }
 
-  /** Calls `listener` when `check` would throw. Returns a function that removes the listener, which must be called. */
+  /**
+   * Calls `listener` whenever polling finds that the leader is lost, as defined by `check`. The caller must remove the
+   * listener by calling the returned function.
+   */
   onLost(listener: () => void): () => void {
     this.#listeners.add(listener)
     this.#timer ??= setInterval(() => {
@@ -37,7 +40,7 @@ export class Leadership {
     }
   }
 
-  /** Whether the node knows a leader, or learns of one within a moment. */
+  /** Whether the node knows a leader, or learns of one within `HEALTH_MS`. */
   async hasLeader(): Promise<boolean> {
     for (let waitedMs = 0; Atomics.load(this.#leaderlessMs, 0) > 0; waitedMs += POLL_MS) {
       if (waitedMs >= HEALTH_MS) return false

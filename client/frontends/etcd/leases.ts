@@ -11,9 +11,12 @@ import { intOf, textIn } from './entries.ts'
 import { leaseExists, leaseNotFound, leaseTooLong } from './errors.ts'
 import { bytesOf, LEASES, leaseId, leaseKey } from './keys.ts'
 
-/** As in etcd, which rounds a TTL up to the time that a leader election may take. */
+/** The minimum TTL. It matches etcd, which rounds a TTL up to the time that a leader election may take. */
 const SECONDS_MIN = 2n
-/** As in etcd. A key lives for `TTL_MS_MAX` at most, so a longer lease expires after ten years without a renewal. */
+/**
+ * The maximum TTL, as in etcd. Decree caps a key's TTL at `TTL_MS_MAX` (ten years), so a longer lease expires after ten
+ * years unless it is renewed.
+ */
 const SECONDS_MAX = 9_000_000_000n
 
 const GRANT = `if exists $lease { abort null; } put $lease $seconds ttl min($seconds * 1000, ${TTL_MS_MAX});`
@@ -33,7 +36,9 @@ const READ_LEASE = leaseQuery('[]')
 const READ_LEASE_WITH_KEYS = leaseQuery('owned($lease)')
 const READ_LEASE_PAGE = leaseQuery('owned($lease, $after, $limit)')
 
-/** A page of leases stays within the limits of ordinary programs, which older leaders apply. */
+/**
+ * Small enough to keep a page within the limits of ordinary programs, which older leaders also apply to this program.
+ */
 const LEASES_PER_PAGE = 2_000
 const KEYS_PER_PAGE = 16_384
 
@@ -92,7 +97,10 @@ export const leases = {
   },
 } satisfies Serving<typeof LeaseDefinition>
 
-/** The remaining time as etcd reports it. `leftMs` is that of the lease's key. */
+/**
+ * Returns a lease's remaining time as etcd would report it. `leftMs` is the remaining TTL of the lease's key, which may
+ * have been capped at `TTL_MS_MAX`.
+ */
 function secondsLeft(leftMs: bigint, grantedSeconds: bigint): bigint {
   const cutOffMs = grantedSeconds * 1_000n - TTL_MS_MAX
   const ms = cutOffMs > 0n ? leftMs + cutOffMs : leftMs
@@ -122,7 +130,7 @@ async function readLeaseWithKeys(call: EtcdCall, lease: string): ReturnType<type
       if (owned.length < limit) return { answer, owned: all }
     } catch (error) {
       if (!isTooLarge(error) || limit === 1) throw error
-      // The keys are long, or their values are large.
+      // Long keys or large values exceeded a limit, so retry with a smaller page.
       limit = Math.ceil(limit / 8)
     }
   }

@@ -2,13 +2,21 @@
 export const LIMITS = {
   /** Large enough for a program's maximum parameter size. etcd's limit is 1.5 MiB. */
   requestBytesMax: 3 * 1024 * 1024,
-  /** A connection's new requests are rejected while its requests and unread responses take more than this, in MB. A range may have many large values. */
+  /**
+   * The memory limit for a connection's requests and unread responses, in MB. New requests are rejected while it is
+   * exceeded. The limit is high because one range may contain many large values.
+   */
   connectionMbMax: 256,
-  /** The gRPC calls in progress on one connection. Each client that waits for a lock has one. */
+  /**
+   * The maximum number of concurrent gRPC calls on one connection. Each client that waits for a lock keeps a call open.
+   */
   callsMax: 10_000,
-  /** Calls with the header `hasleader: true` fail when the node has had no leader for this long. etcd's streams wait as long. */
+  /**
+   * Calls with the header `hasleader: true` fail when the node has had no leader for this long. etcd uses the same
+   * delay for its streams.
+   */
   leaderlessMs: 3_000,
-  /** For requests without a deadline. */
+  /** The timeout for requests that have no deadline. */
   timeoutMs: 7_000,
   timeoutMsMax: 600_000,
   /** How long a new connection may be silent. */

@@ -28,7 +28,7 @@ export interface Method {
   readonly waits: boolean
 }
 
-/** What all calls of the port share. */
+/** The state shared by all calls on the etcd port. */
 export interface Port {
   readonly methods: ReadonlyMap<string, Method>
   readonly sessions: SessionPool
@@ -66,8 +66,8 @@ export function methodsOf(place: Place, hasHistory: boolean): ReadonlyMap<string
 }
 
 /**
- * Serves a call of a method with a stream of responses. With `leadership`, it rejects when the node has lost its leader. The caller
- * must then end the call, which fires the call's signal and thereby stops the method.
+ * Serves a call that streams responses. If `leadership` is given, the promise rejects when the node loses its leader.
+ * The caller must then end the call, which fires the call's signal and thereby stops the handler.
  */
 export function converse(
   method: Method,

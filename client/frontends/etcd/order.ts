@@ -6,11 +6,11 @@ import {
   RangeRequest_SortTarget as SortTarget,
 } from '../../../proto/gen/etcd.ts'
 
-/** The entries of a range that determine the response. */
+/** Describes which entries of a range must be read to build the response. */
 export interface Needed {
-  /** The number of entries, in key order; infinite if any entry may be in the response. */
+  /** How many entries to read, in key order. Infinite if the whole range must be read. */
   readonly limit: number
-  /** Whether these are the last entries of the range instead of the first. */
+  /** Whether to read from the end of the range instead of the start. */
   readonly isReverse: boolean
   readonly needsValues: boolean
 }
@@ -22,7 +22,7 @@ export function neededFor(request: RangeRequest): Needed {
   if (request.limit <= 0n || hasFilters(request)) return all
   const limit = Number(request.limit)
   if (sortTarget === SortTarget.KEY) return { ...all, limit, isReverse: sortOrder === SortOrder.DESCEND }
-  // With a sort target but no order, etcd sorts only the first keys: one more than the limit.
+  // Given a sort target but no sort order, etcd sorts only the first `limit + 1` keys.
   return sortOrder === SortOrder.NONE ? { ...all, limit: limit + 1 } : all
 }
 
@@ -32,7 +32,10 @@ export function firstByKey(entries: readonly KeyValue[], { limit, isReverse }: N
   return entries.toSorted((one, other) => direction * one.key.compare(other.key)).slice(0, limit)
 }
 
-/** The response to a range. `entries` include the needed ones, in any order. `count` is the number of keys in the range. */
+/**
+ * Builds the response to a range request. `entries` must include those that `neededFor` describes, in any order.
+ * `count` is the number of keys in the range.
+ */
 export function chosen(
   request: RangeRequest,
   entries: readonly KeyValue[],

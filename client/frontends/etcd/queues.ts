@@ -12,8 +12,8 @@ import { type EtcdError, leaseNotFound, noLeader, noLeaderKey, notLeader, sessio
 import { bytesOf, keyOf, leaseKey, storedValue, textOf } from './keys.ts'
 import { leases } from './leases.ts'
 
-// Locks and elections are queues: each client has a key below the name, and the key that was created first is at the head. Go
-// clients make the same keys themselves.
+// Locks and elections are queues. Each client creates a key under the lock's or election's name, and the oldest key is
+// the head of the queue. Go clients create the same keys directly.
 
 const SECONDS = 60n
 
@@ -26,7 +26,11 @@ return entry($key).created;`
 /** A page of a queue must fit into the cost limit of a program. */
 const PAGE_KEYS = 1_000
 
-/** Both programs return the last key of the page, or null if no page follows, and the best key of the page with its entry, or null. */
+/**
+ * The shared part of `FIRST` and `PREDECESSOR`, which both return `[last, best]`. `last` is the page's last key, or
+ * null on the final page. `best` is the `[key, entry]` of the page's best candidate for the head or the predecessor, or
+ * null if there is none.
+ */
 const PAGE = `page = scan $queue after $after limit ${PAGE_KEYS};
 last = null;
 if len(page) == ${PAGE_KEYS} { last = page[${PAGE_KEYS - 1}][0]; }
@@ -148,15 +152,16 @@ async function firstIn(call: EtcdCall, queue: string) {
     const { header, found, since } = await search(call, FIRST, { queue }, noLeader)
     const [first] = found
     if (first === undefined || header.revision === since) return { header, first }
-    // The pages show different states. They contain every older key that still exists, so a key that outlived them is the head.
+    // The pages were read at different revisions. They still cover every key that existed throughout the search, so the
+    // oldest key found is the head if it predates the first page and still exists.
     const { value } = await run(call, CREATED, { key: textOf(first.key) })
     if (first.createRevision <= since && intOf(value.value) === first.createRevision) return { header, first }
   }
 }
 
 /**
- * Runs a program for each page of a queue, and rejects with `aborted()` if it aborts. `found`: the best key of each page, oldest
- * first. `since`: the revision of the first page. `header`: that of the last page.
+ * Runs a program on each page of a queue, and rejects with `aborted()` if the program aborts. Returns each page's best
+ * candidate, oldest first (`found`), the revision of the first page (`since`), and the header of the last page.
  */
 async function search(call: EtcdCall, program: string, parameters: Parameters, aborted: () => EtcdError) {
   const found: KeyValue[] = []

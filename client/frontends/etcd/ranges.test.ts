@@ -12,7 +12,10 @@ const PARTS = '00 01 61 7f 80 a9 c3 c3a9 c2bf ed9fbf eda0 efbfbf f09f f48fbbbf f
 const SHORT = [...PARTS, ...PARTS.flatMap((first) => PARTS.map((second) => Buffer.concat([first, second])))]
 const ZERO = Buffer.of(0)
 
-/** The keys whose membership differs from the order of their bytes, according to `isIn`, the scans or the prefix. */
+/**
+ * Returns the keys for which `isIn`, the range's scans or its prefix disagree with a plain byte comparison against the
+ * bounds.
+ */
 function misplaced(keys: readonly string[], from: Buffer, to: Buffer): readonly string[] {
   const range = rangeOf(from, to)
   const scans = spansOf(range).map(scanOf)

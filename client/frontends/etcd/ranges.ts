@@ -10,12 +10,12 @@ export type KeyRange = string | readonly Span[]
 const LEASE_KEYS: readonly Span[] = [[LEASES, afterPrefix(LEASES)]]
 
 /**
- * The keys whose bytes sort from `key` (inclusive) to `end` (exclusive), without the keys of leases. As in etcd, an empty
- * `end` selects only `key`, and a single zero byte is no bound.
+ * Returns the keys whose bytes sort from `key` (inclusive) to `end` (exclusive), excluding lease keys. As in etcd, an
+ * empty `end` selects only `key`, and a bound that is a single zero byte means unbounded.
  */
 export function rangeOf(key: Buffer, end: Buffer): KeyRange {
   if (end.length === 0) return keyOf(key)
-  // Further bytes cannot affect a comparison with a key.
+  // Truncate the bounds to one byte more than the longest key, because further bytes cannot affect a comparison.
   const shorten = (bound: Buffer) => bound.subarray(0, limits.keyBytesMax + 1)
   return subtract(spansBetween(shorten(key), shorten(end)), LEASE_KEYS)
 }
@@ -50,14 +50,17 @@ function spansBetween(from: Buffer, to: Buffer): readonly Span[] {
   return subtract(spansFrom(prefix, from.subarray(common)), spansFrom(prefix, to.subarray(common)))
 }
 
-/** Whether the range selects a prefix that is stored in the same way whatever bytes follow it. */
+/**
+ * Whether the range consists of the keys with the prefix `from`, and the stored form of that prefix does not depend on
+ * the bytes after it.
+ */
 function isPrefixRange(from: Buffer, to: Buffer): boolean {
   const last = from.length - 1
   if (to.length !== from.length || to[last] !== (from[last] ?? 0) + 1) return false
   return from.compare(to, 0, last, 0, last) === 0 && ((from[last] ?? 0) < 0x80 || isPlain(from))
 }
 
-/** The number of bytes that both bounds start with, without a UTF-8 sequence that later bytes could complete. */
+/** Returns the length of the bounds' common prefix, excluding a trailing UTF-8 sequence that may be incomplete. */
 function commonLength(one: Buffer, other: Buffer): number {
   let length = 0
   while (length < one.length && one[length] === other[length]) length += 1

@@ -1,11 +1,12 @@
 import type { SessionPool } from '../shared/session-pool.ts'
 
-// A node can forward the result of a program before it has merged that revision itself. A member of etcd responds only after it
-// has applied a write, so its serializable reads never miss a revision that it has reported.
+// An etcd member responds only after it has applied a write, so its serializable reads never miss a revision that it
+// has reported. A Decree node can forward a program's result before it has merged that revision itself. The highest
+// reported revision is therefore tracked here, so that serializable reads can wait for it.
 
 const seen = new WeakMap<SessionPool, number>()
 
-/** Records a revision that the port with this pool reports to a client. */
+/** Records a revision that is being reported to a client. The session pool identifies the etcd port. */
 export function noteRevision(sessions: SessionPool, revision: number): void {
   if (revision > seenRevision(sessions)) seen.set(sessions, revision)
 }

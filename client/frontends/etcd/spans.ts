@@ -55,7 +55,10 @@ export function subtract(spans: readonly Span[], removed: readonly Span[]): read
 /** The operands of a scan. The bounds are relative to the prefix, and a null `to` is unbounded. */
 export type Scan = readonly [prefix: string, from: string, to: string | null]
 
-/** The scan that reads a span. Its prefix is long, because the access token must allow all keys with that prefix. */
+/**
+ * Returns the scan that reads a span. The scan uses the longest prefix it can, because the access token must allow all
+ * keys with that prefix.
+ */
 export function scanOf([from, to]: Span): Scan {
   if (to === END) return ['', from, null]
   const common = commonPrefix(from, to)

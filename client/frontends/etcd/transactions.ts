@@ -16,7 +16,9 @@ import { type Found, type Outcome, responseTo } from './txn-responses.ts'
 /** Reads a range at the revision that its request names. */
 export type ReadAtRevision = (request: RangeRequest) => Promise<Found>
 
-/** The results of the ranges that name a revision. An error counts only if the branch of its range is taken. */
+/**
+ * The results of the range operations that specify a revision. A failed read is reported only if its branch is taken.
+ */
 type Earlier = ReadonlyMap<Step, Found | EtcdError>
 
 /** Runs a valid transaction. */
@@ -44,7 +46,10 @@ function returnsEntries({ operation }: Step): boolean {
   return operation.$case === 'requestRange' || operation.value.prevKv
 }
 
-/** Old revisions cannot change, so they are read before the program runs. A failed read can then still prevent the writes. */
+/**
+ * Reads the ranges that specify a revision. Old revisions are immutable, so they can be read before the program runs,
+ * when a failed read can still prevent the writes.
+ */
 async function readEarlier({ steps }: Plan, readAtRevision: ReadAtRevision): Promise<Earlier> {
   const earlier = new Map<Step, Found | EtcdError>()
   for (const step of steps) {

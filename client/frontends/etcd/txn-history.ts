@@ -19,8 +19,9 @@ import { type Found, hasWritten, type Outcome, responseTo, revisionBefore } from
 const WHOLE = RangeRequest.fromJSON({})
 
 /**
- * Adds the entries to the outcome of a program that returned none. An operation sees the state before the transaction, except
- * for the keys that earlier operations wrote. Those are deleted, or have the state after the transaction.
+ * Reads each operation's entries from the history, for a program that returned no entries. An operation sees the state
+ * before the transaction, except for keys that earlier operations wrote: deleted keys are omitted, and keys that were
+ * put are read from the state after the transaction.
  */
 export async function withEntries(history: History, outcome: Outcome): Promise<Outcome> {
   const before = revisionBefore(outcome)
@@ -51,13 +52,16 @@ export async function withEntries(history: History, outcome: Outcome): Promise<O
       if (operation.$case === 'requestPut' && typeof keys === 'string') putKeys.push(keys)
     }
   } catch (error) {
-    // Other errors would tell the client that nothing was written.
+    // If the transaction wrote, report its outcome as unknown. Any other error would imply that nothing was written.
     throw before < outcome.revision ? resultLost() : asRetryable(error)
   }
   return { ...outcome, found }
 }
 
-/** A client that has named no revision cannot act on "compacted". */
+/**
+ * Converts a "compacted" error to a retryable error, because a client that specified no revision cannot handle a
+ * compaction.
+ */
 function asRetryable(error: unknown): unknown {
   return error instanceof EtcdError && error.code === status.OUT_OF_RANGE ? resultLost() : error
 }

@@ -19,11 +19,14 @@ export interface Step {
 }
 
 /**
- * A transaction without nesting, because programs have no recursion. Branch 0 is always taken. The success branch of the
- * condition with the index `i` is `2 * i + 1`, and its failure branch is `2 * i + 2`.
+ * A flattened transaction. Nesting is removed because programs cannot recurse. Branch 0 is always taken. Condition `i`
+ * has the success branch `2 * i + 1` and the failure branch `2 * i + 2`.
  */
 export interface Plan {
-  /** The comparisons of the transaction and of each nested one, as a parameter of the programs. */
+  /**
+   * The comparisons of the transaction and of each nested transaction, encoded as the programs' `$conditions`
+   * parameter.
+   */
   readonly conditions: readonly Input[]
   /** The operations of all branches, in the order of the request. */
   readonly steps: readonly Step[]
@@ -68,18 +71,18 @@ function encodeKeys(keys: KeyRange): { readonly [name: string]: Input } {
 }
 
 /**
- * Which entries the program returns:
+ * Selects which entries the program returns:
  *
- * - `few`: all, but it aborts when it reads a large range, which would delay other programs.
- * - `none`: none. It only checks the access token, and the entries are read from the history afterwards.
- * - `all`: as many as the limits of programs allow.
+ * - With `few`, it returns all entries, but aborts on a large range, which would delay other programs.
+ * - With `none`, it only checks that the access token may read the entries. They are read from the history afterwards.
+ * - With `all`, it returns as many entries as the program limits allow.
  */
 export type Returned = 'few' | 'none' | 'all'
 
-/** With `few`, a range of this many keys is too large. */
+/** In `few` mode, the program aborts if a range has at least this many keys. */
 const LARGE_RANGE_KEYS = 1_000
 
-/** The steps as a parameter of the programs. */
+/** Encodes a step as an element of the programs' `$operations` parameter. */
 export function encodeStep({ operation, keys, branch }: Step, returned: Returned, hasDeletes: boolean): Input {
   const wanted = (limit: number) => (returned === 'none' ? 0 : Math.min(limit, Number.MAX_SAFE_INTEGER))
   const scanMax = { few: LARGE_RANGE_KEYS, none: 0, all: null }[returned]
@@ -91,7 +94,7 @@ export function encodeStep({ operation, keys, branch }: Step, returned: Returned
     }
     case 'requestDeleteRange': {
       const { prevKv } = operation.value
-      // The program always counts the deleted keys.
+      // Even in `none` mode, the program must scan the range to count the deleted keys.
       const bound = prevKv && returned === 'few' ? scanMax : null
       return { ...common, does: 'delete', limit: wanted(prevKv ? Infinity : 0), scanMax: bound }
     }
@@ -106,7 +109,8 @@ export function encodeStep({ operation, keys, branch }: Step, returned: Returned
         lease: lease === 0n ? null : leaseKey(lease),
         keepsValue: ignoreValue,
         keepsLease: ignoreLease,
-        // The history does not contain a value that was put and deleted by the same transaction.
+        // Abort if the same transaction later deletes this key, because the history would not contain the value that
+        // was put.
         mustRemain: returned === 'none' && hasDeletes,
       }
     }

@@ -1,20 +1,21 @@
 import { HIDDEN_OWNER } from '../../../lang/keys.ts'
 import { LEASES } from './keys.ts'
 
-// A few constant texts serve all transactions, so the cluster compiles each of them once. txn-plan.ts describes their
-// parameters. They return `[taken, results]`: whether each branch was taken, and `[count, [[key, entry], …]]` for each
-// operation that ran.
+// All transactions run as one of a few fixed programs, so the cluster compiles each program only once. txn-plan.ts
+// describes their parameters. The programs return `[taken, results]`. `taken` records whether each branch was taken,
+// and `results` contains `[count, [[key, entry], …]]` for each operation that ran.
 
 /** The reasons for which the programs abort. They also abort with the index of an operation that must fail. */
 export const ABORTS = { key: 'key', lease: 'lease', rights: 'rights', large: 'large' } as const
 
-/** The operands of the scan `s`. */
+/** A scan expression that takes its prefix and bounds from the variable `s`. */
 const SCAN = 'scan (s[0]) from (s[1]) to (s[2])'
 
 /**
- * Assigns the compared property of the entry `e`, which is empty for an absent key, to `v`. Values are compared as the bytes
- * that clients get. Only `text` can tell the type of every value, but it fails for large ones, so it is used only after a type
- * error.
+ * Sets `v` to the property being compared. It is read from the entry `e`, which is empty for an absent key.
+ *
+ * Values are compared as the bytes that etcd clients receive. Only `text()` can determine the type of any value, but it
+ * fails for large values, so that check runs only when retrying after a type error.
  */
 const PROPERTY = `
   if c.property == "revision" { v = e.revision ?? 0; }
@@ -66,8 +67,9 @@ for condition in $conditions {
 const INLINE = 'found += [[k, entry(k)]];'
 
 /**
- * Moves the value to the result's `reads`, where it may have any depth. They contain the values from before the transaction, so
- * a value that the transaction has put stays in the entry. Such a value is never nested.
+ * Like `INLINE`, but returns the value in the result's `reads`, where its nesting depth does not matter. `reads`
+ * contains the values from before the transaction, so a value that the transaction has put stays in the entry. That is
+ * safe because such a value is never nested.
  */
 const BY_READS = 'e = entry(k); if !contains(replaced, k) { get k; e.value = null; } found += [[k, e]];'
 

@@ -6,7 +6,7 @@ export const ALL_WATCHES = -1n
 
 /** A stream's watches pause while this many response bytes are waiting for the client. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024
-/** The size of a fragment. etcd uses its limit on requests. */
+/** The size of a response fragment. It is etcd's request size limit, which etcd also uses for fragments. */
 const FRAGMENT_BYTES = 1.5 * 1024 * 1024
 /** The memory used by a response or an event, excluding keys and values. */
 const OVERHEAD_BYTES = 200

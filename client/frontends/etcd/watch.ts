@@ -24,7 +24,7 @@ interface WatchContext {
   readonly hasHistory: boolean
 }
 
-/** One watch of an etcd client. It sends every event, or is cancelled as after a compaction. */
+/** One watch of an etcd client. If it cannot deliver every event, it is cancelled with a compaction error. */
 export class EtcdWatch implements Fed {
   /** All events up to this revision are in the outbox. */
   after: number
@@ -40,14 +40,17 @@ export class EtcdWatch implements Fed {
   #range: KeyRange = []
   /** The watch's id in the feed, or 0 while it is paused. */
   #fedId = 0
-  /** Progress notifications must not report a revision below this one, because the client would resume from there. */
+  /**
+   * The lowest revision that a progress notification may report. The client resumes from the reported revision, so it
+   * must never go backwards.
+   */
   #known: number
   /** Resolves `begin`. Null once the client has been notified whether the watch was created. */
   #confirmed: (() => void) | null = null
   #isQuiet = true
   #isClosed = false
 
-  /** `now`: the current revision. */
+  /** `now` is the current revision. */
   constructor(id: bigint, request: WatchCreateRequest, now: number, context: WatchContext, onClose: () => void) {
     this.#id = id
     this.#request = request
@@ -147,8 +150,9 @@ export class EtcdWatch implements Fed {
   }
 
   /**
-   * A merged change of the very next revision cannot hide an earlier event. So a watch from the revision of a read works even if
-   * the history starts there, as in etcd.
+   * Whether a batch may be missing events. A merged change at revision `after + 1` is accepted, because no earlier
+   * event can be hidden behind it. As in etcd, a client can therefore watch from the revision of a read even if the
+   * history starts at that revision.
    */
   #lacksEvents({ reset, merged, revision }: WatchBatch, changes: readonly KeyChange[]): boolean {
     if (reset && this.after > 0) return true
@@ -159,7 +163,10 @@ export class EtcdWatch implements Fed {
     )
   }
 
-  /** The client can read the state at `revision`, and watch from there. */
+  /**
+   * Cancels the watch with a compaction error. The client can recover by reading the state at `revision` and watching
+   * from there.
+   */
   #compact(revision: number): void {
     // A client that simply restarts the watch from the reported revision must make progress.
     const compactRevision = BigInt(revision === this.after + 1 ? revision + 1 : revision)
@@ -186,7 +193,7 @@ export class EtcdWatch implements Fed {
   #resume(): void {
     const { feed } = this.#context
     if (this.#isClosed) return
-    // The node would end the whole call, which other clients share.
+    // Check the watch limit here. If it were exceeded, the node would close the whole feed, which other clients share.
     if (feed.isFull) this.end(new EtcdError(status.RESOURCE_EXHAUSTED, 'too many watches'))
     else this.#fedId = feed.add(this)
   }
@@ -200,7 +207,7 @@ function eventOf(change: KeyChange): Event {
   return { type: EventType.DELETE, kv: { ...nothing, key: bytesOf(key), modRevision: BigInt(revision) }, prevKv }
 }
 
-/** etcd's Go client compares these texts, which are how Go prints the status of a call. */
+/** Status names as Go prints them. etcd's Go client matches on this exact text. */
 const STATUS_NAMES: { readonly [code: number]: string } = {
   [status.INVALID_ARGUMENT]: 'InvalidArgument',
   [status.PERMISSION_DENIED]: 'PermissionDenied',

@@ -8,7 +8,7 @@ import { ALL_WATCHES, Outbox, rejection, watchResponse } from './watch-responses
 const PROGRESS_MS = 5_000
 const PROGRESS_RETRY_MS = 50
 
-/** `hasHistory`: false for a server on PostgreSQL. */
+/** Creates the Watch service. `hasHistory` is false for a server backed by PostgreSQL. */
 export const watches = (hasHistory: boolean): Serving<typeof WatchDefinition> => ({
   watch: (call, requests, send) =>
     withSession({ ...call, timeoutMs: Number.POSITIVE_INFINITY }, (pooled) =>
@@ -38,8 +38,9 @@ class WatchStream {
   }
 
   /**
-   * Handles the requests in order. Resolves when the client has gone, or when it has sent its last request and all its watches
-   * have been cancelled. Patroni ignores a cancellation, and would keep a stale cache for as long as the stream stays open.
+   * Handles the requests in order. Resolves when the client disconnects, or when it has sent its last request and all
+   * its watches have been cancelled. The second case is for Patroni, which ignores cancellations and would keep a stale
+   * cache for as long as the stream stays open.
    */
   async serve(requests: AsyncIterable<WatchRequest>): Promise<void> {
     const { signal } = this.#call
@@ -77,7 +78,8 @@ class WatchStream {
   /** Resolves when the response is queued, because clients match these responses to their requests by order. */
   async #create(request: WatchCreateRequest): Promise<void> {
     const { signal, token } = this.#call
-    // A watch must begin after everything that its client can have seen, and this node may be behind the leader.
+    // Get the cluster's current revision, because this node may lag behind the leader and a watch must start after
+    // everything that its client may have seen.
     const now = await this.#watches.now(signal)
     const problem = this.#problemOf(request)
     if (problem !== null) return this.#outbox.add(rejection(now, problem))
@@ -101,7 +103,10 @@ class WatchStream {
     return prevKv && !this.#hasHistory ? 'Decree has no previous values on PostgreSQL' : null
   }
 
-  /** There is no response while a watch is behind, or starts after the node's revision. The stream then tries again. */
+  /**
+   * Responds to a progress request. If any watch is lagging or starts after the node's revision, the response is
+   * postponed and the check is retried.
+   */
   #reportProgress(): void {
     if (this.#call.signal.aborted) return
     if (this.#all.size === 0) return void this.#reportWithoutWatches()

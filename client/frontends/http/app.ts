@@ -54,7 +54,7 @@ const ROUTES: readonly AddRoutes[] = [
   addBackupRoute,
 ]
 
-/** The APIs of other stores. */
+/** The routes that emulate other key-value stores. */
 const OTHERS: readonly AddRoutes[] = [addOgorodRoutes, addDkvRoutes]
 
 /** Shorter bodies are never compressed. */

@@ -14,9 +14,9 @@ import { HttpError } from './problem.ts'
 const LEAVE_MS = 5_000
 
 /**
- * Returns the server options for client certificates. A required certificate is checked after the handshake, because a
- * failed handshake would not give the client a reason. Browsers prompt the user for a certificate if the server
- * requests one.
+ * Returns the server options for client certificates. A certificate is requested only if it is required, because the
+ * request makes browsers prompt the user. It is checked after the handshake, because a failed handshake would not give
+ * the client a reason.
  */
 export function certificateOptions({ certifiesClients }: TlsSettings) {
   return { requestCert: certifiesClients, rejectUnauthorized: false } as const

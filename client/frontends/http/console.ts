@@ -49,7 +49,7 @@ export async function addConsole(app: FastifyInstance): Promise<void> {
       .type('text/html; charset=utf-8')
       .send(page.replaceAll(NONCE, nonce))
   })
-  // Asset names contain a content hash.
+  // Asset names contain a content hash, so the files can be cached as immutable.
   await app.register(files, {
     root: fileURLToPath(new URL('assets/', FOLDER)),
     prefix: ASSETS,

@@ -103,7 +103,7 @@ export function keyOfBytes(bytes: Buffer): string {
   return text === null || text.startsWith(PREFIX) ? `${PREFIX}${bytes.toString('base64url')}` : text
 }
 
-/** The gRPC code for an HTTP status. Others: `UNKNOWN`. */
+/** Maps HTTP statuses to gRPC codes. Unlisted statuses become `UNKNOWN`. */
 const CODES: Readonly<Record<number, status>> = {
   400: status.INVALID_ARGUMENT,
   401: status.UNAUTHENTICATED,

@@ -44,8 +44,8 @@ const WRITES = {
 } as const
 
 /**
- * Builds a statement's program with and without a precondition. The shorter program is faster, because every node along
- * the way copies the text.
+ * Builds two programs for a statement, with and without the precondition check. The plain program is faster because it
+ * is shorter, and every node that handles the request copies the text.
  */
 function writing(statement: string): { readonly checked: string; readonly plain: string } {
   return { checked: `${CHECK} ${statement} return at > 0;`, plain: `at = revision $key; ${statement} return at > 0;` }
@@ -66,7 +66,7 @@ export const KEY_PARAMETER = {
   key: text('The key. Unlike a path, a query reaches the node unchanged through any proxy.'),
 } as const
 
-/** A parameter that needs no value. */
+/** The `raw` query parameter, which can be given without a value. */
 export const RAW = {
   raw: {
     type: 'string',
@@ -85,8 +85,8 @@ function runWrite(
 ): Promise<ProgramResult> {
   const { headers } = request
   const { checked, plain } = WRITES[name]
-  // All versions recognize a retry by its parameters, so a request with an idempotency key includes the precondition
-  // even if it is empty.
+  // Nodes recognize a retry by its parameters, which must therefore be the same in all Decree versions. A request with
+  // an idempotency key always includes the precondition parameters, even if they are empty.
   const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
   const program = isPlain
     ? { name, text: plain, parameters }
@@ -121,8 +121,9 @@ export async function readEntry(
     throw new HttpError('not_found', 404, `There is no key ${quoted}.`)
   }
   const isRaw = request.query.raw !== undefined
-  // With `raw`, a browser may keep the value, but must revalidate it each time. Otherwise the body depends on `Accept` while the
-  // ETag does not. A browser revalidates even a body that `Vary` rules out, and would reuse it after a 304, so it must keep none.
+  // With `raw`, a browser may cache the value but must revalidate it each time. Without `raw`, caching is disabled,
+  // because the body depends on `Accept` while the ETag does not. A browser revalidates a cached body even if `Vary`
+  // does not match, so after a 304 it would reuse a body in the wrong format.
   reply.header('etag', etagOf(revision)).header('cache-control', isRaw ? 'no-cache' : 'no-store')
   // The CORS plugin may already have added `Origin`.
   if (!isRaw) reply.header('vary', [reply.getHeader('vary') ?? [], 'accept'].flat().join(', '))
@@ -130,7 +131,8 @@ export async function readEntry(
   if (match !== undefined && !isCurrent(match, revision)) throw clash(Number(revision), 'it was not sent')
   if (isCurrent(none, revision)) {
     reply.code(304)
-    // For HEAD, Fastify always sends the length of the body that it is given, and that must be the length of the full response.
+    // For HEAD, continue and build the body. Fastify derives `Content-Length` from it, and that header must match the
+    // full response.
     if (reply.request.method !== 'HEAD') return reply.send()
   }
   if (isRaw || prefersRaw(accept)) return sendRaw(reply, value)

@@ -33,8 +33,8 @@ export function mayBeJson(type: string): boolean {
  */
 export function parseBody(body: Uint8Array, valueDepth = Number.POSITIVE_INFINITY, advice = ''): Parsed | undefined {
   if (body.length === 0) return undefined
-  // Checking the shape takes a pass over the body. A short body cannot have too many parts, and the parser stops at one that
-  // is nested too deeply, so the check can wait until parsing has failed.
+  // The shape check costs an extra pass, so a short body is checked only after parsing fails. That is safe because a
+  // short body cannot have too many elements, and the parser enforces the nesting limit itself.
   if (body.length > LIMITS.bodyPartsMax) checkShape(body)
   try {
     return parseEncoding(decodeText(body).replace(/^\ufeff/, ''), valueDepth, LIMITS.bodyNestingMax)
@@ -72,7 +72,7 @@ const COLON = 0x3a
  */
 export function shapeProblem(text: Uint8Array): string | undefined {
   let depth = 0
-  /** The elements of lists, and the keys and values of objects. */
+  /** Counts list elements, object keys and object values. */
   let parts = 0
   for (let at = 0; at < text.length; at += 1) {
     const sign = text[at]

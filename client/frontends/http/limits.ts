@@ -1,14 +1,20 @@
 /** Bounds on HTTP requests. Sizes are in bytes, times in ms. */
 export const LIMITS = {
-  /** The request line and all headers. The longest key, two keys in a query, and a token fit. */
+  /**
+   * The maximum size of the request line and all headers. It leaves space for the longest key in the path, two more
+   * keys in the query, and a token.
+   */
   headerBytesMax: 16 * 1024,
   /** Large enough for the largest program and its parameters. Bytes are a third larger when encoded in JSON. */
   bodyBytesMax: 10 * 1024 * 1024,
-  /** The elements of all lists, and the keys and values of all objects in a body. The largest parameters have fewer. */
+  /**
+   * The maximum total number of list elements, object keys and object values in a body. Even the largest valid
+   * parameters stay below it.
+   */
   bodyPartsMax: 1_000_000,
   /** The nesting depth of lists and objects in a body. A stored value can have up to 31 levels. */
   bodyNestingMax: 100,
-  /** The longest key, with each of its bytes encoded as `%20`. */
+  /** Long enough for the longest key with every byte percent-encoded. */
   pathLengthMax: 3 * 1024,
   /** How long the headers of a request may take to arrive. */
   headersMs: 10_000,

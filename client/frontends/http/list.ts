@@ -16,7 +16,7 @@ import { HttpError, invalid } from './problem.ts'
 import type { Api } from './schema-types.ts'
 import { AT, jsonResponse, optionalFields, PREFIX, responses, TIMEOUT, text } from './schemas.ts'
 
-/** Returns up to `$limit` items: `[key, version, revision]` of an entry. The values are in the result's `reads`. */
+/** Returns `[key, version, revision]` for up to `$limit` entries. The values are in the result's `reads`. */
 const FLAT = `
 items = [];
 for key, value in scan $prefix after $after limit $limit {
@@ -151,7 +151,7 @@ async function fitting(most: number, list: (count: number) => Promise<Items>): P
   }
 }
 
-/** Finds up to `count` items. */
+/** Builds the program that lists up to `count` items. */
 function programFor({ prefix, after = '', delimiter }: Query, count: number) {
   if (delimiter === undefined) return { name: 'list', text: FLAT, parameters: { prefix, after, limit: count } }
   const parameters = {

@@ -12,8 +12,8 @@ const ABSENT: ReadonlySet<unknown> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT'])
 
 /**
  * Listens on `address` (`host:port`). `localhost` often resolves to both an IPv4 and an IPv6 address, and browsers use
- * either. Fastify would create another server for the second address, without the certificate requirement and most
- * limits.
+ * either. The name is resolved here, because Fastify would create a separate server for the second address, without the
+ * certificate requirement and most limits.
  */
 export async function listen(app: FastifyInstance, address: string, log: ServingLog): Promise<void> {
   const host = hostOf(address)
@@ -53,7 +53,10 @@ export async function listenAt(
   }
 }
 
-/** The connection limit is shared by all addresses. */
+/**
+ * Forwards a connection from an additional address to the main server, counting it against that server's connection
+ * limit.
+ */
 function pass(socket: Socket, server: Server): void {
   server.getConnections((_error, open) => {
     // Leave one connection for the first address, because 0 would mean unlimited.

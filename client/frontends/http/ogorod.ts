@@ -14,7 +14,10 @@ import { jsonResponse, KEY, object, optionalFields, responses, TIMEOUT, VALUE } 
 
 const READ = 'get $key; return version $key;'
 const PUT = 'put $key $value; return version $key;'
-/** Only a conflict needs the old value. `get $key` would add it to the reads even if the branch is not executed. */
+/**
+ * The old value is needed only on a conflict. The key is read through a variable, because `get $key` would add the
+ * value to the reads even if the branch is not executed.
+ */
 const CAS = `
 if version $key != $expected { key = $key; get key; abort version key; }
 put $key $value;

@@ -27,7 +27,8 @@ const SILENT_MS_MAX = 2_000
 const RETRY_MS = 50
 
 /**
- * Errors after which the request may succeed later or on another node. Its id ensures that it executes at most once.
+ * Errors after which the request may succeed later or on another node. Retrying is safe, because the request id ensures
+ * that the program executes at most once.
  */
 const TEMPORARY: ReadonlySet<ErrorCode> = new Set(['unreachable', 'overloaded', 'closed', 'timeout'])
 
@@ -39,8 +40,9 @@ export interface Waiting {
 }
 
 /**
- * Returns the request to which the key belongs. The cluster records the result of a program that could write, so every further
- * request with the key gets the first one's value.
+ * Claims an idempotency key, and returns the digest of the request that owns the key. The empty loop makes this a write
+ * program, so the cluster records its result. Every later claim with the same key therefore receives the first
+ * request's digest.
  */
 const CLAIM = 'for key in [] { delete key; } return $request;'
 
@@ -69,7 +71,8 @@ export async function executeOnce(
       'Another request has used this Idempotency-Key within the last ten minutes. Each request needs a new one.'
     throw new HttpError('key_reused', 422, detail)
   }
-  // The claim expires first. Then another request may use the key, and must not get this one's answer.
+  // Include the digest in the request id. The claim expires before this result does, and a different request that then
+  // reuses the key must not receive this result.
   return execute(program, `${id}.${request}`)
 }
 
@@ -110,7 +113,8 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
   return async (program: Program, requestId: string): Promise<ProgramResult> => {
     let trouble = 'there is no leader'
     let hasHopped = false
-    // Modules are checked before use, so a compile error suggests an older leader. A newer one may have run the caller's first attempt.
+    // Modules are checked before use, so a compile error suggests that the leader runs an older version. A previous
+    // leader with a newer version may already have run the caller's first attempt.
     let mayHaveRun = isModule(program.text)
     for (;;) {
       const leftMs = untilMs - performance.now()

@@ -40,7 +40,10 @@ export function isCurrent(header: string | undefined, revision: bigint): boolean
 
 const TAG = /(?:W\/)?"([^"]*)"/g
 
-/** Returns undefined if the header is malformed. Foreign tags, which a browser may have cached, match nothing. */
+/**
+ * Parses entity tags into revisions. Returns undefined if the header is malformed. Tags that this API did not issue,
+ * which a browser may have cached, match nothing.
+ */
 function tagsIn(header: string): '*' | readonly bigint[] | undefined {
   if (header.trim() === '*') return '*'
   if (!/^\s*(?:W\/)?"[^"]*"\s*(?:,\s*(?:W\/)?"[^"]*"\s*)*$/.test(header)) return undefined

@@ -26,7 +26,7 @@ export function refusalIn(thrown: unknown): HttpError | undefined {
   return new HttpError(statusCode === 413 ? 'limit_exceeded' : 'invalid_argument', statusCode, sentence ?? message)
 }
 
-/** Describes the first violation in a sentence. `part`: `body`, `querystring`, `headers` or `params`. */
+/** Describes the first schema violation in a sentence. `part` is `body`, `querystring`, `headers` or `params`. */
 export function violationError([first]: readonly FastifySchemaValidationError[], part: string): Error {
   const { keyword = '', instancePath = '', params = {}, message = 'is not valid' } = first ?? {}
   const name = instancePath.slice(1).replaceAll('/', '.')

@@ -6,7 +6,7 @@ export const VALUE = {
     'Any JSON value except null. Ints have up to 64 bits; a number with `.` or an exponent is a float; `{"$bytes": "<base64>"}` is bytes.',
 } as const
 
-/** An object. Its `optional` members may be absent. */
+/** Builds an object schema with the required `members` and the `optional` members. */
 export function object<const R extends object, const O extends object = Record<never, never>>(
   members: R,
   optional: O = {} as O,

@@ -12,7 +12,7 @@ import { responses } from './schemas.ts'
 
 /** Adds the route that streams node activity once per second. */
 export function addTopRoute(app: Api, sessions: SessionPool): void {
-  /** Keyed by access token. */
+  /** The shared polls, keyed by access token. */
   const all = new Map<string, ReturnType<typeof shareTop>>()
   const schema = {
     operationId: 'followTop',
@@ -73,7 +73,7 @@ function shareTop(sessions: SessionPool, token: string, access: ClusterAccess, o
     }
     askedMs = performance.now()
     await poll.round()
-    // A node that rejects the token appears unreachable.
+    // A node that rejects the token appears unreachable, so check whether the token is still valid.
     if (poll.nodes.some(({ server }) => !server.reached)) await sessions.admission.check(token)
     latest = topJson(poll.nodes)
     return latest
@@ -102,7 +102,7 @@ function shareTop(sessions: SessionPool, token: string, access: ClusterAccess, o
   }
 }
 
-/** Null if the signal fires before the promise is settled. */
+/** Waits for the promise, or resolves with null if the signal fires first. */
 function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T | null> {
   return new Promise((resolve, reject) => {
     const release = onAbort(signal, () => resolve(null))

@@ -57,7 +57,7 @@ export function addWatchRoute(app: Api, sessions: SessionPool, { limits }: HttpC
         // A rejection arrives immediately and becomes an error response. Without a leader nothing arrives, so the
         // stream opens and the client waits for events.
         await within(limits.watchOpenMs, first)
-        // The client may disconnect before this promise is awaited.
+        // Prevent an unhandled rejection if the client disconnects before `first` is awaited.
         first.catch(() => undefined)
         sendEvents(
           reply,

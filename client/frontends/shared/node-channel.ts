@@ -24,8 +24,8 @@ interface NodeAccess {
 }
 
 /**
- * Connects to the node of this process, without sockets. The node forwards all requests to the leader, so that this thread needs no
- * connection to it while the node responds.
+ * Connects to the node in this process without sockets. The node forwards all requests to the leader, so this thread
+ * needs no connection to the leader as long as the local node responds.
  */
 export function nodeChannel({ address, callNode, token, isEtcd = false, credentials }: NodeAccess): Channel {
   const channel = channelOf(address, credentials, (method, events) => {

@@ -1,15 +1,15 @@
 import type { TlsSettings } from '../../../proto/transport/tls/credentials.ts'
 import type { ThreadCall } from '../../../proto/wire/thread-call.ts'
 
-/** How a node serves HTTP, or the API of etcd. */
+/** The settings with which a node serves the HTTP API or the etcd API. */
 export interface ServingOptions {
   /** `host:port` to listen on. */
   readonly address: string
   /** The nodes' `host:port` addresses, starting with the local node. */
   readonly servers: readonly string[]
   /**
-   * The node's certificates, or null without TLS. With `isOptional`, clients may still connect without TLS, so HTTP
-   * does not use it yet.
+   * The node's certificates, or null without TLS. If `isOptional` is set, clients may still connect without TLS, so
+   * HTTP is served unencrypted.
    */
   readonly tls: TlsSettings | null
   /** The origins of other web pages that may use the API, such as `https://ops.example.org`. */

@@ -48,9 +48,10 @@ export class SessionPool {
   readonly #timer: NodeJS.Timeout
 
   /**
-   * `callNode` reaches the first server directly. If it is null, that server is reached like the others. For `isEtcd`,
-   * see `ThreadCall`. Only calls through `callNode` can set that flag, so an etcd pool sends all requests and watches
-   * there, whichever server its session chooses.
+   * `callNode` calls the first server directly. If `callNode` is null, all servers are reached over the network.
+   *
+   * `ThreadCall` describes `isEtcd`. Only direct calls can set that flag, so an etcd pool sends all requests and
+   * watches through `callNode`, whichever server its session chooses.
    */
   constructor(
     { servers, tls }: Pick<ServingOptions, 'servers' | 'tls'>,
@@ -153,7 +154,7 @@ export class SessionPool {
     if (this.#known.size >= SESSIONS_MAX) this.#closeOldest()
     const known: Known = { pooled: this.#open(token), uses: 0, usedMs: performance.now() }
     this.#known.set(token, known)
-    // The next request tries again.
+    // Forget a failed connection, so that the next request tries again.
     known.pooled.catch(() => {
       if (this.#known.get(token) === known) this.#known.delete(token)
     })
@@ -174,7 +175,6 @@ export class SessionPool {
     return { token, credentials, session, watches: new Watches(session) }
   }
 
-  /** Credentials for channels with the token. */
   #credentialsOf(token: string): ChannelCredentials {
     return credentialsFor({ ...this.#protection, token: token === '' ? null : token })
   }
@@ -208,5 +208,5 @@ function closeConnection({ pooled }: Known): void {
   }, ignore)
 }
 
-/** The requests that waited for the connection have already received the error. */
+/** Ignores a connection error, which the requests that waited for the connection have already received. */
 function ignore(): void {}

@@ -15,7 +15,7 @@ import { ask, Problem } from '../../api/ask.ts'
 
 /** The maximum number of keys to suggest. */
 const KEYS_MAX = 50
-/** Suggestions remain useful until the user continues typing, which cancels the request. */
+/** The timeout is long because even late suggestions are useful. Further typing cancels the request anyway. */
 const TIMEOUT_MS = 60_000
 
 /** Returns the completions at the cursor. */
