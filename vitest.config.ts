@@ -52,10 +52,10 @@ const LONG = [
   'test/redis/language.test.ts',
 ]
 
-/** These files take the longest. If one of them were the last to begin, processors would be idle until it ends. */
+/** The slowest files. They start first, because starting one of them last would leave CPUs idle until it finishes. */
 const LONGEST = /test\/(package\/install|docs\/(blocks|life)|sim\/sim|cluster\/(comparison|doctor))\.test\.ts$/
 
-/** Without the durations of an earlier run, Vitest begins with the largest files. */
+/** Runs the `LONGEST` files first. Without timings from an earlier run, Vitest would order files only by size. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files)
@@ -77,12 +77,13 @@ export default defineConfig(({ mode }) => ({
     ],
     setupFiles: ['test/support/seed.ts', 'test/support/encoded-values.ts'],
     pool: 'forks',
-    // Three nodes and a browser are enough for two cores.
+    // Run browser tests one file at a time, because three nodes and a browser already saturate two cores.
     fileParallelism: mode !== 'browser',
     // Files share their modules, because loading them again for each file takes as long as most tests.
     isolate: false,
     sequence: { sequencer: LongestFirst },
-    // Many tests wait rather than compute: for processes, and for time to pass. Those in the slow set start processes of their own.
+    // Quick mode uses an extra worker, because many tests spend their time waiting. The slow tests start additional
+    // processes themselves.
     maxWorkers: availableParallelism() + (mode === 'quick' ? 1 : 0),
     testTimeout: 60_000,
     hookTimeout: 60_000,

@@ -1,8 +1,8 @@
 // -*- mode: Bluespec; -*-
-// Clusters that break one rule each. The invariants must notice every one of them: an alarm that never rang proves
-// nothing.
+// Clusters that each break one rule. The invariants must catch all of them, which shows that the invariants are strong
+// enough to detect a faulty protocol.
 
-// A1 without the slot: a late `accept` of a slot makes a node forget the next one, which may be chosen.
+// Rule A1 omits the slot check. A late `accept` makes a node forget its decree for the next slot, which may be chosen.
 module withoutSlotCheck {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -17,7 +17,7 @@ module withoutSlotCheck {
   ).* from "./walk"
 }
 
-// A3 skipped: a node accepts a slot without the patch of the slot before, and nobody may hold that one in the end.
+// Rule A3 is skipped. A node accepts a slot without the previous slot's patch, so that patch can be lost entirely.
 module withoutPrevious {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -32,7 +32,7 @@ module withoutPrevious {
   ).* from "./walk"
 }
 
-// A3 answers `missing` after it has written: when the message comes again it looks like one accepted before.
+// Rule A3 writes before it responds with `missing`. When the message is resent, it looks as if it was already accepted.
 module writesBeforeMissing {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -47,7 +47,7 @@ module writesBeforeMissing {
   ).* from "./walk"
 }
 
-// A3 and A4 without their ballot check: an own decree that lost its slot to another one is merged.
+// Rules A3 and A4 omit the ballot check. A node merges the decree it accepted, although a different decree was chosen.
 module withoutOriginCheck {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -62,7 +62,7 @@ module withoutOriginCheck {
   ).* from "./walk"
 }
 
-// F without its ballot check: the notice for a decree makes a node merge another one, of an older ballot.
+// Rule F omits the ballot check. The notice for one decree makes a node merge a different decree from an older ballot.
 module withoutNoticeCheck {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -77,7 +77,8 @@ module withoutNoticeCheck {
   ).* from "./walk"
 }
 
-// D without its ballot check: votes for another decree, of another ballot, make a node merge its own.
+// Rule D omits the ballot check. A node merges the decree it accepted after counting votes for a different decree in a
+// different ballot.
 module countsAnyBallot {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -92,7 +93,7 @@ module countsAnyBallot {
   ).* from "./walk"
 }
 
-// Completeness taken from `applied`: a node with a gap takes itself for complete.
+// Nodes use `applied` in place of `complete`, so a node that has skipped a slot considers itself complete.
 module trustsApplied {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -107,7 +108,7 @@ module trustsApplied {
   ).* from "./walk"
 }
 
-// A candidate asks before its own promise is durable, and opens the same ballot again after a crash.
+// A candidate requests promises before its own promise is durable, and reuses the same ballot after a crash.
 module usesBallotTwice {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -122,7 +123,7 @@ module usesBallotTwice {
   ).* from "./walk"
 }
 
-// The leader skips the re-proposal, and fills the slot with a decree of its own.
+// The leader fills a slot with a new decree instead of re-proposing the decree that was already accepted there.
 module forgetsAccepted {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -137,7 +138,7 @@ module forgetsAccepted {
   ).* from "./walk"
 }
 
-// The leader starts without what it missed.
+// The leader starts proposing without fetching the patches that it missed.
 module leadsIncomplete {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -152,7 +153,7 @@ module leadsIncomplete {
   ).* from "./walk"
 }
 
-// A node drops the tombstone of a slot above its own `complete`, and then merges an earlier patch that was late.
+// A node drops a tombstone from a slot above its `complete` mark, and then merges an earlier patch that arrives late.
 module collectsBeyondComplete {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -167,7 +168,7 @@ module collectsBeyondComplete {
   ).* from "./walk"
 }
 
-// An ordinary snapshot is taken although its source has dropped tombstones that the asker needs.
+// A node accepts an ordinary snapshot although the source has dropped tombstones that the node needs.
 module withoutFloorCheck {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -182,7 +183,7 @@ module withoutFloorCheck {
   ).* from "./walk"
 }
 
-// The source tells its floor as it was before it read the rows; tombstones were dropped in between.
+// The source of a snapshot reads its floor before its rows, and drops tombstones between the two reads.
 module tellsEarlierFloor {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -197,7 +198,7 @@ module tellsEarlierFloor {
   ).* from "./walk"
 }
 
-// A whole snapshot lacks a live row, and the asker keeps its own.
+// The receiver of a whole snapshot keeps a live row that is absent from the snapshot.
 module keepsAbsentRows {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -212,7 +213,8 @@ module keepsAbsentRows {
   ).* from "./walk"
 }
 
-// A whole snapshot lacks a tombstone, and the asker drops its own before it has taken over the floor.
+// The receiver of a whole snapshot drops a tombstone that is absent from the snapshot before adopting the source's
+// floor.
 module dropsTombstones {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -227,7 +229,7 @@ module dropsTombstones {
   ).* from "./walk"
 }
 
-// Between two pieces of a whole snapshot a late patch brings back a row that the first piece has shown to be deleted.
+// Between two chunks of a whole snapshot, a late patch restores a row that the first chunk showed to be deleted.
 module ignoresLatePatch {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -242,7 +244,7 @@ module ignoresLatePatch {
   ).* from "./walk"
 }
 
-// A whole snapshot ends below the floor of a source: the asker may drop tombstones above its `complete`.
+// A whole snapshot finishes below the floor of a source, so the receiver may drop tombstones above its `complete` mark.
 module endsBelowFloor {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -257,7 +259,7 @@ module endsBelowFloor {
   ).* from "./walk"
 }
 
-// The leader completes itself from promisers that have dropped tombstones it needs.
+// The leader catches up from promisers that have dropped tombstones it needs.
 module completesWithoutFloors {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -272,7 +274,7 @@ module completesWithoutFloors {
   ).* from "./walk"
 }
 
-// One member takes the place of another in one decree: majorities before and after need not share a node.
+// A single decree replaces one member with another, so an old majority and a new majority need not overlap.
 module changesTwoAtOnce {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -287,7 +289,8 @@ module changesTwoAtOnce {
   ).* from "./walk"
 }
 
-// Changes do not wait until a majority of the new members is complete: after two of them, a majority may lack a slot.
+// Membership changes do not wait until a majority of the new members has caught up. After two changes, a majority may
+// lack the patch of a slot.
 module changesTooSoon {
   import rules.* from "./rules"
   import bounds.* from "./cluster"
@@ -302,7 +305,7 @@ module changesTooSoon {
   ).* from "./walk"
 }
 
-// Votes and promises of nodes that have not joined count.
+// Votes and promises are counted even if they come from nodes that are not members yet.
 module countsLearners {
   import rules.* from "./rules"
   import bounds.* from "./cluster"

@@ -1,8 +1,8 @@
 // -*- mode: Bluespec; -*-
-// Clusters that keep all rules: lpaxos.qnt with its constants filled in. What is found here would be a fault of the
+// Instances of lpaxos.qnt that follow all rules. An invariant violation in these clusters would be a bug in the
 // protocol.
 module bounds {
-  // Enough for every witness; more makes the traces longer, and each of them rarer.
+  // These bounds are high enough to reach every witness. Higher bounds make traces longer, and each trace less likely.
   pure val SLOTS = 4
   pure val COUNTERS = 6
   pure val DAWDLING = 6
@@ -22,7 +22,7 @@ module three {
   ).* from "./walk"
 }
 
-// Three that drop tombstones soon.
+// Three nodes that drop tombstones eagerly.
 module collecting {
   import rules.* from "./rules"
   import bounds.*
@@ -37,7 +37,7 @@ module collecting {
   ).* from "./walk"
 }
 
-// Three members of five nodes, or as many as the changes leave.
+// Five nodes with changing membership. Three of them are members initially.
 module changing {
   import rules.* from "./rules"
   import bounds.*

@@ -1,35 +1,35 @@
 // -*- mode: Bluespec; -*-
-// Rules A to D and F of the protocol: what nodes do with each other. docs/internals/protocol.md says why it is so.
+// The interactions between nodes: rules A to D and F of the protocol. See docs/internals/protocol.md for the rationale.
 //
-// A step is one node doing one thing: it takes messages, writes durably, sends. What a node writes and what it then
-// sends are one step; a crash between the two is a message that nobody ever takes.
+// In each step, one node receives messages, writes durably, and sends messages. Writing and sending are a single step,
+// because a crash between the two is equivalent to a message that is never delivered.
 module lpaxos {
   import types.* from "./types"
   import rules.* from "./rules"
   import snapshots.* from "./snapshots"
 
   const NODES: Set[NodeId]
-  // Those that are members at first. The others learn, and may join.
+  // The initial members. The other nodes are learners, which may join later.
   const MEMBERS: Set[NodeId]
-  // Bounds of the search: no slot above, no ballot whose counter is above.
+  // The highest slot and the highest ballot counter that the search explores.
   const SLOT_MAX: int
   const COUNTER_MAX: int
   const RULES: Rules
 
-  // What survives a crash, by node.
+  // The durable state of each node, which survives a crash.
   var nodes: NodeId -> Node
-  // What does not.
+  // The volatile state of each node, which is lost in a crash.
   var phases: NodeId -> Phase
   var network: Network
   var history: History
   var did: Event
-  // Who is out of reach just now. No rule asks for it; the walk does.
+  // The nodes that are currently unreachable. Only the random walk (walk.qnt) uses this set; the rules do not.
   var away: Set[NodeId]
 
   pure def isMajority(config: Config, voters: Set[NodeId]): bool = isMajorityOf(RULES, config, voters)
 
   def headerOf(decree: Decree): Header = history.decrees[decree]
-  // Every configuration that has come to rule.
+  // Every configuration that has taken effect so far.
   def configs: Set[Config] = history.chosen.map(it => headerOf(it.decree).next).union(Set(headerOf(0).next))
   pure def latestOf(some: Set[Config]): Config =
     some.fold({ since: 0, members: Set() }, (last, it) => if (it.since > last.since) it else last)
@@ -47,7 +47,7 @@ module lpaxos {
     away' = Set(),
   }
 
-  // A step of a node names all that it leaves behind.
+  // Performs a step of one node, given the complete state after the step.
   action become(id: NodeId, node: Node, phase: Phase, sent: Network, known: History, event: Event): bool = all {
     nodes' = nodes.set(id, node),
     phases' = phases.set(id, phase),
@@ -57,7 +57,7 @@ module lpaxos {
     away' = away,
   }
 
-  // Most change less: only what is stored, or only what was sent.
+  // Shorthands for the common steps that only change the durable state, or only send messages.
   action store(id: NodeId, node: Node, known: History, event: Event): bool =
     become(id, node, phases.get(id), network, known, event)
   action send(id: NodeId, sent: Network, event: Event): bool =
@@ -66,8 +66,8 @@ module lpaxos {
   pure def having(known: History, witness: Witness, isSo: bool): History =
     if (isSo) { ...known, witnessed: known.witnessed.union(Set(witness)) } else known
 
-  // What a node is about, as a set of one, or of none if it is about something else: then the step that asks for it
-  // is not possible.
+  // The following accessors return a node's phase data as a singleton set. If the node is in a different phase, they
+  // return the empty set, which disables the calling action.
   def preparing(id: NodeId): Set[Ballot] = match phases.get(id) {
     | Preparing(ballot) => Set(ballot)
     | _ => Set()
@@ -83,7 +83,7 @@ module lpaxos {
 
   // ---- Rule B: promises
 
-  // A node opens a ballot above all that it has promised. Its promise to itself is durable before others are asked.
+  // A node opens a ballot higher than any it has promised. Its own promise is durable before it sends the request.
   action prepare(id: NodeId): bool = {
     val node = nodes.get(id)
     val ballot = ballotOf(counterOf(node.promised) + 1, id)
@@ -104,8 +104,8 @@ module lpaxos {
     }
   }
 
-  // `asked` are those of the network that may be taken: all, or fewer in the walk and in scenarios. So are `messages`
-  // in `accept` and `reports` in `catchUp`.
+  // `asked` contains the messages that may be delivered: all sent messages, or a subset in the walk and in scenarios.
+  // The same applies to `messages` in `accept` and to `reports` in `catchUp`.
   action makePromise(id: NodeId, asked: Set[Ballot]): bool = {
     val node = nodes.get(id)
     nondet ballot = asked.filter(it => it > node.promised).oneOf()
@@ -121,9 +121,9 @@ module lpaxos {
 
   // ---- Rule C: leading
 
-  // With the promises of a majority a ballot is won. One of them is the candidate's own. The majority is one of the
-  // latest configuration that any promiser knows. That is at least the one of the decree that it accepted last; it may
-  // be any later one, since a node learns of changes in other ways too.
+  // A candidate wins its ballot with promises from a majority, including its own. The majority is counted in the latest
+  // configuration that any promiser knows. A promiser knows at least the configuration of its last accepted decree. It
+  // may know any later configuration, because nodes also learn of membership changes in other ways.
   action win(id: NodeId): bool = {
     nondet ballot = preparing(id).oneOf()
     val rulers = configs
@@ -133,7 +133,7 @@ module lpaxos {
       voters.contains(id) and rulers.exists(it => it.since >= known.since and isMajority(it, voters))
     }).oneOf()
     val last = newest(quorum)
-    // A decree of the slot before, accepted in the origin of the newest or later, is the chosen one.
+    // A decree for the slot before `last` is the chosen one if it was accepted in a ballot >= `last.origin`.
     val node = quorum
       .map(promise => promise.accepted)
       .filter(own => own.slot > 0 and own.slot == last.slot - 1
@@ -154,7 +154,8 @@ module lpaxos {
     )
   }
 
-  // A candidate that is complete below the slot which it must propose again does so; another one goes on asking.
+  // If the candidate has merged every slot below the one that it must re-propose, it sends that proposal. Otherwise it
+  // continues to catch up.
   action goOn(id: NodeId, node: Node, candidacy: Candidacy, known: History, event: Event): bool = {
     val ballot = candidacy.ballot
     val last = candidacy.last
@@ -163,7 +164,8 @@ module lpaxos {
     else if (last == NOTHING)
       become(id, node, Leading({ ballot: ballot, first: 0, slot: 0, isChosen: true, decree: 0 }), network, known, event)
     else {
-      // The decree keeps its origin, and its slot those who rule it. (Broken: a decree of one's own takes its place.)
+      // The re-proposed decree keeps its origin, and the slot keeps its configuration. The broken variant proposes a
+      // new decree instead.
       val header = headerOf(last.decree)
       val proposal = if (RULES.acceptedIsProposedAgain) { ...last, ballot: ballot }
         else { ballot: ballot, slot: last.slot, origin: ballot, decree: known.decrees.length() }
@@ -187,8 +189,9 @@ module lpaxos {
     }
   }
 
-  // A node tells what it has merged: to a candidate that completes itself, or to whoever is behind. It may have begun
-  // to read when it told something before: `complete` is of that time, the floor must not be.
+  // A node reports what it has merged, either to a candidate that is catching up or to any lagging node. The read may
+  // have started at the time of an earlier report. In that case `complete` dates from that time, but the floor must be
+  // current.
   action tellMerged(id: NodeId): bool = {
     val node = nodes.get(id)
     val now = reportOf(id, node)
@@ -209,8 +212,8 @@ module lpaxos {
     }
   }
 
-  // A candidate takes what a promiser told after its promise, and only then: earlier it need not have merged yet
-  // what the decrees that the promises named rest on.
+  // A candidate only uses reports that a promiser sent after its promise. An earlier report may lack patches on which
+  // the decrees in the promises depend.
   action catchUpBeforeLeading(id: NodeId): bool = {
     nondet candidacy = completing(id).oneOf()
     nondet report = network.reports.filter(it => and {
@@ -220,7 +223,7 @@ module lpaxos {
     }).oneOf()
     val heard = candidacy.heard.union(Set(report.from))
     val merged = mergeReport(nodes.get(id), report)
-    // Each slot below the one to be proposed again is merged at some promiser: all of them together are complete.
+    // Every slot below the re-proposed slot is merged on some promiser, so the union of their reports is complete.
     val isWhole = candidacy.promisers.subseteq(heard)
     val below = candidacy.last.slot - 1
     val node = if (isWhole) { ...merged, marks: withComplete(merged.marks, below) } else merged
@@ -234,7 +237,8 @@ module lpaxos {
     )
   }
 
-  // Whoever is behind takes a snapshot, key by key. A candidate below the floor of a promiser cannot do without.
+  // A lagging node fetches a snapshot, one key at a time. A candidate that is below a promiser's floor can only catch
+  // up this way.
   action catchUp(id: NodeId, reports: Set[Report]): bool = {
     val node = nodes.get(id)
     nondet report = reports.filter(it => it.complete > node.marks.complete).oneOf()
@@ -264,7 +268,7 @@ module lpaxos {
     }
   }
 
-  // The next slot, when the one before is chosen in this ballot.
+  // Proposes a decree for the next slot, once the previous slot is chosen in this ballot.
   action propose(id: NodeId): bool = {
     nondet own = mayPropose(id).oneOf()
     val ruling = headerOf(own.decree).next
@@ -293,8 +297,8 @@ module lpaxos {
 
   // ---- Members
 
-  // A decree that changes the members, from the next slot on. It needs no promises from the new ones: old and new
-  // majorities share a node. `wanted` are the sets of members to choose from.
+  // Proposes a decree that changes the membership, starting at the following slot. No promises from the new members are
+  // needed, because old and new majorities overlap. `wanted` contains the member sets to choose from.
   action changeMembers(id: NodeId, wanted: Set[Set[NodeId]]): bool = {
     nondet own = mayPropose(id).oneOf()
     val slot = own.slot + 1
@@ -313,14 +317,15 @@ module lpaxos {
     )
   }
 
-  // One joins or one leaves. (Broken: one takes the place of another at once.)
+  // Whether exactly one member joins or leaves. The broken variant replaces a member in a single step.
   pure def isOneStep(before: Set[NodeId], after: Set[NodeId]): bool = {
     val changed = before.exclude(after).size() + after.exclude(before).size()
     if (RULES.oneMemberChanges) changed == 1 else changed == 2
   }
 
-  // Whether a majority of these has merged enough for a change in `slot`. Else several changes in a row could leave a
-  // majority that lacks an old slot. The slot before need not be merged: whoever accepts the change has done that.
+  // Whether a majority of `members` has merged enough to allow a membership change in `slot`. Without this check,
+  // consecutive changes could produce a majority that lacks an old slot. The previous slot is exempt, because every
+  // node that accepts the change has merged it.
   def isCompleteFor(members: Set[NodeId], slot: Slot): bool =
     members.filter(id => nodes.get(id).marks.complete >= slot - 2).size() * 2 > members.size()
 
@@ -328,7 +333,7 @@ module lpaxos {
 
   action accept(id: NodeId, messages: Set[Accepted]): bool = {
     val node = nodes.get(id)
-    // (An answer that was given once is on its way for ever.)
+    // A node need not respond twice, because a sent message stays in the network forever.
     nondet message = messages.filter(it => and {
       not(network.votes.contains({ from: id, ballot: it.ballot, slot: it.slot })),
       judge(RULES, node, it).answer != Refused,
@@ -368,7 +373,7 @@ module lpaxos {
     )
   }
 
-  // The leader has the patch that somebody lacks, and sends it. The `accept` is still on its way.
+  // The leader sends a patch that an acceptor is missing. The original `accept` is still in the network.
   action sendMissing(id: NodeId): bool = {
     nondet own = leading(id).oneOf()
     nondet patch = nodes.get(id).merged.filter(it => and {
@@ -390,13 +395,13 @@ module lpaxos {
   def votersFor(votes: Set[Vote], ballot: Ballot, slot: Slot): Set[NodeId] =
     votes.filter(vote => vote.ballot == ballot and vote.slot == slot).map(vote => vote.from)
 
-  // What is chosen is so from the last vote on, before anybody knows it.
+  // A decree is chosen as soon as the deciding vote is cast, even before any node knows the outcome.
   def chosenAfter(votes: Set[Vote], accepted: Accepted): Set[{ slot: Slot, decree: Decree, ballot: Ballot }] =
     if (not(isMajority(headerOf(accepted.decree).config, votersFor(votes, accepted.ballot, accepted.slot)))
       or history.chosen.exists(it => it.slot == accepted.slot and it.decree == accepted.decree)) history.chosen
     else history.chosen.union(Set({ slot: accepted.slot, decree: accepted.decree, ballot: accepted.ballot }))
 
-  // The leader learns that its slot is chosen, and says so.
+  // The leader learns that its slot is chosen, and sends a notice.
   action countVotes(id: NodeId): bool = {
     nondet own = leading(id).filter(leadership => and {
       not(leadership.isChosen),
@@ -412,7 +417,8 @@ module lpaxos {
     )
   }
 
-  // Votes may go to everybody. Who hears those of a majority for what it has accepted itself need not wait to be told.
+  // Votes may be broadcast. A node that receives a majority of votes for its accepted decree need not wait for the
+  // leader's notice.
   action hearVotes(id: NodeId): bool = {
     val node = nodes.get(id)
     val own = node.accepted
@@ -446,14 +452,14 @@ module lpaxos {
 
   // ---- Faults
 
-  // A proposer forgets what it was about. (Of a follower a crash takes nothing that the model knows.)
+  // A proposer loses its volatile state. Followers have no volatile state in this model.
   action crash(id: NodeId): bool = all {
     phases.get(id) != Follower,
     become(id, nodes.get(id), Follower, network, history, Crash({ node: id })),
   }
 
-  // Some fall silent, and a majority of the members stays. The network may lose everything anyway; but by chance alone
-  // it would rarely be unlucky with one node so often in a row that this node misses whole slots.
+  // Makes some nodes unreachable, while a majority of the members stays reachable. The network can already lose any
+  // message, but random loss would rarely hit one node often enough to make it miss entire slots.
   action cutOff: bool = {
     val ruling = latestOf(configs)
     nondet some = NODES.powerset().filter(ids => isMajority(ruling, NODES.exclude(ids)) and ids != away).oneOf()

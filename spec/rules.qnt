@@ -1,51 +1,51 @@
 // -*- mode: Bluespec; -*-
-// What one node does by itself: rules A (accept) and B (promise), marks and merging. Nothing here knows of time or of
-// other nodes. In the code: node/core/rules.ts, acceptor.ts, marks.ts, merging.ts.
+// The local logic of a node: rules A (accept) and B (promise), marks and merging. Nothing here depends on time or on
+// other nodes. The implementation is in node/core/rules.ts, acceptor.ts, marks.ts and merging.ts.
 module rules {
   import types.* from "./types"
 
-  // The sentences of the protocol that safety hangs on. All are true in the protocol; cluster.qnt breaks one at a
-  // time, to show that the invariants notice.
+  // One flag for each requirement on which safety depends. All flags are true in the real protocol. broken.qnt disables
+  // one at a time, to show that the invariants catch the violation.
   type Rules = {
-    // A1: an acceptor refuses a slot below the one that it has accepted.
+    // A1: an acceptor rejects a slot below the last slot that it accepted.
     slotIsChecked: bool,
-    // A3: an acceptor without the patch of the slot before does not accept.
+    // A3: an acceptor only accepts a decree if it has the previous slot's patch.
     previousIsDemanded: bool,
-    // A3, and then it writes nothing.
+    // A3: an acceptor that lacks the previous slot's patch writes nothing.
     missingWritesNothing: bool,
-    // A3, A4: an own accepted decree is the chosen one only if it was accepted in a ballot >= the proposal's origin.
+    // A3, A4: a node treats its accepted decree as chosen only if it was accepted in a ballot >= the proposal's origin.
     originIsChecked: bool,
-    // F: ... and on a notice, only if it was accepted in a ballot >= that of the notice.
+    // F: a notice confirms a node's accepted decree only if it was accepted in a ballot >= the notice's ballot.
     noticeBallotIsChecked: bool,
-    // D: an acceptor that counts votes counts those of one ballot: the one in which it has accepted itself.
+    // D: an acceptor only counts votes from the ballot in which it accepted its own decree.
     voteBallotIsChecked: bool,
-    // A3, C: what lies below `applied` counts as merged only within the gapless run.
+    // A3, C: slots below `applied` count as merged only if they are in the gapless run (see `Marks`).
     runIsGapless: bool,
     // B: a candidate's promise to itself is durable before it asks others, so that no ballot is used twice.
     ownPromiseIsDurable: bool,
-    // C: of the highest slot that the promisers accepted, the decree of the highest ballot is proposed again.
+    // C: the leader re-proposes the highest-ballot decree of the highest slot that any promiser has accepted.
     acceptedIsProposedAgain: bool,
-    // C: a leader starts only when it has merged all below its first slot.
+    // C: a leader starts only after it has merged every slot below its first slot.
     leaderCompletesItself: bool,
-    // Deletes, from here on. A node drops tombstones only of slots up to its own `complete`.
+    // The next group of rules concerns deletes. A node only drops tombstones from slots up to its `complete` mark.
     onlyCompleteIsCollected: bool,
-    // An ordinary snapshot is worthless if its source may have dropped tombstones that the asker needs.
+    // An ordinary snapshot is not used if its source may have dropped tombstones that the receiver needs.
     floorIsChecked: bool,
-    // The source tells its floor as it is after it has read the rows.
+    // The source of a snapshot reads its floor after it has read the rows.
     floorIsReadLast: bool,
-    // Live rows that a whole snapshot lacks are dropped.
+    // The receiver of a whole snapshot drops live rows that are absent from the snapshot.
     absentIsDropped: bool,
-    // ... but no tombstones, not before the snapshot has ended.
+    // The receiver of a whole snapshot keeps its tombstones until the snapshot has finished.
     tombstonesStay: bool,
-    // A patch that comes by another way, and may have been deleted in what came already, makes it begin anew.
+    // A whole snapshot restarts if the node separately merges a patch whose row an earlier chunk may have deleted.
     latePatchIsNoticed: bool,
-    // A whole snapshot does not end below the floor of one of its pieces.
+    // A whole snapshot does not finish at a slot below the floor of any of its chunks.
     endIsAboveFloor: bool,
-    // C: a leader that completes itself from all promisers looks at their floors.
+    // C: a leader that catches up from all promisers checks their floors.
     unionChecksFloors: bool,
-    // Members, from here on. They change one at a time.
+    // The remaining rules concern membership. Each change adds or removes a single member.
     oneMemberChanges: bool,
-    // A change waits until a majority of the new members is complete up to two slots before.
+    // A change in slot n waits until a majority of the new members has merged every slot up to n - 2.
     newMajorityIsComplete: bool,
     // Votes and promises count only if they come from members.
     onlyMembersCount: bool,
@@ -87,7 +87,8 @@ module rules {
   pure def covers(marks: Marks, slot: Slot): bool =
     slot <= marks.complete or (marks.from <= slot and slot <= marks.applied)
 
-  // The marks when everything up to `complete` is known to be merged. A run that touches it becomes part of it.
+  // Returns the marks once every slot up to `complete` is known to be merged. If the gapless run adjoins that range,
+  // `complete` advances to the end of the run.
   pure def withComplete(marks: Marks, complete: Slot): Marks = {
     val joined = if (marks.from <= complete + 1) greater(complete, marks.applied) else complete
     val applied = greater(marks.applied, joined)
@@ -95,8 +96,9 @@ module rules {
     else { complete: joined, applied: applied, from: if (applied == joined) joined + 1 else marks.from }
   }
 
-  // The marks after the patch of `slot` has been merged. The run grows at one of its ends, or starts anew above;
-  // what lies between is merged but cannot be told by these numbers, and will be merged again.
+  // Returns the marks after the patch of `slot` has been merged. The gapless run grows at either end, or a new run
+  // starts above it. The marks cannot record merged slots between `complete` and the run, so those slots will be merged
+  // again.
   pure def withMerged(marks: Marks, slot: Slot): Marks =
     if (covers(marks, slot)) marks
     else if (slot == marks.complete + 1) withComplete(marks, slot)
@@ -108,11 +110,11 @@ module rules {
   pure def isMerged(rules: Rules, marks: Marks, slot: Slot): bool =
     if (rules.runIsGapless) covers(marks, slot) else slot <= marks.applied
 
-  // Up to where a node may believe that it has merged everything.
+  // The slot up to which a node may assume that it has merged everything.
   pure def completeThrough(rules: Rules, marks: Marks): Slot =
     if (rules.runIsGapless) marks.complete else marks.applied
 
-  // The decree is chosen: its patch is merged, unless it is merged already.
+  // Merges the patch of a chosen decree, unless it is already merged.
   pure def merge(rules: Rules, node: Node, patch: Patch): Node =
     if (isMerged(rules, node.marks, patch.slot)) node
     else {
@@ -123,11 +125,11 @@ module rules {
       sync: if (rules.latePatchIsNoticed and patch.slot <= node.sync.floor) WHOLE_SYNC else node.sync,
     }
 
-  // What patches add up to.
+  // The combined effect of the patches, which is the newest patch for each key.
   pure def newestOfKeys(patches: Set[Patch]): Set[Patch] = patches.filter(it =>
     not(patches.exists(other => keyOf(other.decree) == keyOf(it.decree) and other.slot > it.slot)))
 
-  // A node that hears of a higher ballot than its own gives its own up.
+  // A node abandons its ballot when it sees a higher one.
   pure def afterHearing(phase: Phase, ballot: Ballot): Phase =
     match phase {
       | Follower => Follower
@@ -138,8 +140,9 @@ module rules {
 
   pure def patchOf(accepted: Accepted): Patch = { slot: accepted.slot, decree: accepted.decree }
 
-  // An own accepted decree of a slot that is known to be chosen in `chosenIn` is the chosen one, if it was accepted
-  // in that ballot or later: every proposal for the slot in such a ballot carries the chosen decree.
+  // Given that a slot was chosen in ballot `chosenIn`, returns whether the node's accepted decree for that slot is the
+  // chosen one. This holds if it was accepted in that ballot or later, because all such proposals carry the chosen
+  // decree.
   pure def isChosenOne(isChecked: bool, accepted: Accepted, chosenIn: Ballot): bool =
     not(isChecked) or accepted.ballot >= chosenIn
 
@@ -148,17 +151,18 @@ module rules {
     | Refused
     // A3: the node lacks the patch of the slot before.
     | LacksPrevious
-    // A2: the merges, the promise and the decree are one durable write; then the vote leaves. A message that comes
-    // again is answered again, without a write.
+    // A2: the node stores the merges, the promise and the decree in one durable write, and then sends its vote. A
+    // duplicate message gets the same response, without a write.
     | Accepts
 
-  // `node` is what is then on the disk; `mergedOwn` the slot of the own accepted decree that was merged, or 0.
+  // `node` is the resulting durable state. `mergedOwn` is the slot of the node's previously accepted decree if that
+  // decree was merged, and 0 otherwise.
   type Verdict = { answer: Answer, node: Node, mergedOwn: Slot }
 
-  // Rule A. An acceptor judges by its state before the message.
+  // Rule A. The acceptor decides based on the state that it had before the message arrived.
   pure def judge(rules: Rules, node: Node, accept: Accepted): Verdict = {
     val own = node.accepted
-    // A3 and A4: the message says that the slot before is chosen, in a ballot <= its origin.
+    // A3 and A4: the message implies that the previous slot was chosen in a ballot <= the message's origin.
     val ownIsChosen = own != NOTHING and own.slot < accept.slot
       and isChosenOne(rules.originIsChecked, own, accept.origin)
     val holdsPrevious = accept.slot == 1 or isMerged(rules, node.marks, accept.slot - 1)
@@ -174,15 +178,15 @@ module rules {
     else { answer: Accepts, node: written, mergedOwn: if (merged == node) 0 else own.slot }
   }
 
-  // Rule F: whether a notice makes the node's own accepted decree the chosen one.
+  // Rule F: whether a notice proves that the node's accepted decree is chosen.
   pure def isConfirmedBy(rules: Rules, node: Node, notice: Notice): bool =
     node.accepted.slot == notice.slot and isChosenOne(rules.noticeBallotIsChecked, node.accepted, notice.ballot)
 
-  // Rule D: whether a vote counts for what the node has accepted itself.
+  // Rule D: whether a vote counts towards the node's accepted decree.
   pure def isVoteFor(rules: Rules, own: Accepted, vote: Vote): bool =
     vote.slot == own.slot and (not(rules.voteBallotIsChecked) or vote.ballot == own.ballot)
 
-  // Of the highest slot, the decree of the highest ballot: only that one can have been chosen there.
+  // Returns the highest-ballot decree of the highest slot. No other decree can have been chosen for that slot.
   pure def newest(promises: Set[Promise]): Accepted =
     promises.fold(NOTHING, (best, promise) => {
       val accepted = promise.accepted

@@ -12,7 +12,7 @@ import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 
-/** Long enough for a few leaders to come and go. */
+/** The length of a trace, which is enough for a few leader changes. */
 const STEPS = 80
 
 const INVARIANTS = [
@@ -132,7 +132,7 @@ function sound(module, from, traces) {
   }
 }
 
-/** Random traces of a cluster that breaks a rule, up to the first that an invariant catches. */
+/** Runs random traces of a cluster that breaks a rule, until a trace violates an invariant. */
 function broken(module, from, traces) {
   return async () => {
     const { output } = await run(simulation('broken.qnt', module, from, traces))
@@ -148,7 +148,7 @@ function broken(module, from, traces) {
 
 function simulation(file, module, from, traces, more = []) {
   const sizes = [`--max-samples=${traces}`, `--max-steps=${STEPS}`, `--seed=${from}`, '--verbosity=1']
-  // The default backend would be downloaded; this one comes with the package.
+  // The TypeScript backend ships with the package, whereas the default backend would have to be downloaded.
   return ['run', file, `--main=${module}`, '--backend=typescript', ...sizes, '--invariants', ...INVARIANTS, ...more]
 }
 
@@ -199,7 +199,7 @@ async function inParallel(jobs) {
   await Promise.all(Array.from({ length: availableParallelism() }, worker))
 }
 
-/** The model's tools are installed here, apart from the project's, so that its own install stays small. */
+/** Installs the model's tools in this directory, so that they do not add to the main project's dependencies. */
 function install() {
   const digest = createHash('sha256')
   for (const name of ['package.json', 'package-lock.json']) digest.update(readFileSync(name))

@@ -1,6 +1,6 @@
 // -*- mode: Bluespec; -*-
-// Stories of a few nodes, told step by step: what random traces reach seldom or never, and what a reader wants to see
-// once in slow motion.
+// Scripted scenarios with a few nodes. They cover states that random traces rarely or never reach, and they illustrate
+// the protocol step by step.
 module scenarios {
   import types.* from "./types"
   import rules.* from "./rules"
@@ -13,17 +13,17 @@ module scenarios {
     RULES = ALL_RULES
   ).* from "./lpaxos"
 
-  // `leader` wins a ballot with the promise of `other`, and no one else's.
+  // `leader` wins a ballot with only its own promise and that of `other`.
   action winWith(leader: NodeId, other: NodeId): bool =
     prepare(leader)
       .then(makePromise(other, network.prepares.filter(it => it == nodes.get(leader).promised)))
       .then(win(leader))
 
-  // Both accept the leader's proposal of this slot, and the leader counts the votes.
+  // Both nodes accept the leader's proposal for `slot`, and the leader counts the votes.
   action decide(leader: NodeId, other: NodeId, slot: Slot): bool =
     acceptSlot(leader, slot).then(acceptSlot(other, slot)).then(countVotes(leader))
 
-  // In the scenarios at hand the highest ballot for a slot is the one that matters.
+  // Accepts the proposal with the highest ballot for `slot`. These scenarios never need a lower ballot.
   action acceptSlot(id: NodeId, slot: Slot): bool =
     accept(id, network.accepts.filter(it => it.slot == slot
       and network.accepts.forall(other => other.slot == slot implies other.ballot <= it.ballot)))
@@ -38,12 +38,12 @@ module scenarios {
     away' = away,
   }
 
-  // The next key of a snapshot, from this source.
+  // Fetches the next key of a snapshot from `source`.
   action takeFrom(id: NodeId, source: NodeId): bool = catchUp(id, network.reports.filter(it => it.from == source))
 
   def mergedAt(id: NodeId): Set[Slot] = nodes.get(id).merged.map(patch => patch.slot)
 
-  // The leader dies before anybody hears that its decree is chosen; the next one proposes it again.
+  // The leader crashes before any node learns that its decree is chosen. The next leader re-proposes the decree.
   run chosenDecreeOutlivesItsLeaderTest =
     init
       .then(winWith(1, 2)).then(propose(1)).then(acceptSlot(1, 1)).then(acceptSlot(2, 1)).then(crash(1))
@@ -52,7 +52,7 @@ module scenarios {
       .then(decide(3, 2, 1)).then(propose(3)).then(decide(3, 2, 2))
       .then(holds(history.chosen.map(it => (it.slot, it.decree)) == Set((1, 1), (2, 2))))
 
-  // Node 3 was away for slot 1: it writes nothing until it has that patch.
+  // Node 3 missed slot 1, so it writes nothing until it has received that slot's patch.
   run nodeThatMissedASlotAsksForItTest =
     init
       .then(winWith(1, 2)).then(propose(1)).then(decide(1, 2, 1))
@@ -61,7 +61,7 @@ module scenarios {
       .then(sendMissing(1)).then(mergeChosen(3)).then(acceptSlot(3, 2))
       .then(holds(mergedAt(3) == Set(1) and nodes.get(3).accepted.slot == 2))
 
-  // Node 1 alone accepted its decree; another one was chosen. A3 must not take the loser for the winner.
+  // Only node 1 accepted its decree, and a different decree was chosen. Rule A3 must not merge the losing decree.
   run loserIsNotMergedTest =
     init
       .then(winWith(1, 2)).then(propose(1)).then(acceptSlot(1, 1)).then(crash(1))
@@ -74,15 +74,15 @@ module scenarios {
       .then(winWith(1, 2)).then(propose(1)).then(acceptSlot(1, 1)).then(acceptSlot(2, 1)).then(hearVotes(2))
       .then(holds(mergedAt(2) == Set(1) and leading(1).forall(own => not(own.isChosen))))
 
-  // A late message of the same ballot, for a slot below: refused, or slot 2 would be held by one node less.
+  // A late message for an earlier slot of the same ballot is rejected. Otherwise the node would forget slot 2.
   run olderSlotIsRefusedTest =
     init
       .then(winWith(1, 2)).then(propose(1)).then(decide(1, 2, 1)).then(propose(1))
       .then(acceptSlot(1, 2)).then(acceptSlot(2, 2))
       .then(holds(judge(ALL_RULES, nodes.get(2), { ballot: 11, slot: 1, origin: 11, decree: 1 }).answer == Refused))
 
-  // Slots 1 and 2 were decided with node 2, slots 3 and 4 with node 1, which knows nothing of slot 1. When node 3 has
-  // died nobody is complete, but together they are.
+  // Node 3 decides slots 1 and 2 with node 2, and slots 3 and 4 with node 1, which never sees slot 1. After node 3
+  // crashes, neither remaining node has all patches, but together they do.
   run leaderCompletesItselfFromPromisersTest =
     init
       .then(winWith(3, 1))
@@ -119,8 +119,8 @@ module scenarios {
       .then(takeFrom(3, 1)).then(takeFrom(3, 1))
       .then(holds(nodes.get(3).rows == Set() and nodes.get(3).marks.complete == 2 and nodes.get(3).floor == 2))
 
-  // Key 1 has come, and is absent. Then node 3 accepts slot 4, and A4 makes it merge slot 1: the key is back. So the
-  // snapshot begins anew.
+  // The snapshot has already shown that key 1 is absent. Then node 3 accepts slot 4, and rule A4 makes it merge slot 1,
+  // which restores the key. The snapshot must therefore restart.
   run latePatchIsDroppedAgainTest =
     deleteWithoutNode3
       .then(takeFrom(3, 1)).then(takeFrom(3, 1)).then(holds(nodes.get(3).sync.through == 1))
@@ -130,7 +130,8 @@ module scenarios {
       .then(takeFrom(3, 1)).then(takeFrom(3, 1))
       .then(holds(nodes.get(3).rows == Set(other) and nodes.get(3).marks.complete == 3))
 
-  // Node 3 has merged the delete, and gets slot 1 after key 1 has come. Its own tombstone keeps the key deleted.
+  // Node 3 has merged the delete. It receives the patch of slot 1 after the snapshot chunk for key 1. Its own tombstone
+  // keeps the key deleted.
   run tombstoneOutlivesWholeSnapshotTest =
     init
       .then(winWith(1, 2)).then(propose(1)).then(acceptSlot(3, 1)).then(decide(1, 2, 1))
@@ -140,8 +141,8 @@ module scenarios {
       .then(hearVotes(3))
       .then(holds(nodes.get(3).rows == Set(deleted) and nodes.get(3).marks.complete == 2))
 
-  // Node 2 told early what it had: only slot 1. Who takes key 1 from it and key 2 from node 1 is complete up to slot 1
-  // and below the floor of node 1, which is 2.
+  // Node 2 sent a report when it had only merged slot 1. A node that fetches key 1 from that report and key 2 from node
+  // 1 is only complete up to slot 1, which is below node 1's floor of 2.
   run wholeSnapshotBelowFloorBeginsAnewTest =
     init
       .then(winWith(1, 2)).then(propose(1)).then(decide(1, 2, 1)).then(propose(1)).then(decide(1, 2, 2))
@@ -158,16 +159,16 @@ module scenarios {
       .then(takeFrom(3, 2)).then(takeFrom(3, 2)).then(holds(leading(3) == Set()))
       .then(takeFrom(3, 2)).then(holds(leading(3) != Set() and nodes.get(3).rows == Set()))
 
-  // The source still has the tombstone of slot 2. Since then the key was written in slot 5 and deleted in slot 6, and
-  // the source got there by a whole snapshot itself.
+  // The source still has the tombstone from slot 2. The key was later written in slot 5 and deleted in slot 6, but the
+  // source skipped those slots by fetching a whole snapshot.
   run olderTombstoneIsNoReasonToKeepARowTest = {
     val source = { ...BLANK, rows: Set(deleted), floor: 6, marks: { complete: 6, from: 7, applied: 6 } }
     val asker = { ...BLANK, rows: Set({ slot: 5, decree: 5 }), sync: WHOLE_SYNC }
     assert(takePiece(ALL_RULES, asker, reportOf(1, source)).rows == Set(deleted))
   }
 
-  // Node 4 learns: it accepts slot 1, and its vote does not count. From slot 3 on it is a member, and three of four are
-  // a majority.
+  // Node 4 starts as a learner, so its vote for slot 1 does not count. It is a member from slot 3, where a majority is
+  // three of four nodes.
   run learnerJoinsTest =
     init
       .then(winWith(1, 2)).then(propose(1)).then(acceptSlot(1, 1)).then(acceptSlot(4, 1))
@@ -179,16 +180,16 @@ module scenarios {
       .then(acceptSlot(4, 3)).then(sendMissing(1)).then(mergeChosen(4)).then(acceptSlot(4, 3))
       .then(holds(history.chosen.map(it => it.slot) == Set(1, 2, 3)))
 
-  // The leader dies before anybody hears that its change is chosen. The next one proposes it again, and old members
-  // decide it.
+  // The leader crashes before any node learns that its membership change is chosen. The next leader re-proposes the
+  // change, and the old members vote on it.
   run changeOutlivesItsLeaderTest =
     init
       .then(winWith(1, 2)).then(changeMembers(1, Set(Set(1, 2, 3, 4)))).then(acceptSlot(1, 1)).then(acceptSlot(2, 1))
       .then(crash(1)).then(winWith(3, 2)).then(decide(3, 2, 1)).then(propose(3))
       .then(holds(headerOf(2).config == { since: 2, members: Set(1, 2, 3, 4) }))
 
-  // Node 3 knows only the three first members. Node 2 has promised too, and has accepted a slot that four members rule.
-  // So two promises do not suffice.
+  // Node 3 only knows the three initial members. It gets a promise from node 2, which has accepted a slot whose
+  // configuration has four members. Two promises are therefore not enough.
   action changeWithoutNode3: bool =
     init
       .then(winWith(1, 2)).then(changeMembers(1, Set(Set(1, 2, 3, 4)))).then(decide(1, 2, 1))
@@ -199,7 +200,7 @@ module scenarios {
     changeWithoutNode3.then(makePromise(4, network.prepares.filter(it => it == 13))).then(win(3))
       .then(holds(leading(3) != Set() or completing(3) != Set()))
 
-  // Two numbers for a run, one for what is complete.
+  // `from` and `applied` delimit the gapless run, and `complete` is the end of the fully merged prefix.
   run marksTest = all {
     assert(withMerged({ complete: 1, from: 2, applied: 1 }, 2) == { complete: 2, from: 3, applied: 2 }),
     assert(withMerged({ complete: 0, from: 1, applied: 0 }, 3) == { complete: 0, from: 3, applied: 3 }),
@@ -210,8 +211,8 @@ module scenarios {
   }
 }
 
-// Why a change waits until a majority of the new members is complete: five members become four and then three, one at a
-// time, and an answered write is lost. This cluster does not wait.
+// Shows why a membership change must wait until a majority of the new members has caught up. This cluster does not
+// wait. It shrinks from five members to four and then three, and loses an acknowledged write.
 module removals {
   import types.* from "./types"
   import rules.* from "./rules"

@@ -1,14 +1,14 @@
 // -*- mode: Bluespec; -*-
-// What one node does by itself with tombstones: it drops them, and takes snapshots of nodes that may have dropped
-// theirs.
+// A node's local handling of tombstones: dropping them, and applying snapshots from nodes that may have dropped theirs.
 //
-// Safety rests on one sentence: a node holds the tombstone, or a newer row, of every delete that it has merged above
-// its floor. So whoever is complete up to the floor of another node gets every delete from it that it lacks.
+// Safety depends on one invariant: for every delete that a node has merged above its floor, it holds the tombstone or a
+// newer row. A receiver that is complete up to the source's floor therefore gets every delete that it is missing.
 module snapshots {
   import types.* from "./types"
   import rules.* from "./rules"
 
-  // Any node may do this at any time. To wait until the others are complete too spares them whole snapshots, no more.
+  // Drops tombstones. This is safe on any node at any time. Waiting for the other nodes to catch up is only an
+  // optimization, which saves them from fetching whole snapshots.
   pure def collect(rules: Rules, node: Node): Node = {
     val floor = greater(node.floor, if (rules.onlyCompleteIsCollected) node.marks.complete else node.marks.applied)
     { ...node, floor: floor, rows: node.rows.filter(row => not(deletes(row.decree) and row.slot <= floor)) }
@@ -23,15 +23,16 @@ module snapshots {
     floor: node.floor,
   }
 
-  // Whether the snapshot has every tombstone that the node needs: it has merged all up to its own `complete` itself.
+  // Whether the snapshot contains every tombstone that the node needs, namely those above the node's `complete` mark.
   pure def hasTombstonesFor(report: Report, node: Node): bool = report.floor <= node.marks.complete
 
-  // Rows of slots up to the node's own `complete` are old news; the key may have been deleted since.
+  // Ignores rows from slots up to the node's `complete` mark. They are already merged, and may have been deleted since.
   pure def withRows(node: Node, rows: Set[Patch]): Set[Patch] =
     newestOfKeys(node.rows.union(rows.filter(row => row.slot > node.marks.complete)))
 
-  // Rule C: merges an ordinary snapshot at once. Its `complete` holds here too, since all that it stands for came
-  // along. A whole snapshot that was on its way begins anew: rows may have come that it has shown to be deleted.
+  // Rule C: merges an ordinary snapshot in one step. The node adopts the snapshot's `complete` mark, because it
+  // receives everything that the mark covers. A whole snapshot in progress restarts, because this merge may restore
+  // rows that it has already shown to be deleted.
   pure def mergeReport(node: Node, report: Report): Node = {
     ...node,
     merged: node.merged.union(report.merged),
@@ -40,7 +41,7 @@ module snapshots {
     sync: if (node.sync.isWhole) WHOLE_SYNC else node.sync,
   }
 
-  // Takes the next key of a snapshot. The marks move when all keys have come.
+  // Applies the next key of a snapshot. The marks advance only after all keys have arrived.
   pure def takePiece(rules: Rules, node: Node, report: Report): Node = {
     val sync = node.sync
     val key = sync.through + 1

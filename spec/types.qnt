@@ -1,10 +1,10 @@
 // -*- mode: Bluespec; -*-
-// The nouns of the protocol. node/core/types.ts and node/core/messages.ts hold the same in the code.
+// The data types of the protocol. They correspond to node/core/types.ts and node/core/messages.ts.
 module types {
   type NodeId = int
-  // The position of a decree, from 1. 0: none.
+  // The position of a decree, starting at 1. Zero means no slot.
   type Slot = int
-  // What is chosen for a slot: a number that no other proposal bears.
+  // The value that is chosen for a slot, modeled as a unique number.
   type Decree = int
 
   // A decree writes one key, or deletes it. Its number tells which: 1 writes key 1, 2 deletes it, 3 writes key 2, 4
@@ -14,8 +14,8 @@ module types {
   pure def keyOf(decree: Decree): Key = (decree - 1) / 2 % KEYS + 1
   pure def deletes(decree: Decree): bool = decree % 2 == 0
 
-  // A ballot is a counter and the node that opened it, ordered in this order. It is written as one number, counter
-  // first (ballot 23 is the second of node 3), so that `<` is the order of ballots. Nodes are 1 to 9.
+  // A ballot consists of a counter and the node that opened it, and is ordered by counter first. It is encoded as one
+  // number, so that `<` compares ballots: ballot 23 has counter 2 and node 3. Node ids range from 1 to 9.
   type Ballot = int
   pure val NO_BALLOT: Ballot = 0
   pure def ballotOf(counter: int, node: NodeId): Ballot = counter * 10 + node
@@ -29,40 +29,40 @@ module types {
   // The members whose majority counts, from the slot `since` on.
   type Config = { since: Slot, members: Set[NodeId] }
 
-  // What a decree says about members: who rules its slot, and who rules the next one. The two differ if it changes
-  // the members.
+  // The membership data in a decree: the configurations of its own slot and of the next slot. The two differ if the
+  // decree changes the membership.
   type Header = { config: Config, next: Config }
 
-  // A patch: what a decree does to the store. Merging patches is a union, in any order and as often as one likes.
+  // The effect of a decree on the store. Merging patches is a set union, so it is commutative and idempotent.
   type Patch = { slot: Slot, decree: Decree }
 
   // What a node can prove about its merges with three numbers: every slot up to `complete` is merged, and so is
   // every slot of the gapless run from `from` to `applied`, which ends at the highest merged slot.
   type Marks = { complete: Slot, from: Slot, applied: Slot }
 
-  // A snapshot on its way, one piece for each key, from whatever sources.
+  // A snapshot transfer in progress. There is one chunk per key, and the chunks may come from different sources.
   type Sync = {
-    // Whether rows that it lacks are deleted ones. An ordinary snapshot lacks what has not changed.
+    // In a whole snapshot, an absent row has been deleted. In an ordinary snapshot, an absent row is unchanged.
     isWhole: bool,
-    // The keys up to this one have come.
+    // The last key that has been received.
     through: Key,
-    // The lowest `complete` and the highest `floor` of the pieces.
+    // The lowest `complete` and the highest `floor` among the received chunks.
     upTo: Slot,
     floor: Slot,
-    // The patches that the pieces stand for.
+    // The patches whose effects the received chunks contain.
     merged: Set[Patch],
   }
   pure val NO_SYNC: Sync = { isWhole: false, through: 0, upTo: 0, floor: 0, merged: Set() }
   pure val WHOLE_SYNC: Sync = { ...NO_SYNC, isWhole: true }
 
-  // What a node finds again after a crash.
+  // The durable state of a node, which survives a crash.
   type Node = {
     promised: Ballot,
     accepted: Accepted,
-    // All patches ever merged. A real node does not know them any more; the invariants do.
+    // All patches ever merged. Only the invariants need this set; a real node does not keep it.
     merged: Set[Patch],
     marks: Marks,
-    // What is left of them in the store: for each key the newest patch. If it is a delete, it is called a tombstone.
+    // The contents of the store: the newest merged patch for each key. A row that records a delete is a tombstone.
     rows: Set[Patch],
     // Tombstones of slots up to this one may have been dropped.
     floor: Slot,
@@ -78,43 +78,44 @@ module types {
     sync: NO_SYNC,
   }
 
-  // What a node forgets in a crash: its part as a proposer.
+  // A node's state as a proposer, which is lost in a crash.
   type Phase =
     | Follower
-    // It has promised its own ballot and collects the promises of others.
+    // The node has promised its own ballot and is collecting promises from the other nodes.
     | Preparing(Ballot)
-    // It has a majority, and fetches the patches below the slot that it must propose again.
+    // The node has a majority, and is fetching the patches below the slot that it must re-propose.
     | Completing(Candidacy)
-    // It proposes: first the slot to be proposed again, then one new slot after the other.
+    // The node re-proposes the last accepted slot, and then proposes new slots one at a time.
     | Leading(Leadership)
 
   type Candidacy = {
     ballot: Ballot,
     // The majority whose promises won the ballot.
     promisers: Set[NodeId],
-    // Of what they had accepted, the decree that must be proposed again; NOTHING if there was none.
+    // The promisers' accepted decree that must be re-proposed, or NOTHING if they had accepted none.
     last: Accepted,
-    // Who has told what it has merged, since it promised.
+    // The nodes that have reported their merged patches since they promised.
     heard: Set[NodeId],
   }
 
   type Leadership = {
     ballot: Ballot,
-    // The slot that had to be proposed again; 0: none.
+    // The slot that had to be re-proposed, or 0 if there was none.
     first: Slot,
     // The slot that was proposed last, and whether it is known to be chosen in this ballot.
     slot: Slot,
     isChosen: bool,
-    // What was proposed in it; 0: nothing yet.
+    // The decree proposed for `slot`, or 0 if there is none yet.
     decree: Decree,
   }
 
-  // Messages. Who is meant follows from the ballot, or does not matter.
+  // Messages have no recipient field, because the recipient either follows from the ballot or does not matter.
   type Promise = { from: NodeId, ballot: Ballot, accepted: Accepted }
   type Vote = { from: NodeId, ballot: Ballot, slot: Slot }
   type Missing = { from: NodeId, ballot: Ballot, slot: Slot }
   type Notice = { ballot: Ballot, slot: Slot }
-  // All rows of a node: a snapshot. `promised` is its promise at that time, `merged` what the rows stand for.
+  // A snapshot of all rows of a node. `promised` is the node's promise at that time, and `merged` contains the patches
+  // that produced the rows.
   type Report = {
     from: NodeId,
     promised: Ballot,
@@ -124,12 +125,12 @@ module types {
     floor: Slot,
   }
 
-  // Everything that was ever sent, one set for each kind. A set is the worst network there is: a message may be
-  // taken from it in any order, again and again, late, or never; that is reordering, duplication, delay and loss.
+  // All messages ever sent, in one set per message type. A node may receive any message from a set at any time,
+  // repeatedly, or never. This models reordering, duplication, delay and loss.
   type Network = {
     prepares: Set[Ballot],
     promises: Set[Promise],
-    // An `accept` carries the very fields that an acceptor keeps of it.
+    // An `accept` message has exactly the fields that an acceptor stores.
     accepts: Set[Accepted],
     votes: Set[Vote],
     missing: Set[Missing],
@@ -170,7 +171,7 @@ module types {
     | Crash({ node: NodeId })
     | CutOff(Set[NodeId])
 
-  // What must have happened in some traces, or the simulation has proved nothing.
+  // Situations that must occur in at least some traces for the simulation to be meaningful.
   type Witness =
     | ProposedAgain
     | ChosenProposedAgain
@@ -190,12 +191,12 @@ module types {
     | ChangeProposedAgain
     | WonByNewMembers
 
-  // What only the reader of the model knows.
+  // Global history that exists only in the model, and not on any real node.
   type History = {
-    // Decrees that a majority accepted in one ballot, with the ballot in which that first came to be.
+    // The decrees that a majority accepted in a single ballot, each with the first ballot in which that happened.
     chosen: Set[{ slot: Slot, decree: Decree, ballot: Ballot }],
-    // All decrees proposed so far, each at the position that is its number. At 0 stand the first members. A node looks
-    // up only decrees that it has.
+    // The headers of all decrees proposed so far, indexed by decree number. Index 0 holds the initial members. A node
+    // only looks up decrees that it has received.
     decrees: List[Header],
     witnessed: Set[Witness],
   }

@@ -1,6 +1,6 @@
 // -*- mode: Bluespec; -*-
-// The random walk through lpaxos.qnt: in which order things are tried, what must hold after each step, and what must
-// happen now and then.
+// The random walk through lpaxos.qnt. It defines how actions are scheduled, the invariants that must hold after each
+// step, and the witnesses that must occur in some traces.
 module walk {
   import types.* from "./types"
   import rules.* from "./rules"
@@ -11,10 +11,10 @@ module walk {
   const SLOT_MAX: int
   const COUNTER_MAX: int
   const RULES: Rules
-  // One step in so many does not press on (see `step`).
+  // On average, one in this many steps may run `dawdle` instead of making progress (see `step`).
   const DAWDLE_EVERY: int
-  // Whether nodes drop tombstones soon. Then many snapshots must be whole ones, and few leaders can complete themselves
-  // from all promisers.
+  // Whether nodes drop tombstones eagerly. If so, many snapshots must be whole snapshots, and few leaders can catch up
+  // by merging the reports of all promisers.
   const COLLECTS_SOON: bool
 
   import lpaxos(
@@ -27,11 +27,11 @@ module walk {
 
   action init: bool = protocol::init
 
-  // ---- The order of things
+  // ---- Scheduling
 
-  // A step tries the lines of `any` in random order until one is possible, so a line that stands thrice is thrice as
-  // likely to be the first. Without such weights most traces would end among ballots that refuse each other. Nothing
-  // that the protocol allows becomes impossible.
+  // A step tries the branches of `any` in random order until one is enabled, so listing a branch three times triples
+  // its weight. Without weights, most traces would get stuck in competing ballots. The weights do not exclude any
+  // behavior that the protocol allows.
 
   val isIdle: bool = NODES.forall(id => protocol::phases.get(id) == Follower)
 
@@ -44,7 +44,7 @@ module walk {
     }
   }
 
-  // The accept that was sent last in the highest ballot: who takes only this one has lost all others.
+  // The last `accept` sent in the highest ballot. Delivering only this message models the loss of all earlier ones.
   val latest: Set[Accepted] = Set(protocol::network.accepts.fold(NOTHING, (last, it) =>
     if (it.ballot > last.ballot or (it.ballot == last.ballot and it.slot > last.slot)) it else last))
       .exclude(Set(NOTHING))
@@ -52,11 +52,13 @@ module walk {
   val preparing: Set[NodeId] = NODES.filter(id => protocol::preparing(id) != Set())
   val completing: Set[NodeId] = NODES.filter(id => protocol::completing(id) != Set())
   val leading: Set[NodeId] = NODES.filter(id => protocol::leading(id) != Set())
-  // Who has begun a snapshot goes on with it. What it hears meanwhile must not bring back a deleted key.
+  // The nodes with a snapshot in progress, which they continue to fetch. Messages that they receive in the meantime
+  // must not restore a deleted key.
   val syncing: Set[NodeId] = NODES.filter(id => protocol::nodes.get(id).sync != NO_SYNC)
   val present: Set[NodeId] = NODES.exclude(protocol::away)
 
-  // What leads on: who is present answers the latest accept, the leader counts and proposes.
+  // Actions that make progress: reachable nodes respond to the latest `accept`, and the leader counts votes and
+  // proposes.
   action press: bool = any {
     { nondet id = NODES.oneOf() all { isIdle, protocol::prepare(id) } },
     protocol::cutOff,
@@ -82,7 +84,7 @@ module walk {
     { nondet id = present.oneOf() protocol::accept(id, latest) },
   }
 
-  // What would, if it happened at every opportunity, leave nothing to be missed or nobody to lead.
+  // Actions that must be rare. If they ran at every opportunity, no node would ever lag, or no leader would last.
   action dawdle: bool = any {
     spoil,
     { nondet id = present.oneOf() protocol::tellMerged(id) },
@@ -110,7 +112,7 @@ module walk {
     else press
   }
 
-  // ---- What must always hold
+  // ---- Invariants
 
   val chosen: Set[{ slot: Slot, decree: Decree, ballot: Ballot }] = protocol::history.chosen
 
@@ -122,8 +124,8 @@ module walk {
   val oneProposalPerBallotAndSlot: bool =
     protocol::network.accepts.map(it => (it.ballot, it.slot)).size() == protocol::network.accepts.size()
 
-  // Durability: whatever majority of the members is left, it holds every chosen patch. The members are those that rule
-  // from the next slot on.
+  // Durability: every majority of the members collectively holds every chosen patch. The members are those of the next
+  // slot's configuration.
   val chosenIsHeld: bool = {
     val members = protocol::latestOf(protocol::configs).members
     chosen.forall(it => {
@@ -141,18 +143,19 @@ module walk {
     NODES.forall(id => protocol::nodes.get(id).merged.subseteq(patches))
   }
 
-  // Marks claim nothing that is not merged.
+  // Every slot that a node's marks cover has really been merged.
   val marksAreTrue: bool = NODES.forall(id => {
     val node = protocol::nodes.get(id)
     val slots = node.merged.map(patch => patch.slot)
     1.to(node.marks.applied).forall(slot => covers(node.marks, slot) implies slots.contains(slot))
   })
 
-  // No tombstone may be dropped above `complete`: a patch that it has deleted could still come.
+  // No tombstone above `complete` may be dropped, because an older write to its key could still arrive.
   val floorIsComplete: bool = NODES.map(id => protocol::nodes.get(id)).forall(it => it.floor <= it.marks.complete)
 
-  // What a node has in its store, and what it has yet to merge above `complete`, add up to all that is chosen: no
-  // deleted key lives, and no other is missing or old. A leader is complete below its first slot, and executes on that.
+  // A node's rows, combined with the chosen patches above its `complete` mark, equal the result of all chosen patches.
+  // No deleted key reappears, and no live key is missing or stale. A leader relies on this when it executes programs,
+  // since it is complete below its first slot.
   val storesAddUp: bool = {
     val patches = chosen.map(it => { slot: it.slot, decree: it.decree })
     val wanted = living(patches)
@@ -178,7 +181,7 @@ module walk {
     })
   })
 
-  // A leader has merged all that is chosen below its first slot, and nothing that older ballots chose lies above it.
+  // A leader has merged every chosen slot below its first slot, and no older ballot has chosen a slot above that slot.
   val leaderIsComplete: bool = NODES.forall(id => {
     val merged = protocol::nodes.get(id).merged
     protocol::leading(id).forall(own => chosen.forall(it => and {
@@ -187,7 +190,7 @@ module walk {
     }))
   })
 
-  // Who has promised or voted in a ballot remembers that, and accepts in no lower one.
+  // A node that has promised or voted in a ballot remembers it, and never accepts a proposal from a lower ballot.
   val promisesNeverFall: bool = and {
     protocol::network.promises.forall(it => it.ballot <= protocol::nodes.get(it.from).promised),
     protocol::network.votes.forall(it => it.ballot <= protocol::nodes.get(it.from).promised),
@@ -207,7 +210,7 @@ module walk {
     tombstonesAreHeld,
   }
 
-  // ---- What must happen now and then
+  // ---- Witnesses
 
   def happened(witness: Witness): bool = protocol::history.witnessed.contains(witness)
 

@@ -34,7 +34,7 @@ export class Chromium {
     page.setDefaultTimeout(30_000)
     page.on('pageerror', (error) => this.#errors.push(String(error)))
     page.on('console', (message) => {
-      // A failed request is shown by the page, and tested there.
+      // Ignore failed requests. The page displays those errors, and the tests check them there.
       const isRequest = /Failed to load resource|net::ERR/.test(message.text())
       if (message.type() === 'error' && !isRequest) this.#errors.push(message.text())
     })

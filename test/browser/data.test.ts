@@ -43,7 +43,7 @@ describe('the page Data', () => {
     await stage.db.put('shared', 'title\nold')
     const page = await stage.visit('#/data/?key=shared')
     await page.getByRole('textbox', { name: 'Value' }).fill('title\nmine')
-    // Saving keeps their expiry, so it must not appear as a difference.
+    // Saving keeps the expiry that the other client set, so the expiry must not appear in the diff.
     await stage.db.put('shared', 'title\ntheirs', { ttlMs: 3_600_000 })
     await page.getByRole('alert').getByText('changed while you were editing').waitFor()
     const diff = page.getByRole('region', { name: 'Differences' })
@@ -365,7 +365,7 @@ describe('the page Data', () => {
       await page.keyboard.press('End')
       return tree.getByRole('treeitem', { name: '1999' }).isVisible()
     })
-    // The name may also be in the middle of other keys.
+    // Wait for the search to finish, because the name may also occur in the middle of other keys.
     await tree.getByText('Searching').waitFor({ state: 'detached' })
     expect(await tree.getByRole('treeitem').count()).toBeLessThan(100)
     await page.keyboard.press('End')

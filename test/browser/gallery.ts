@@ -54,7 +54,7 @@ async function show(stage: Stage, folder: string, places: readonly Place[]): Pro
   }
 }
 
-/** On a phone, only one pane of the Data page is visible, but the others are still in the DOM. */
+/** Waits until `text` is in the DOM. It may be hidden, because a phone shows only one pane of the Data page. */
 async function complete(page: Page, text: string): Promise<void> {
   await page.getByText(text).first().waitFor({ state: 'attached' })
 }

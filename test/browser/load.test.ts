@@ -6,7 +6,7 @@ import { Stage } from './stage.ts'
 const FOLDER = 'dist/client/console/assets'
 /** The limit on the total size of all scripts. */
 const BYTES_MAX = 800_000
-/** On an idle machine, loading takes a fraction of a second. */
+/** A generous limit for the load time. On an idle machine, loading takes a fraction of a second. */
 const LOAD_MS_MAX = 15_000
 const VISITS = 5
 

@@ -17,7 +17,7 @@ export interface Drawn {
 
 export interface Wishes {
   readonly stormMs: number
-  /** The value of `--rotate` for the servers; undefined: drawn at random. */
+  /** The value of `--rotate` for the servers. If undefined, it is chosen at random. */
   readonly rotate: string | undefined
 }
 

@@ -11,9 +11,9 @@ import type { Field } from './storm.ts'
 /** A fault in the cluster. */
 export interface Fault {
   readonly name: string
-  /** The condition that the network must support. */
+  /** The network condition that this fault requires the test network to support. */
   readonly needs?: ConditionName
-  /** With fewer nodes, the fault would be the same as another one. */
+  /** The minimum cluster size. In a smaller cluster, this fault would be equivalent to another fault. */
   readonly nodesMin?: number
   /** Injects the fault and then repairs it. Does nothing and returns false if the fault is currently impossible. */
   strike(field: Field): Promise<boolean>
@@ -179,7 +179,7 @@ async function rollingRestart(field: Field): Promise<boolean> {
       await nodes.shutDown(address)
       await field.pause(random.between(0, 300))
       nodes.start(address)
-      // An operator also waits for a node to join before restarting the next one, but not forever.
+      // Like a real operator, wait a limited time for the node to rejoin before restarting the next one.
       const untilMs = performance.now() + JOIN_MS_MAX
       while (!field.isOver && !nodes.hasJoined(address) && performance.now() < untilMs) await field.pause(JOIN_LOOK_MS)
       if (field.isOver) return
@@ -202,7 +202,7 @@ async function oneWayCut(field: Field): Promise<boolean> {
   const node = leading !== undefined && random.chance(0.6) ? leading : other
   const isDeaf = random.chance(0.5)
   const paths = between([node], everybody(field)).filter((path) => (isDeaf ? path.to : path.from) === node)
-  // All of the paths, or a random selection.
+  // Cut either all paths or a random subset.
   const chosen = random.chance(0.5) ? paths : paths.filter(() => random.chance(0.6))
   return chosen.length > 0 && spoil(field, chosen, CUT)
 }

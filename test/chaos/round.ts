@@ -32,7 +32,7 @@ export interface RoundResult {
   readonly logs: readonly string[]
 }
 
-/** A storm with a lower commit rate is inconclusive. */
+/** The minimum commit rate during fault injection. With fewer commits, the round is inconclusive. */
 const COMMITS_PER_SECOND_MIN = 3
 /** After the storm, the cluster must recover within this time, in ms. */
 const CALM_MS_MAX = 90_000
@@ -40,9 +40,9 @@ const CALM_MS_MAX = 90_000
 const NEAR_SLOTS = 50
 
 /**
- * Runs a cluster from its first start. During the storm, faults strike under load, and nothing may be lost, duplicated
- * or reordered. During the calm that follows, the cluster must recover. The history is written to `file`. Aborting
- * `stop` ends the round early with an error.
+ * Runs one round on a new cluster. In the first phase (the storm), faults are injected under load, and no write may be
+ * lost, duplicated or reordered. In the second phase (the calm), the cluster must recover. The history is written to
+ * `file`. Aborting `stop` ends the round early with an error.
  */
 export async function round(
   network: Network,
@@ -105,7 +105,7 @@ export async function round(
   return { drawn, counts, faults, stormMs, gapMs, downtimes, problems, logs }
 }
 
-/** Whether all nodes keep up. Under load they are hardly ever exactly equal. */
+/** Whether all nodes are within a few slots of each other. Under load they are rarely at exactly the same slot. */
 async function areClose({ addresses, leader }: Nodes): Promise<boolean> {
   const all = await Promise.all(addresses.map((address) => statusOf(address, false)))
   const completes = all.map(({ complete }) => complete)

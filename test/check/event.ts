@@ -38,7 +38,7 @@ export interface EndEvent {
   readonly type: 'end'
   readonly time?: number
   readonly replicas?: readonly Replica[]
-  /** For the keys of `ops`: the elements of a list, or the value of a register. */
+  /** The final value of each key used in `ops`: the elements of a list, or the value of a register. */
   readonly reads?: Readonly<Record<string, Json>>
 }
 

@@ -18,7 +18,7 @@ export class Findings {
     this.#shown.push({ checker: this.#checker, anomaly, message, lines, ...(cycle && { cycle }) })
   }
 
-  /** `counted`: counts of what was checked. */
+  /** Returns the verdict. `counted` contains statistics about what was checked. */
   verdict(counted: Verdict['counted']): Verdict {
     const hidden = [...this.#counts].flatMap(([anomaly, count]) =>
       count > SHOWN_MAX ? [[`${anomaly} findings not shown`, count - SHOWN_MAX]] : [],

@@ -40,15 +40,15 @@ import type { Json } from './json.ts'
  * contains the final values of the keys in `ops`, read when no operation was open.
  */
 export interface History {
-  /** In the order of their invocations. */
+  /** The operations, in invocation order. */
   readonly operations: readonly Operation[]
   readonly end: EndEvent | null
 }
 
 export interface Operation {
-  /** Its index in `History.operations`. */
+  /** The operation's index in `History.operations`. */
   readonly index: number
-  /** Line number of its `invoke`, from 1. */
+  /** The 1-based line number of the `invoke` event. */
   readonly line: number
   readonly process: number | string
   readonly workload: string | null
@@ -56,11 +56,11 @@ export interface Operation {
   readonly invoked: number
   readonly completed: number
   /**
-   * `committed`: its effects, if any, took place. `aborted`: the program aborted, without effect. `refused`: no effect.
-   * `unknown`: it may have taken effect.
+   * A `committed` operation took effect. An `aborted` program and a `refused` request had no effect. An `unknown`
+   * operation may or may not have taken effect.
    */
   readonly outcome: 'committed' | 'aborted' | 'refused' | 'unknown'
-  /** Including the values that were read, if `sees` is true. */
+  /** The operation's steps. If `sees` is true, they include the values that were read. */
   readonly ops: readonly MicroOperation[]
   readonly sees: boolean
   readonly program: Asked | null
@@ -205,8 +205,8 @@ class Pairing {
   }
 
   /**
-   * Checks two conditions that the checkers rely on: a key is always used as the same kind, and an element identifies
-   * its append.
+   * Checks two conditions that the checkers rely on: no key is used as both a list and a register, and each element
+   * uniquely identifies its append.
    */
   #register(op: MicroOperation, line: number): void {
     const [kind, key] = op

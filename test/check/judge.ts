@@ -9,16 +9,16 @@ import { judgeReplay, type ReplayOptions } from './replay/replay.ts'
 import { CHECKERS, type CheckerName, together, type Verdict } from './verdict.ts'
 
 export interface JudgeOptions extends ReplayOptions {
-  /** Default: all that are applicable to the history. */
+  /** The checkers to run. Defaults to all checkers that apply to the history. */
   readonly checkers?: readonly CheckerName[]
   /** Maximum number of steps in the search for each register's order. Default: `STEPS_MAX`. */
   readonly stepsMax?: number
 }
 
 /**
- * Runs the checkers that are applicable to the history: depending on whether it contains operations on lists or
- * registers, programs or revisions, and an end. If none is applicable, the verdict is `unknown`, not valid.
- * Synchronous; the result depends only on the arguments.
+ * Runs the checkers that apply to the history. Which ones apply depends on whether it contains list operations,
+ * register operations, programs, revisions or a final state. If none applies, the verdict is `unknown`. The function is
+ * synchronous and deterministic.
  */
 export function judge({ operations, end }: History, options: JudgeOptions = {}): Verdict {
   const asked = options.checkers ?? CHECKERS
@@ -43,7 +43,7 @@ export function judge({ operations, end }: History, options: JudgeOptions = {}):
   return { valid, findings, counted: { ...countOutcomes(operations), ...counted } }
 }
 
-/** The final reads as an operation after all others. */
+/** Represents the final reads as one operation that runs after all others. */
 function finalReads(
   operations: readonly Operation[],
   reads: NonNullable<NonNullable<History['end']>['reads']>,

@@ -1,6 +1,6 @@
 /** The result of a checker for a history. */
 export interface Verdict {
-  /** `unknown`: the checker could not decide. This must not be treated as valid. */
+  /** The value `unknown` means that the checker could not decide, and must not be treated as valid. */
   readonly valid: boolean | 'unknown'
   readonly findings: readonly Finding[]
   /** Counts of what was checked, by name. */
@@ -14,7 +14,7 @@ export type CheckerName = (typeof CHECKERS)[number]
 export interface Finding {
   readonly checker: CheckerName
   readonly anomaly: Anomaly
-  /** One sentence. */
+  /** A one-sentence description of the finding. */
   readonly message: string
   /** The lines on which the affected operations begin. */
   readonly lines: readonly number[]
@@ -28,11 +28,14 @@ export interface Step {
   readonly from: number
   readonly to: number
   /**
-   * The reason. `ww`: `to` overwrote a value that `from` wrote. `wr`: `to` read a value that `from` wrote. `rw`: `to`
-   * overwrote a value that `from` read. `realtime`: `to` began after `from` had ended.
+   * The kind of dependency:
+   * - `ww`: `to` overwrote a value that `from` wrote.
+   * - `wr`: `to` read a value that `from` wrote.
+   * - `rw`: `to` overwrote a value that `from` read.
+   * - `realtime`: `to` began after `from` had ended.
    */
   readonly kind: 'ww' | 'wr' | 'rw' | 'realtime'
-  /** Null for `realtime`. */
+  /** The key that causes the dependency, or null for a `realtime` dependency. */
   readonly key: string | null
 }
 

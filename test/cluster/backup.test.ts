@@ -21,7 +21,7 @@ import { rounds } from '../support/rounds.ts'
 import { leaders, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** For tests that start two clusters or many commands, in ms. */
+/** The timeout for tests that start two clusters or run many commands. */
 const SLOW_MS = 480_000
 
 let directory: string
@@ -34,7 +34,7 @@ afterAll(() => rmSync(directory, { recursive: true }))
 
 type Ended = Awaited<ReturnType<typeof runClient>>
 
-/** Runs the client in this process, which is much faster than starting one. */
+/** Runs the CLI client in this process, which is much faster than spawning it. */
 function client(cluster: ProcessCluster, ...args: readonly string[]): Promise<Ended> {
   return runClient(['--server-ip', cluster.addresses.join(), ...args])
 }
@@ -291,7 +291,8 @@ describe('client restore', () => {
   it('refuses programs until it is complete, and can be undone', () =>
     withCluster([], async (cluster, db) => {
       await beginRestore(cluster, file)
-      // One at a time, and the write first: after a rejection, the client itself drops calls that have waited long for a session.
+      // Make the calls sequentially, starting with the write. After a rejection, the client itself fails calls that
+      // have been waiting a long time for a session.
       const options = { timeoutMs: 500 }
       for (const call of [() => db.put('k', 1, options), () => db.get('key 000000001', options)]) {
         const why = `^no program can run until the restore of a backup is completed, 1000 of ${COUNT} entries are restored`

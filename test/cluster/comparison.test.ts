@@ -6,14 +6,17 @@ import { CLIENT, run } from '../support/commands.ts'
 import { commonState, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** A node compares one chunk of its data per second, and waits up to 20 s between rechecks. */
+/**
+ * This timeout is long because a node compares only one chunk of data per second, and waits up to 20 s between
+ * rechecks.
+ */
 const PATIENCE_MS = 90_000
 const TEST_MS_MAX = 240_000
 
 /** Writes entries, and damages `k7` on the last node while it is down. Returns the node's address. */
 async function damageOne(cluster: ProcessCluster, db: Database, how: 'garble' | 'remove'): Promise<string> {
   await db.run('for key in $keys { put key "value"; }', { keys: Array.from({ length: 50 }, (_, n) => `k${n}`) })
-  // Each node makes a checkpoint before it hashes its data.
+  // Requesting the state hashes also forces a checkpoint on each node.
   await waitFor('equal states', () => commonState(cluster.addresses))
   const [address = ''] = cluster.addresses.slice(-1)
   await cluster.kill(address)

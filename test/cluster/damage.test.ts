@@ -80,7 +80,8 @@ it('a node that reads a damaged entry ends, and does not start on this data agai
       const [address = ''] = cluster.addresses
       const data = cluster.dataDirectory(address)
       await db.put('a', 'A')
-      // The next slot merges the entry, and the node makes a checkpoint before it hashes its data.
+      // Get the entry into the data file: another write makes the node merge it, and requesting the hash forces a
+      // checkpoint.
       await db.put('b', 'B')
       await statusOf(address)
       await cluster.kill(address)

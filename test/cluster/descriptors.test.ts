@@ -9,7 +9,7 @@ import { waitFor } from '../support/wait.ts'
 /** A file descriptor limit low enough for idle clients to exhaust. */
 const LIMITED = ['sh', '-c', 'ulimit -n 80; exec "$0" "$@"']
 const IDLE = 120
-/** Enough to overflow one journal segment, so that the next must be opened. */
+/** Enough writes to fill one journal segment, so that the node must open another file. */
 const WRITES = 40
 const VALUE = 'x'.repeat(500_000)
 

@@ -14,7 +14,7 @@ import { waitFor } from '../support/wait.ts'
 /** A timeout long enough that a busy disk does not produce a finding. */
 const PATIENT = ['--suspect', '2s', '--rotate', 'off']
 const VALUE = 'x'.repeat(500_000)
-/** The machine may be busy. */
+/** A generous timeout, because the machine may be busy. */
 const TEST_MS_MAX = 180_000
 
 interface Examined {
@@ -122,7 +122,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       const leader = await leaderOf(addresses)
       const [one = '', other = ''] = addresses.filter((address) => address !== leader)
       const mend = network.impose(between([one], [other]), { type: 'cut' })
-      // One of them may notice it before the other.
+      // One node may detect the broken connection before the other does.
       await waitFor('both to hear nothing', async () => {
         const { findings } = await found([leader], 'nodes-cut-off')
         return findings[0]?.observed.includes(

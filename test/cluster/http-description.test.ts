@@ -102,7 +102,7 @@ it('makes a client that works', async () => {
   try {
     symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'))
     writeFileSync(join(directory, 'package.json'), '{"type": "module"}')
-    // This also validates the description.
+    // Generating the types also validates the OpenAPI description.
     writeFileSync(join(directory, 'api.ts'), astToString(await openapiTS(JSON.stringify(description))))
     const file = join(directory, 'program.ts')
     writeFileSync(file, PROGRAM)

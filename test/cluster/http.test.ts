@@ -129,7 +129,7 @@ describe('three nodes with --http', () => {
     for (const [, other] of others) await waitFor(other, async () => (await fetch(`${other}/v1/kv/n`)).ok)
   }, 120_000)
 
-  // The cluster needs tokens from here on.
+  // This test enables access control, so any later test needs a token.
   it('demand access tokens, and respect their rights', async () => {
     const [url = ''] = urls.values()
     const add = async (admin: string, ...args: string[]) => {

@@ -87,7 +87,7 @@ describe('a lock of several processes', () => {
 
   it('has one holder after the other when they are killed, stopped and cut off', async () => {
     const first = await holders.next('')
-    // All others wait.
+    // While the holder writes, the other processes wait for the lock.
     await waitFor('writes', () => holders.news.length > 200)
 
     const killedAtMs = clockMs()

@@ -12,7 +12,7 @@ import { Load } from '../support/load.ts'
 import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** For tests with many steps, in ms. Most start a process, which takes seconds on a busy machine. */
+/** The timeout for tests with many steps. Most steps start a process, which takes seconds on a busy machine. */
 const SLOW_MS = 240_000
 
 /** Runs `client member …` against the cluster's founding members. Runs in-process, which is faster than spawning. */
@@ -30,7 +30,7 @@ async function membersOf(address: string): Promise<readonly string[]> {
   return (await statusOf(address, false)).members.map((each) => each.address).sort()
 }
 
-/** Asks the leader to add a node, and does not wait for it. */
+/** Asks the leader to add a node, without waiting for the change to complete. */
 async function beginToAdd(addresses: readonly string[], add: MemberStatus): Promise<void> {
   await waitFor('the change to begin', async () => {
     const client = new AdminClient(await leaderOf(addresses), credentials.createInsecure())
@@ -267,7 +267,7 @@ describe('client member', () => {
     withCluster([], async (cluster) => {
       const [added = '', other = ''] = await freeAddresses(2)
       await Promise.all([startNew(cluster, added), startNew(cluster, other)])
-      // The node fails after its id was asked for and before it learns of the change.
+      // The new node crashes after reporting its id, but before it learns of the membership change.
       const { id } = await statusOf(added, false)
       await cluster.kill(added)
       await beginToAdd(cluster.addresses, { id, address: added })

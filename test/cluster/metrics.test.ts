@@ -6,7 +6,7 @@ import { run, runCommand, SERVER } from '../support/commands.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** The machine may be busy. */
+/** A generous timeout, because the machine may be busy. */
 const TEST_MS_MAX = 180_000
 const SECRET = 'a-key-of-a-user'
 

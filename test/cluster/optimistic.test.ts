@@ -105,7 +105,7 @@ describe('three processes', () => {
   })
 
   it('let no phantom appear between a scan and the commit', async () => {
-    // Each takes the next free number.
+    // Each caller claims the next free number.
     await Promise.all(
       Array.from({ length: 12 }, (_, caller) =>
         db.transact(async (tx) => {
@@ -152,7 +152,7 @@ async function underKills(cluster: ProcessCluster, act: (caller: number) => Prom
     }
   })
   const all = Promise.all(loops)
-  // Awaited below. Prevent an unhandled rejection until then.
+  // The promise is awaited below. This handler prevents an unhandled rejection in the meantime.
   all.catch(() => undefined)
   const progress = (calls: number) => {
     const goal = done + calls

@@ -32,7 +32,7 @@ describe('three processes with more to do than they can', () => {
           clearInterval(growth)
           await crowd.end()
         }
-        // None of its calls has failed.
+        // This throws if any call of the single caller has failed.
         await single
         expect(await db.get('small')).toBe(alone - 1)
         const { answered, doubtful } = crowd
@@ -61,7 +61,7 @@ describe.skipIf(process.platform !== 'linux')('the memory of a leader', () => {
         await write(400)
         const before = resident(cluster, leader)
         cluster.signal(follower, 'SIGSTOP')
-        // 200 MiB.
+        // Write 200 MiB in total.
         await write(800)
         const after = resident(cluster, leader)
         cluster.signal(follower, 'SIGCONT')
@@ -81,7 +81,7 @@ describe.skipIf(process.platform !== 'linux')('the memory of a leader', () => {
         const before = resident(cluster, leader)
         const silent = await SilentClient.open(leader)
         try {
-          // 1 GiB of answers.
+          // Request 1 GiB of responses in total.
           for (let n = 0; n < 16; n += 1) silent.ask('get "large";', 256)
           for (let n = 0; n < 200; n += 1) await db.get('large')
           expect((resident(cluster, leader) - before) / MIB).toBeLessThan(300)

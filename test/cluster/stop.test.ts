@@ -29,7 +29,7 @@ describe('a server that is asked to stop', () => {
         }
         const sum = () => counts.reduce((total, count) => total + count, 0)
         const load = Promise.all(counts.map((_, n) => caller(n)))
-        // Awaited below. Prevent an unhandled rejection until then.
+        // The promise is awaited below. This handler prevents an unhandled rejection in the meantime.
         load.catch(() => undefined)
         const progress = async (calls: number) => {
           const goal = sum() + calls
@@ -64,7 +64,7 @@ describe('a server that is asked to stop', () => {
     const ended = once(server, 'close')
     let said = ''
     server.stdout.on('data', (data: Buffer) => {
-      // Its store is not open yet.
+      // Send the signal on the server's first output, before it has opened its store.
       if (said === '') server.kill('SIGTERM')
       said += String(data)
     })

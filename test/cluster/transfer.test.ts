@@ -32,7 +32,7 @@ function writeTable(): string {
   return file
 }
 
-/** Runs the client in this process, which is much faster than starting one. */
+/** Runs the CLI client in this process, which is much faster than spawning it. */
 function client(cluster: ProcessCluster, ...args: readonly string[]): ReturnType<typeof runClient> {
   return runClient(['--server-ip', cluster.addresses.join(), ...args])
 }

@@ -13,7 +13,7 @@ const HANGS_UP =
 const OTHER_GRPC =
   "does not speak this client's version of the protocol: The server does not implement the method /decree.v1.Store/Session"
 
-/** How each foreign server is reported when running a program, and by `client status`. */
+/** The expected errors for each kind of non-Decree server, when running a program and when running `client status`. */
 const STRANGERS: readonly (readonly [Stranger, code: string, ofPrograms: string, ofStatus: string])[] = [
   ['http', 'unreachable', NO_NODE, 'the server is not a Decree node'],
   ['silent', 'unreachable', 'did not answer', 'no answer within 1500 ms'],

@@ -49,7 +49,7 @@ describe('a data directory that cannot be used', () => {
   const REMEDY =
     'restore a backup, or if there are other members, list them in --node-ips and start the node with --join'
 
-  /** Makes the node appear to have been killed: there is no digest of its data file. */
+  /** Makes the node appear to have been killed, by removing the digest of its data file. */
   const forgetStop = () => rmSync(join(data, 'compacted.tmp'), { recursive: true })
 
   /** Modifies a killed node's data file, and checks that the server rejects the file without changing it. */

@@ -103,7 +103,7 @@ describe('nodes that are started with different lists', () => {
           .includes(`${second} was started with --node-ips ${both}, but this node with ${all}; ${rule}`),
       )
       for (const address of addresses) {
-        // The third node may not listen yet.
+        // The third node may not be listening yet.
         const { role } = await waitFor(`${address} to answer`, () => statusOf(address, false))
         expect(role).toBe('forming')
       }

@@ -13,7 +13,7 @@ export interface Case {
   readonly parameters: ReadonlyMap<string, Value>
   readonly program: string
   readonly outcome: Outcome
-  /** Sorted by key. */
+  /** The expected reads, sorted by key. */
   readonly reads: ReadonlyMap<string, Value>
   /** The expected writes. A null value is a deletion. */
   readonly writes: ReadonlyMap<string, Write>
@@ -27,7 +27,7 @@ export interface Entry extends Write {
 
 /** The state of a key after a transaction. */
 export interface Write {
-  /** Null if the key is absent, and its version 0. */
+  /** The value, or null if the key is absent. An absent key has version 0. */
   readonly value: Value
   readonly version: number
 }
@@ -72,7 +72,7 @@ export function expectedAccount({ before, outcome, reads, writes }: Case): Accou
   return { outcome, reads, revision, writes, state }
 }
 
-/** An account as text, line by line, for comparison. */
+/** Formats the effects of a run as lines of text, for comparison. */
 export function tell({ outcome, reads, revision, writes, state }: Account): string {
   const lines = [tellOutcome(outcome), `revision ${revision}`]
   for (const [key, value] of reads) lines.push(`reads ${JSON.stringify(key)} = ${formatValue(value)}`)

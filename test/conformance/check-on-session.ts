@@ -27,7 +27,7 @@ export async function checkOnSession(session: Session, one: Case, { hasGaps = fa
       hasGaps ? revisions.filter((each) => each < revision).length : revision - start
     const entries = [...(await readStore(session, pageSize))]
     const state = new Map(entries.map(([key, entry]) => [key, { ...entry, revision: ordinal(entry.revision) }]))
-    // With gaps, a program that writes nothing can report any revision.
+    // If the store's revisions have gaps, a program that writes nothing can report any revision.
     const revision = ran.revision === undefined || (hasGaps && one.writes.size === 0) ? last : ordinal(ran.revision)
     expect(tell({ ...ran, revision, state }), one.place).toBe(tell(expectedOf(withRevisions(one, revisions))))
   } finally {
@@ -111,7 +111,7 @@ function refusal(error: unknown): Refusal {
   return { type: 'failed', code: code as LanguageErrorCode, limit: named, position: position ?? null }
 }
 
-/** The whole store, `pageSize` entries at a time. */
+/** Reads the whole store, `pageSize` entries at a time. */
 async function readStore(session: Session, pageSize: number): Promise<ReadonlyMap<string, Entry>> {
   const text = `
     page = [];

@@ -6,7 +6,7 @@ import { readCases } from './read-cases.ts'
 
 const NOW_MS = 1_700_000_000_000
 const TOPICS = readCases()
-/** Shared by all cases, so that their texts and shapes can collide in it. */
+/** All cases share one cache, to expose collisions between their program texts and shapes. */
 const CACHE = new ProgramCache(1024 * 1024)
 
 describe.each([...TOPICS])('on the interpreter, %s:', (_, cases) => {

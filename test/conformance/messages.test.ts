@@ -59,7 +59,10 @@ const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed'>, true> = {
   unknown_parameter: true,
 }
 
-/** The error about a key that is too long has its own code. The other limits apply only to the source file of a module. */
+/**
+ * Limits that are not covered here. An overlong key has a dedicated error code, and the other limits apply only to a
+ * module's source file.
+ */
 const ELSEWHERE: Partial<Record<Limit, true>> = {
   keyBytesMax: true,
   moduleBytesMax: true,
@@ -68,7 +71,7 @@ const ELSEWHERE: Partial<Record<Limit, true>> = {
   callNestingMax: true,
 }
 
-/** What the REPL shows. */
+/** Returns the error as the REPL displays it. */
 function tellMistake(mistake: Mistake): string {
   const { code, message, position } = errorOf(mistake)
   return `${code}\n${describeError(new DecreeError(code, message, { position }), mistake.program)}`

@@ -4,7 +4,7 @@ import { expand, parseValue, readValue } from './notation.ts'
 
 /** An incorrect program that a user might write. */
 export interface Mistake {
-  /** The 1-based line on which it starts. */
+  /** The 1-based line on which the mistake starts. */
   readonly line: number
   readonly before: ReadonlyMap<string, Entry>
   readonly parameters: ReadonlyMap<string, Value>

@@ -104,7 +104,7 @@ class Reader {
     this.at += token.length
   }
 
-  /** `pattern` is sticky. */
+  /** Consumes and returns a match at the current position. `pattern` must have the sticky flag. */
   #take(pattern: RegExp): string | undefined {
     pattern.lastIndex = this.at
     const found = pattern.exec(this.#text)?.[0]

@@ -3,8 +3,8 @@ import type { Case, Entry, Outcome, Write } from './case.ts'
 import { expand, formatValue, parseValue, readValue } from './notation.ts'
 
 /**
- * The cases of a file, whose format README.md explains. `revisions`: see `readValue`.
- * Throws an Error that begins with `file:line:`.
+ * Parses a case file in the format described in README.md. See `readValue` for the meaning of `revisions`. Throws an
+ * Error whose message begins with `file:line:`.
  */
 export function parseCases(text: string, file: string, revisions: readonly number[] = []): readonly Case[] {
   const lines = text.split('\n')
@@ -67,7 +67,10 @@ class Draft {
   readonly #writes = new Map<string, Write>()
   readonly #untouched = new Set<string>()
   #outcome: Outcome | undefined
-  /** `does nothing`: neither reads nor writes may follow. `commits`: some must. */
+  /**
+   * Whether the case may list reads or writes. The outcome `does nothing` forbids them, and `commits` requires at least
+   * one.
+   */
   #effects: 'none' | 'some' | 'any' = 'any'
   #reached: Kind = 'before'
 

@@ -14,7 +14,7 @@ const RULES = join(ROOT, 'docs/operating/decree-alerts.yml')
 const DAY_MS = 86_400_000
 /** The Prometheus scrape interval, in seconds. */
 const INTERVAL = 15
-/** Longer than any rule looks back or waits. */
+/** The simulated duration, which exceeds every rule's lookback window and waiting period. */
 const MINUTES = 20
 
 const members = ['a', 'b', 'c'].map((id) => ({ id, address: `${id}:50051` }))

@@ -94,7 +94,7 @@ async function show(page: Page, block: Block): Promise<void> {
   }
 }
 
-/** If no result is shown after the program, it must commit. */
+/** Runs a program and checks the result that the page shows. If no result is shown, the program must commit. */
 async function showProgram(page: Page, block: Block): Promise<void> {
   const { status, lines } = await runExample(stage.session, block.text)
   const next = page.blocks[page.blocks.indexOf(block) + 1]
@@ -156,7 +156,7 @@ async function showUnit(page: Page, { text }: Block): Promise<void> {
   const [, program = '', file = ''] = /^ExecStart=(\S+)\/decree-server --config \/etc\/decree\/(\S+)$/m.exec(text) ?? []
   expect(parseSettings(['--config', join(stage.folder(page), file)], {}).addresses).toHaveLength(3)
   const unit = join(stage.folder(page), 'decree.service')
-  // systemd looks for the program, which is not installed here.
+  // systemd checks that the executable exists, so substitute one that is installed.
   writeFileSync(unit, text.replace(`${program}/decree-server`, process.execPath))
   const { status, stderr } = await runCommand(['systemd-analyze', 'verify', '--man=no', unit])
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' })

@@ -7,7 +7,7 @@ export const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 
 /** A page of the documentation. */
 export interface Page {
-  /** Relative to the project root. */
+  /** The path relative to the project root. */
   readonly path: string
   readonly text: string
   readonly blocks: readonly Block[]

@@ -19,7 +19,7 @@ export interface Outcome {
   readonly status: 'committed' | 'aborted' | 'failed'
   /** The prompt's output, omitting an empty `result`. */
   readonly lines: readonly string[]
-  /** The value, or `aborted: ` and the value, or the error's code. */
+  /** A summary of the outcome: the returned value (prefixed with `aborted: ` after an abort), or the error code. */
   readonly brief: string
 }
 

@@ -56,7 +56,7 @@ describe('the manifests', () => {
 const set = resources.find(({ kind }) => kind === 'StatefulSet') as StatefulSet
 const pod = set.spec?.template.spec
 const [container] = pod?.containers ?? []
-/** Kubernetes kills a pod that takes longer to stop, unless the manifest says otherwise. */
+/** The time that a pod gets to shut down before Kubernetes kills it. */
 const GRACE_MS = (pod?.terminationGracePeriodSeconds ?? 30) * 1_000
 
 describe('the manifests keep a majority running:', () => {

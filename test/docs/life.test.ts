@@ -34,7 +34,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true })
 })
 
-/** Finds a command on a page that contains, and preferably ends with, `words`. It is ready to run in `directory`. */
+/** Finds a command on a page that contains `words`, preferably at its end, and adapts it to run in `directory`. */
 function shown(page: string, words: string): string {
   const commands = PAGES.filter(({ path }) => path === page).flatMap(({ blocks }) =>
     blocks.filter(({ language }) => language === 'sh').flatMap(commandsOf),
@@ -138,7 +138,7 @@ it('an operator gets through the life of a cluster with the commands of the manu
   const isHealthy = () => carryOut(status).then((text) => /3 of 3 nodes are up/.test(text) && text)
   await waitFor('three nodes', isHealthy)
 
-  // A mistake, and the recovery.
+  // Recovery from an operator's mistake.
   const client = status.replace(/ status$/, '')
   const count = () => carryOut(`${client} -e 'return len(scan "user/");'`)
   await carryOut(`${client} -e 'for n in range(300) { put ("user/" + str(n)) n; }'`)

@@ -108,7 +108,7 @@ describe('compare and set', () => {
   })
 })
 
-/** Joins a lock's queue, and returns the place once it is at the front. */
+/** Joins a lock's queue, and returns the queue entry once it has reached the front. */
 async function lock(name: string, caller: number, ms = LONG_MS): Promise<{ place: string; token: number }> {
   const taken = await mapFrom('lock', { name, owner: `worker ${caller}`, ms }, caller)
   const place = String(taken.place)

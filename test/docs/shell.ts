@@ -32,9 +32,10 @@ const RUN_ELSEWHERE = [
   // Runs until it is stopped. See client/cli/top/top.test.ts.
   /^npm run client .*\btop$/,
   /^npm run (sim|explore) -- --mutants\b/,
-  // test/cluster/members.test.ts runs these, because they need a node beyond the three used here.
+  // test/cluster/members.test.ts runs the membership commands, because they need a fourth node.
   /^npm run client .*\bmember (add|remove|replace)\b/,
-  // test/cluster/access.test.ts runs these. They would lock the other pages out of the cluster.
+  // test/cluster/access.test.ts runs the token commands. Here they would lock the other pages' examples out of the
+  // cluster.
   /^npm run (--silent )?client .*\btoken (add|list|revoke)\b/,
   /^npm run server .*(--join|10\.0\.0\.4)\b/,
   // test/cluster/tls.test.ts runs nodes and clients with certificates.
@@ -142,7 +143,7 @@ async function checkOptions(command: string): Promise<void> {
   const options = given.split(' ').filter((word) => word.startsWith('--'))
   if (options.length === 0) return
   const program = onBuild(`npm run ${script}`)
-  // These commands have options of their own.
+  // The `token` subcommands list their options in separate help texts.
   const words = /\btoken \w+/.exec(given)?.[0]
   const known = (await helpOf(program)) + (words === undefined ? '' : await helpOf(`${program} ${words}`))
   for (const option of options) expect(known, command).toContain(option)

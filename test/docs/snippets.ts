@@ -13,7 +13,7 @@ export interface Snippet {
 
 export function writeSnippet(page: Page, block: Block, stage: Stage): Snippet {
   const file = join(stage.folder(page), block.note === '' ? `snippet-${block.line}.ts` : block.note)
-  // Two snippets of one page may declare the same names: each must be a module.
+  // Make each snippet a module, because two snippets on a page may declare the same names.
   writeFileSync(file, `${stage.localize(block.text)}\nexport {}\n`)
   return { block, file }
 }

@@ -20,7 +20,7 @@ function blockWith(page: string, part: string): string {
   return block.text
 }
 
-/** Evaluates the definitions of an adapter in the manual, up to the line that connects, and returns the one with this name. */
+/** Evaluates an adapter example from the manual up to its `connect` call, and returns the definition called `name`. */
 function adapter<T>(name: string): T {
   const [definitions = ''] = blockWith('docs/adapters.md', name).split(/^.* = await connect\(/m)
   const source = definitions.replace('import.meta.url', JSON.stringify(import.meta.url))

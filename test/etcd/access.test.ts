@@ -10,7 +10,7 @@ import { waitFor } from '../support/wait.ts'
 let directory: string
 let client: CertificateFiles
 let cluster: EtcdCluster
-/** Access tokens: for everything, and for the keys that begin with `a`. */
+/** The `admin` token has full access. The `limited` token covers only keys that begin with `a`. */
 let admin = ''
 let limited = ''
 

@@ -16,7 +16,7 @@ beforeAll(async () => {
 
 afterAll(() => Promise.all([etcd?.stop(), decree?.nodes.stop()]))
 
-/** Runs etcdctl with one of the two clusters. It must succeed. */
+/** Runs etcdctl against one of the two clusters, and expects the command to succeed. */
 async function etcdctl(
   { addresses }: { readonly addresses: readonly string[] },
   ...args: readonly string[]
@@ -88,7 +88,7 @@ test('a copy reads from an etcd with users', async () => {
   ]
   for (const command of commands) await etcdctl(etcd, ...command.split(' '))
   expect((await copy()).stderr).toContain('user name is empty')
-  // The same state again.
+  // Copying the same state a second time also succeeds.
   expect(await copy('alice:p%40ss@')).toMatchObject({ status: 0, stderr: '' })
 })
 

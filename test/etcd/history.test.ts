@@ -133,7 +133,7 @@ function stepsOf(etcd: Etcd3, random: Random, name: string): () => Promise<Step>
       },
     }
   }
-  /** Reads another list in the same transaction. */
+  /** Appends to the list at `key`, and reads the list at `other` in the same transaction. */
   const append = async (key: string, other: string, element: string): Promise<Step> => {
     const before = await etcd
       .get(key)

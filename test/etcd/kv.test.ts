@@ -142,7 +142,7 @@ describe('an invalid request', () => {
 
   const lease = 'etcd/lease/0000000000000007'
   test.each<[string, KvRequest]>([
-    // etcd 3.4 crashes when it sorts by an unknown target. Later versions have this error.
+    // etcd 3.4 crashes when it sorts by an unknown target. Later versions return this error.
     ['invalid sort option', range('a', 'b', { sortTarget: SortTarget.UNRECOGNIZED })],
     ['invalid sort option', nested(range('a', 'b', { sortOrder: Order.UNRECOGNIZED }))],
     ['reserved for leases', range(lease)],

@@ -14,7 +14,7 @@ const DIFFERENT: readonly (readonly [RegExp, string])[] = [
     '$1, ID, $2, SIZE, $3, false, N, N, N',
   ],
   [/^[0-9a-f]+, started, [^,]+, /gm, 'ID, started, NAME, '],
-  // A session uses up a few seconds of its 500-second leases.
+  // The remaining TTL of a 500-second lease varies, because a test session takes a few seconds.
   [/(remaining\(|"ttl":)(4[89]\d|500)(?!\d)/g, '$1LEFT'],
 ]
 

@@ -9,7 +9,7 @@ import { waitFor } from '../support/wait.ts'
 interface PatroniStatus {
   readonly role: string
   readonly state: string
-  /** When it last reached etcd, in seconds since 1970. */
+  /** When the instance last reached etcd, as a Unix time in seconds. */
   readonly dcs_last_seen: number
 }
 
@@ -18,7 +18,9 @@ interface ClusterStatus {
   readonly members: readonly { readonly role: string; readonly state: string; readonly timeline?: number }[]
 }
 
-/** Patroni processes by the addresses of their PostgreSQL servers, of which one is the primary. */
+/**
+ * A cluster of Patroni processes, each identified by the address of its PostgreSQL server. One server is the primary.
+ */
 export class PatroniCluster extends Processes {
   readonly #etcd: readonly string[]
   readonly #apis: readonly string[]
@@ -59,7 +61,7 @@ export class PatroniCluster extends Processes {
     return join(this.dataDirectory(address), 'patroni.json')
   }
 
-  /** Patroni reads JSON as YAML. */
+  /** Returns Patroni's configuration. It can be written as JSON, because JSON is valid YAML. */
   #settings(address: string): object {
     const [version = ''] = readdirSync(VERSIONS).sort((a, b) => Number(b) - Number(a))
     const directory = this.dataDirectory(address)
@@ -97,7 +99,7 @@ export class PatroniCluster extends Processes {
           // Each server needs a separate directory, because it will not start if it finds another server's socket.
           unix_socket_directories: directory,
           shared_buffers: '32MB',
-          // Standbys look for the new primary more often than every five seconds.
+          // Make standbys look for the new primary more often than the default of every five seconds.
           wal_retrieve_retry_interval: '200ms',
         },
       },
@@ -138,7 +140,10 @@ export class PatroniCluster extends Processes {
     return Promise.race([this.died, waitFor('a primary', find, 60_000)])
   }
 
-  /** Resolves once all running instances have been able (`reached`) or unable to reach etcd for longer than the TTL. */
+  /**
+   * Waits until, for longer than the TTL, all running instances have reached etcd (if `reached` is true) or failed to
+   * reach it (otherwise).
+   */
   async outlast(reached: boolean): Promise<void> {
     const begin = Date.now() / 1_000
     await waitFor('the TTL to pass', async () => {
@@ -155,7 +160,7 @@ export class PatroniCluster extends Processes {
       hasEnded = true
     })
     await waitFor('PostgreSQL to end', () => {
-      // Unlike SIGKILL, this leaves no shared memory behind. PostgreSQL writes nothing more, either.
+      // SIGQUIT stops PostgreSQL without further writes. Unlike SIGKILL, it does not leak shared memory.
       if (!hasEnded) process.kill(this.#serverPid(address), 'SIGQUIT')
       return hasEnded
     })

@@ -40,7 +40,7 @@ function masked(output: string): string {
       .replace(/\d{4}-\d\d-\d\d[ T][\d:.+]+/g, 'TIME')
       .replace(/127(\.\d+){3}:\d+/g, 'ADDRESS')
       .replace(/\d{8,}/g, 'POSITION')
-      // Columns are as wide as the addresses.
+      // Collapse the padding, because column widths depend on the addresses.
       .replace(/([ -])\1+/g, '$1')
   )
 }

@@ -26,7 +26,7 @@ export function nodeOf(action: Action): number {
   return action & 3
 }
 
-/** Identifies the action among all that can happen to the same node. */
+/** Returns a key that distinguishes the action from all other actions on the same node. */
 export function keyOf(action: Action): number {
   return action >>> 2
 }
@@ -35,7 +35,7 @@ export function kindOf(action: Action): Kind {
   return KINDS[keyOf(action) & ((1 << KIND_BITS) - 1)] as Kind
 }
 
-/** The number of the message that a delivery delivers. */
+/** Returns the message number of a `deliver` action. */
 export function letterOf(action: Action): number {
   return keyOf(action) >>> KIND_BITS
 }

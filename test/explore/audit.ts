@@ -6,8 +6,8 @@ import { messageText, writesText } from './texts.ts'
 import type { Worlds } from './world.ts'
 
 /**
- * Maximum number of twins kept per state of a node. The first ones are kept, because they were reached in the fewest
- * steps.
+ * The maximum number of twins (nodes that the explorer treats as equal) kept per node state. The earliest twins are
+ * kept, because they were reached in the fewest steps.
  */
 const TWINS_MAX = 3
 
@@ -48,7 +48,7 @@ export class Audit {
       twins += alike.length
     }
     let deadLetters = 0
-    // The checks may create further states, which do not count.
+    // Read the size up front, to exclude any states that the checks themselves create.
     for (let number = 0, size = nodes.size; number < size; number += 1) deadLetters += this.#tryDead(nodes.at(number))
     return { twins, steps, deadLetters }
   }

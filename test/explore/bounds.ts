@@ -12,7 +12,7 @@ export interface Bounds {
   readonly slots: number
   /** The total number of crashes and restarts across all nodes. */
   readonly crashes: number
-  /** Number of reads. Each needs a confirming round, whose heartbeats also say what is chosen. */
+  /** The number of reads. Each read needs a confirming round of heartbeats, which also announce the chosen slots. */
   readonly reads: number
   /** The total number of catch-up requests from lagging followers to their leader. */
   readonly syncs: number

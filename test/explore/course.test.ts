@@ -11,8 +11,8 @@ import { messageText } from './texts.ts'
 const BOUNDS = { ...DEFAULT_BOUNDS, collects: 1, ring: 0 }
 
 /**
- * Three cores that execute a given sequence of steps, for sequences that are too long for the explorer to find. They
- * are checked in the same way.
+ * Runs a scripted sequence of steps on three cores, with the same checks as the explorer. This covers sequences that
+ * are too long for the explorer to find.
  */
 class Course {
   readonly #locals: Local[] = IDS.map((_, index) => createLocal(index, BOUNDS, RULES))

@@ -36,8 +36,8 @@ function exhaust(explorer: Explorer) {
 }
 
 /**
- * For nodes in the given role: how often one refused a snapshot because it was below the source's floor, and how often
- * one completed a whole snapshot.
+ * Counts how often nodes in the given role rejected a snapshot because they were below the source's floor, and how
+ * often they completed a whole snapshot.
  */
 function countWhole({ worlds: { nodes } }: Explorer, role: 'follower' | 'leading') {
   let refused = 0
@@ -138,7 +138,7 @@ describe('exhaustive exploration of the core', () => {
     const trace = retrace(explorer.worlds, violation.actions, study.bounds, study.rules)
     expect(trace.violation).toBe(violation.what)
     expect(trace.lines.length).toBeGreaterThan(violation.actions.length)
-    // The unmodified core must not.
+    // The unmodified core must not show the violation.
     expect(retrace(explorer.worlds, violation.actions, study.bounds, RULES).violation).toBeNull()
   })
 })

@@ -24,9 +24,9 @@ export interface History {
 }
 
 /**
- * The histories of votes that occurred. They belong to the state of the cluster, because whether a later vote makes a
- * decree chosen depends on earlier votes that the voters have overwritten since. Once a decree is chosen for its slot,
- * the histories do not distinguish who voted for it.
+ * Interns the vote histories seen so far. A history is part of the cluster's state, because whether a vote causes a
+ * decree to be chosen depends on earlier votes that the voters have since overwritten. Once a decree is chosen,
+ * histories that differ only in who voted for it are treated as equal.
  */
 export class Histories {
   readonly #all: History[] = []

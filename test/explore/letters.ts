@@ -7,7 +7,7 @@ import { messageText } from './texts.ts'
 export class Letters {
   readonly #all: Message[] = []
   readonly #to: number[] = []
-  /** For each renaming, two numbers per message. */
+  /** The message hashes under each renaming, stored as two 32-bit numbers per message. */
   readonly #hashes: number[][] = RENAMED.map(() => [])
   readonly #byText = new Map<string, number>()
 

@@ -75,7 +75,7 @@ export type Happening =
   | { readonly type: 'propose' }
   /** A tick at a leader, which merges what it knows to be chosen or continues catching up. */
   | { readonly type: 'tick' }
-  /** A read arrives at a leader when slots up to `answered` have been answered to other clients. */
+  /** A read arrives at a leader after other clients have received responses for slots up to `answered`. */
   | { readonly type: 'read'; readonly answered: number }
   /** A follower that has lagged for a long time requests the missing data from its leader. */
   | { readonly type: 'catchUp' }
@@ -86,12 +86,12 @@ export type Happening =
 export interface Outcome {
   readonly local: Local
   readonly sent: readonly Message[]
-  /** Votes that have become durable. They happened before everything below. */
+  /** Votes that have become durable. They precede the effects in the following fields. */
   readonly votes: readonly Vote[]
   /** Writes to be compared with what is chosen, and the store's content after them. */
   readonly merges: readonly { readonly view: Disk; readonly writes: readonly Write[] }[]
   readonly wins: readonly Win[]
-  /** The highest slot that may have been answered to the node's clients; 0 if there is none. */
+  /** The highest slot for which the node may have responded to clients, or 0 if there is none. */
   readonly answered: number
   /** Whether the node has been notified that it is no longer needed. */
   readonly isDismissed: boolean
@@ -101,13 +101,13 @@ export interface Outcome {
 export interface Win {
   readonly ballot: Ballot
   readonly view: Disk
-  /** 0 if no slot has ever been accepted. */
+  /** The slot to re-propose, or 0 if no slot has ever been accepted. */
   readonly slot: number
-  /** The decree that it proposes again for `slot`. */
+  /** The decree that the node re-proposes for `slot`. */
   readonly body: string | null
 }
 
-/** For checks that need no history of votes. */
+/** A shared instance for the invariant checks that need no vote history. */
 const JUDGE = new Invariants(configOf(DEFAULT_BOUNDS))
 
 export function createLocal(index: number, bounds: Bounds, rules: Rules): Local {
@@ -250,7 +250,10 @@ class Course {
     this.#step({ type: 'message', message })
   }
 
-  /** A real node that is far behind asks another follower instead, which exercises no additional behaviour. */
+  /**
+   * Makes a follower request missing data from its leader. A real node that is far behind asks another follower
+   * instead, but that exercises no additional behaviour.
+   */
   #catchUp(): void {
     const state: State = this.#state
     const { sync, phase, leader, marks, knownChosen } = state
@@ -262,9 +265,10 @@ class Course {
   }
 
   /**
-   * A real node raises its floor together with other marks or when it is idle, and only as far as heartbeats allow.
-   * Here it happens at any time and as far as possible, because safety must not depend on either. The floor is durable
-   * at once: a crash before that would have the same effect as not raising it.
+   * Raises the node's floor. A real node does so only when it writes other marks or is idle, and only as far as
+   * heartbeats allow. The explorer raises the floor at any time and as far as possible, because safety must not depend
+   * on those restrictions. The new floor is durable immediately, since losing it in a crash is equivalent to never
+   * raising it.
    */
   #collect(): void {
     if (this.#local.pending.length > 0) return

@@ -39,7 +39,7 @@ import { MUTANT_STUDIES, STUDIES, type Study } from './studies.ts'
 import { retrace } from './trace.ts'
 
 const count = wholeNumber(0, 999_999_999)
-/** For values that are stored in a few bits; see `spent.ts`. */
+/** Parsers for the bounds that are packed into a few bits. See `spent.ts`. */
 const few = wholeNumber(0, 31)
 const fewCollects = wholeNumber(0, 15)
 

@@ -41,7 +41,8 @@ export const RENAMINGS: readonly Renaming[] = [
 ]
 
 /**
- * Short texts for everything that contains node ids, under one renaming. They are used in traces and to compare states.
+ * Formats values that contain node ids as short strings, under one renaming. The strings are used in traces and to
+ * compare states.
  */
 export class Names {
   readonly #letters: readonly string[]
@@ -56,7 +57,7 @@ export class Names {
     return this.#letters[indexOf(id)] ?? '-'
   }
 
-  /** Sorted by the new names. */
+  /** Formats a set of nodes, sorted by their names after renaming. */
   nodes(ids: Iterable<NodeId>): string {
     return [...ids]
       .map((id) => this.node(id))
@@ -77,7 +78,10 @@ export class Names {
     return `${this.config(config)}${next === undefined ? '' : ` then${this.config(next)}`}`
   }
 
-  /** Empty for the configuration at the start, so that texts stay short where the members never change. */
+  /**
+   * Formats a configuration. The initial configuration is an empty string, which keeps the output short when membership
+   * never changes.
+   */
   config({ version, members }: Config): string {
     return version === 1 ? '' : ` v${version} ${this.nodes(members.map(({ id }) => id))}`
   }

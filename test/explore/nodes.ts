@@ -33,9 +33,11 @@ export interface NodeState {
 }
 
 /**
- * How a node reacts to a message. `dead`: the message is obsolete (see `over.ts`) and can be dropped. `ignored`: it has
- * no effect in this state. `answered`: the node responds without changing, either at once or when its disk has
- * completed a write. `change`: it changes the node.
+ * How a node reacts to a message:
+ * - `dead`: the message is obsolete (see `over.ts`) and can be dropped.
+ * - `ignored`: the message has no effect in this state.
+ * - `answered`: the node responds without changing state, either immediately or after a pending write completes.
+ * - `change`: the message changes the node's state.
  */
 export type Heed = 'dead' | 'ignored' | 'answered' | 'change'
 
@@ -49,7 +51,7 @@ export interface Transition {
   readonly violation: string | null
   /** Whether the node's state is unchanged. */
   readonly isPure: boolean
-  /** If the only change is that more messages wait for the disk, their numbers; otherwise null. */
+  /** The numbers of the messages newly queued behind a disk write, if nothing else changed. Otherwise null. */
   readonly gain: readonly number[] | null
 }
 
@@ -108,7 +110,7 @@ export class Nodes {
       local,
       text,
       canPropose: local.core.canPropose && phase.type === 'leading' && phase.chosen < this.#bounds.slots,
-      // Only members become candidates. A leader that needs nobody else steps down only by a crash.
+      // Only members become candidates. A leader that forms a majority by itself steps down only by crashing.
       canStand: isMemberOf(state.config, state.id) && (phase.type !== 'leading' || majority(phase.ruling) > 1),
       isLeading: phase.type === 'leading',
       isLeader: local.core.role === 'leader',
@@ -128,7 +130,9 @@ export class Nodes {
     return created
   }
 
-  /** A copy of the state with the node `twin`, which was treated as equal. It is not registered. */
+  /**
+   * Returns an unregistered copy of `state` whose node is replaced by `twin`, a node that the explorer treats as equal.
+   */
   shadow(state: NodeState, twin: Local): NodeState {
     return { ...state, local: twin, byLetter: [], byKey: new Map(), heeds: [], withAhead: new Map() }
   }
@@ -156,9 +160,8 @@ export class Nodes {
     if (known !== undefined) return known
     const message = this.#letters.at(letter)
     const transition = this.#run(state, { type: 'deliver', message })
-    // If no reads are left, the response to a heartbeat can only prevent a leader from stepping down. A leader without
-    // the response has at least the same possibilities, so the response can be ignored. But a change of members may
-    // wait for it.
+    // If no reads are left, a heartbeat response can only prevent a leader from stepping down. Ignoring the response
+    // therefore removes no possible behaviour. The exception is a membership change, which may wait for the response.
     const isVain =
       !needsHints(this.#bounds) &&
       message.body.type === 'heartbeatAck' &&
@@ -178,7 +181,8 @@ export class Nodes {
     const what = happening()
     const transition = this.#run(state, what)
     const { core, firstNonce } = transition.next.local
-    // Requests for further snapshot chunks count too. Continuing after the last chunk does not.
+    // Requests for further snapshot chunks also count towards the `questions` bound. Continuing after the last chunk
+    // does not.
     const asks = core.state.nonce > state.local.core.state.nonce
     const isTooMuch = what.type === 'tick' && asks && core.state.nonce - firstNonce > this.#bounds.questions
     const allowed = isTooMuch && transition.violation === null ? unheeded(state, transition) : transition
@@ -218,7 +222,7 @@ export class Nodes {
     return (all ?? []).filter((letter) => !old?.includes(letter))
   }
 
-  /** In ascending order. */
+  /** Returns the distinct numbers of the messages, in ascending order. */
   #numbers(messages: readonly Message[]): number[] {
     return [...new Set(messages.map((message) => this.#letters.intern(message)))].sort((a, b) => a - b)
   }

@@ -23,8 +23,8 @@ export function isOver({ from, body }: Message, local: Local): boolean {
         if (phase.type !== 'leading' || !leads(body.ballot)) return true
         return body.slot <= phase.chosen || (phase.inFlight?.slot === body.slot && phase.inFlight.votes.has(from))
       }
-      // A node that does not lead, or has lost its leadership, counts votes for what it has accepted or may still
-      // accept, but not after a crash.
+      // A node that is not leading counts votes for a decree that it has accepted or may still accept. It does not
+      // resume the count after a crash.
       if (covers(disk.marks, body.slot)) return true
       if (isOf(disk.accepted, body)) return !isOf(accepted, body) || votesHeard === null || votesHeard.has(from)
       return compareBallots(body.ballot, disk.promised) < 0 || (disk.accepted?.slot ?? 0) > body.slot
@@ -37,7 +37,7 @@ export function isOver({ from, body }: Message, local: Local): boolean {
       return isReadless(local) && body.applied <= (phase.inFlight?.slot ?? phase.chosen)
     case 'refused':
       if (leads(body.ballot) || prepares(body.ballot)) return false
-      // The information about ballots must also survive a crash.
+      // Compare with the durable promise, because a ballot known only in memory is forgotten in a crash.
       return !ahead.ballots || body.promised.counter <= disk.promised.counter
     case 'chosen':
       return body.slot <= disk.marks.complete

@@ -6,6 +6,6 @@ it.each<Spent>([
   { ballots: 0, crashes: 31, reads: 0, syncs: 31, collects: 0, answered: 31, stood: 0 },
 ])('what is spent fits into 32 bits, and comes out again: %o', (spent) => {
   expect(unpack(pack(spent))).toEqual(spent)
-  // The explorer stores it in an Int32Array.
+  // The explorer stores the packed value in an Int32Array.
   expect(unpack(Int32Array.of(pack(spent))[0] as number)).toEqual(spent)
 })

@@ -8,7 +8,7 @@ export interface Spent {
   readonly reads: number
   readonly syncs: number
   readonly collects: number
-  /** The highest slot that a leader may have answered to its clients; 0 once no reads are left that could see it. */
+  /** The highest slot for which a leader may have responded to clients. It is reset to 0 once no reads are left. */
   readonly answered: number
   /** The nodes that have ever been candidates, as one bit each. */
   readonly stood: number

@@ -15,7 +15,7 @@ import type { Spent } from './spent.ts'
 export class Symmetry {
   readonly #bounds: Bounds
   readonly #duringElections: readonly number[]
-  /** By the set of nodes that have been candidates. */
+  /** The valid renamings once no candidacy is left, indexed by the bit set of nodes that have been candidates. */
   readonly #afterwards: readonly (readonly number[])[]
 
   constructor(bounds: Bounds) {

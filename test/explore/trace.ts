@@ -92,7 +92,7 @@ function deedsOf(worlds: Worlds, actions: readonly Action[]): Deed[] {
     }
     steps.push({ action, sent: transition.sent, answers })
   }
-  // Backwards, because a message must have been sent before it is received.
+  // Walk backwards, so that each delivery is seen before the step that sent its message.
   const deeds: Deed[] = []
   const wanted = new Set<number>()
   for (const { action, sent, answers } of steps.reverse()) {
@@ -102,7 +102,7 @@ function deedsOf(worlds: Worlds, actions: readonly Action[]): Deed[] {
       wanted.add(letter)
       deeds.push({ node, happening: { type: 'deliver', message: worlds.letters.at(letter) } })
     }
-    // A message that leaves after a completed write may have waited since an earlier response.
+    // A message sent when a write completes may have been queued by an earlier delivery, so it stays in `wanted`.
     if (kindOf(action) !== 'persist') for (const some of sent) wanted.delete(some)
     if (kindOf(action) === 'deliver') wanted.add(letterOf(action))
     deeds.push({ node: nodeOf(action), happening: happeningOf(action, worlds.letters) })
@@ -136,7 +136,7 @@ function describe({ core, pending }: Local, happening: Happening): string {
   }
 }
 
-/** Also adds the sent messages to `sent`. */
+/** Describes the effects of a step, and adds its outgoing messages to `sent`. */
 function consequences(before: Local, { local, sent: messages, wins, answered }: Outcome, sent: Set<string>): string[] {
   const name = NAMES.node(local.core.state.id)
   const lines: string[] = []

@@ -168,7 +168,8 @@ export class Worlds {
     let best: Hash | null = null
     for (const renaming of this.#symmetry.renamings(spent)) {
       const { high: historyHigh, low: historyLow } = history.hashes[renaming] as Hash
-      // Which nodes were candidates is visible from the ballots. Here it only determines the valid renamings.
+      // Leave `stood` out of the hash. The ballots already show which nodes were candidates, so it is only needed to
+      // select the valid renamings.
       const rest = pack({ ...spent, stood: 0 })
       let high = (historyHigh + mix(rest)) | 0
       let low = (historyLow + mix(~rest)) | 0

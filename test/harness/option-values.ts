@@ -33,7 +33,7 @@ export function oneOf<T extends string>(known: readonly T[]): (text: string) => 
   }
 }
 
-/** A time such as `90s`, `10m` or `1h`, in seconds. */
+/** Parses a duration such as `90s`, `10m` or `1h` into seconds. */
 export function parseSeconds(text: string): number {
   const [, digits, unit = ''] = /^(\d+(?:\.\d+)?)([smh])$/.exec(text) ?? []
   const seconds = Number(digits) * ({ s: 1, m: 60, h: 3_600 }[unit] ?? Number.NaN)
@@ -51,7 +51,8 @@ export function parseDirectory(path: string): string {
 }
 
 /**
- * Checks the directory before the benchmark starts. The extension is removed, because each result file gets its own.
+ * Parses an output path, and checks its directory before the benchmark starts. Strips the extension, because each
+ * result format adds its own.
  */
 export function parseOutput(path: string): string {
   parseDirectory(dirname(path))

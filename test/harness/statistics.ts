@@ -6,7 +6,7 @@ export function percentile(sorted: ArrayLike<number>, share: number): number {
   return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? Number.NaN
 }
 
-/** The distribution of measured values. All except `count` are NaN if there are none. */
+/** The distribution of measured values. If there are no values, all fields except `count` are NaN. */
 export interface Distribution {
   readonly count: number
   readonly min: number
@@ -42,7 +42,7 @@ export function spreadOf(values: readonly (number | null)[]): Spread | null {
   return { median: (lower + upper) / 2, least, most: sorted.at(-1) ?? least }
 }
 
-/** Null if any of the values is unknown. */
+/** Returns the sum, or null if any part is unknown. */
 export function sum(parts: readonly (number | null)[]): number | null {
   return parts.reduce<number | null>((total, part) => (total === null || part === null ? null : total + part), 0)
 }

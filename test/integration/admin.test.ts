@@ -100,7 +100,7 @@ async function backUpAndRestore(admin: Admin, token: string): Promise<void> {
   const onProgress = ({ entries }: { readonly entries: number }) => {
     saved = entries
   }
-  // The tokens are saved, too, in one entry.
+  // The backup has one extra entry, which contains the access tokens.
   expect(await admin.backup(file, { onProgress })).toMatchObject({ entries: 101, time: expect.any(Date) })
   expect(saved).toBe(101)
   const stream = new PassThrough()
@@ -128,7 +128,7 @@ async function restoreAsTenant(admin: Admin, token: string, file: string): Promi
   expect(await tenant.restorePrefix(file, 'a/', { check: true })).toMatchObject({ ...found, written: 0 })
   expect(await tenant.restorePrefix(file, 'a/')).toMatchObject({ ...found, written: 1, time: expect.any(Date) })
   expect(await db.get('a/5')).toBe(5)
-  // The token may not use the owner of the first key.
+  // The first key, `a/x`, is owned by a key that the tenant's token cannot access.
   await db.run('put "z" 1; put "a/x" 1 ttl "z"; put "a/y" 1 ttl "a/5";')
   const withOwners = `${file}.owners`
   await admin.backup(withOwners)

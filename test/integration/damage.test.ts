@@ -20,7 +20,7 @@ it('a database that reads a damaged entry fails, and cannot be opened again', as
   try {
     const first = await openLocal({ directory })
     await first.put('a', 'A')
-    // The next slot merges the entry.
+    // A second write makes the node merge the first entry.
     await first.put('b', 'B')
     await first.close()
     // Simulate a crash, which leaves no digest of the data file.

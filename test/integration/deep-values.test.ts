@@ -128,7 +128,7 @@ const READS: Readonly<Record<string, () => Promise<unknown>>> = {
   'scan in a transaction': () => db.transact((tx) => collect(tx.scan('d/'))),
   'scan of a collection': () => collect(db.collection('d/', ANYTHING).scan(), 'd/'),
   watch: async () => {
-    // The first batch may be older than the latest writes, which then follow.
+    // The first batch may predate the latest writes, so keep reading until the watch has caught up.
     const found: Record<string, unknown> = {}
     const now = await db.revision()
     for await (const { changes, revision } of db.watch('d/', { after: 0 })) {

@@ -17,7 +17,7 @@ import { type HttpNode, startHttpNode } from '../support/http-node.ts'
 
 const codeOf = async (call: Promise<unknown>) => (await failure(call)).code
 
-/** The first batch of a watch is empty if the node has not merged the changes yet. */
+/** Returns the first non-empty batch. A watch starts with an empty batch if the node has not merged the changes yet. */
 async function firstChanges(watch: AsyncIterable<WatchBatch>) {
   for await (const { changes } of watch) if (changes.length > 0) return changes
   throw new Error('the watch has ended')
@@ -67,7 +67,7 @@ it('access tokens limit reads at a revision, counts and previous values', async 
   await admin.put('shop/a', 2)
 
   expect([await db.get('shop/a', { at }), await db.count('shop/', { at })]).toEqual([1, 1])
-  // The cluster's own records, such as the tokens, are not keys even for an administrator.
+  // Internal records, such as the tokens, are not counted as keys, even for an administrator.
   expect([await admin.count(''), await admin.count('', { at })]).toEqual([3, 3])
   expect(await db.count('shop/', { after: 'a' })).toBe(1)
   expect((await db.scan('shop/', { at, reverse: true, after: 'shop/a' }).next()).done).toBe(true)
@@ -93,7 +93,7 @@ it('access tokens limit reads at a revision, counts and previous values', async 
   expect((await get('/v1/count?prefix=shop/', token)).json()).toEqual({ count: 1 })
   expect((await get('/v1/count?prefix=shop/')).statusCode).toBe(401)
 
-  // The library does not show owners, so this looks at what the node sends.
+  // The library does not expose owners, so inspect the node's response directly.
   const session = await connectSession({ servers, token })
   onTestFinished(() => session.close())
   expect((await readPageAt(session, 'shop/', { at })).entries).toMatchObject([{ owner: HIDDEN_OWNER }])

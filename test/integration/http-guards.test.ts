@@ -80,7 +80,7 @@ describe('web pages', () => {
       'access-control-allow-origin': PAGE,
       'access-control-expose-headers': expect.stringContaining('etag'),
     })
-    // A page can also read why its request was rejected.
+    // Error responses have CORS headers too, so a web page can read why its request was rejected.
     const refused = await ask({ origin: PAGE, authorization: 'Basic eA==' })
     expect([refused.statusCode, refused.headers['www-authenticate']]).toEqual([401, 'Bearer'])
     expect(refused.headers['access-control-allow-origin']).toBe(PAGE)

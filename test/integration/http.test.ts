@@ -605,7 +605,7 @@ describe('query parameters', () => {
   it('are checked on all routes', async () => {
     const { paths } = JSON.parse((await ask('GET', '/v1/openapi.json')).text) as { readonly paths: object }
     const operations = Object.entries(paths).flatMap(([path, methods]) =>
-      // The APIs of other stores ignore them, as those stores do.
+      // Skip the APIs that emulate other stores. Like the originals, they ignore unknown query parameters.
       path.startsWith('/v1')
         ? Object.keys(methods).map((method) => [method.toUpperCase(), path.replace(/\{.*\}/, 'a')] as const)
         : [],
@@ -682,7 +682,7 @@ describe('bodies', () => {
       const [status, code] = await problem(put('/v1/kv/a', `"${'a'.repeat(9_000_000)}"`, headers))
       expect([status, code]).toEqual([413, 'limit_exceeded'])
     }
-    // Punctuation inside strings does not count.
+    // Brackets and commas inside strings do not count towards the limits.
     expect((await put('/v1/kv/a', JSON.stringify('[,"\\'.repeat(100)))).status).toBe(201)
     expect(await problem(put('/v1/kv/a', `"${'a'.repeat(11_000_000)}"`))).toEqual([
       413,

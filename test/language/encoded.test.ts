@@ -68,7 +68,7 @@ describe('a program on encoded lists and maps', () => {
       fc.assert(
         fc.property(cases, (given) => {
           const decoded = run(() => compileTree(given), given, asIs)
-          // Values that are not valid cannot be encoded.
+          // Skip cases with invalid values, which cannot be encoded.
           fc.pre(
             typeof decoded.outcome !== 'string' || !/^the (nesting of the )?parameter |costMax/.test(decoded.outcome),
           )

@@ -75,7 +75,7 @@ describe('a text too deeply nested', () => {
 })
 
 describe('a chain of calls', () => {
-  /** The longest chain, in which every call is nested `depth` times. */
+  /** Builds the longest allowed call chain, with every call nested `depth` levels deep. */
   const nestedChain = (open: string, close: string, depth: number) =>
     callChain(
       limits.callDepthMax,
@@ -88,7 +88,8 @@ describe('a chain of calls', () => {
     ['functions', 'abs(', ')'],
     ['templates', '$"{', '}"'],
   ])('does not overflow the stack at the limit if every call is nested in %s', (_name, open, close) => {
-    // The assignment and the call are two more levels. The last program has only two levels.
+    // In each program, the assignment and the call add two nesting levels. The last program has only two levels in
+    // total.
     const text = nestedChain(open, close, Math.floor((limits.callNestingMax - 2) / (limits.callDepthMax - 1)) - 2)
     expect(runs(text, 1_000)).toBe(true)
     expect(new Memory().run(text).value).toBe(1n)

@@ -28,7 +28,9 @@ const PUNCTUATION: ReadonlySet<string> = new Set(['(', ')', '[', ']', '{', '}', 
 /** Symbols that are not part of the language. The parser rejects them in any position. */
 const STRAY: ReadonlySet<string> = new Set(['&', '|', '$'])
 
-/** Start rules for the texts of a template. Those after the first are tokens only inside a template. */
+/**
+ * Start rules for the literal parts of a template string. All parts but the first are tokens only inside a template.
+ */
 const templateGrammar = ohm.grammar(
   String.raw`Texts <: Decree {
     head = templateHead<"\""> | templateHead<"'">

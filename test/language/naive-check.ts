@@ -47,7 +47,7 @@ class Checker implements NaiveFacts {
   readonly parameterPrefixes = new Set<string>()
   readonly #literals: readonly Value[]
   readonly #keeps = new Set<Expression>()
-  /** Null for bare statements. */
+  /** The module's programs, or null if the source consists of bare statements. */
   #programs: readonly Declaration[] | null = null
   /** The variables in scope. */
   #assigned = new Set<string>()

@@ -7,7 +7,7 @@ export function decimalDigits(value: number): readonly [whole: string, fraction:
   return [digits.slice(0, point).padEnd(point, '0'), digits.slice(point)]
 }
 
-/** Rounds as on paper: the first digit that is dropped decides. */
+/** Rounds the decimal representation, using the first dropped digit to decide the direction. */
 export function roundDecimal(value: number, places: number): number {
   const [whole, fraction] = decimalDigits(value)
   const kept = BigInt(whole + fraction.slice(0, places).padEnd(places, '0'))

@@ -3,7 +3,7 @@ import { decimalDigits } from './naive-decimal.ts'
 import { NaiveFault } from './naive-fault.ts'
 import { isKey, isNumber } from './naive-values.ts'
 
-/** The function `key`. */
+/** Implements the built-in function `key`. */
 export function joinKey(parts: readonly Value[], at: number): string {
   const key = parts.map((part) => (typeof part === 'string' ? stringPart(part) : numberPart(part, at))).join('/')
   if (!isKey(key)) throw new NaiveFault('invalid_key', at)
@@ -16,7 +16,10 @@ function stringPart(part: string): string {
   return part.replaceAll('%', '%25').replaceAll('/', '%2F').replaceAll('\0', '%00')
 }
 
-/** The number rounded down, followed by what remains. Negative numbers are counted from the lowest int. */
+/**
+ * Encodes a number as its floor followed by its fractional part. Negative numbers are encoded as an offset from the
+ * smallest int.
+ */
 function numberPart(part: Value, at: number): string {
   if (!isNumber(part) || part < -(2n ** 63n) || part >= 2n ** 63n) throw new NaiveFault('invalid_key', at)
   const floor = typeof part === 'bigint' ? part : BigInt(Math.floor(part))

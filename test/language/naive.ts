@@ -122,7 +122,7 @@ class Ending {
 }
 
 const SCAN_MAX = 4_000
-/** A hundred years in ms, with every leap day. */
+/** Ten years of 365.25 days, in ms. */
 const TTL_MAX = 315_576_000_000n
 
 class Run {
@@ -131,7 +131,7 @@ class Run {
   readonly #world: World
   /** Counts how often null was added to a string, or a variable that depends on such a sum was read. */
   #nullsAdded = 0
-  /** Tracks which variables depend on such a sum. */
+  /** Tracks which variables depend on the result of adding null to a string. */
   #withNull = new Map<string, boolean>()
   #variables = new Map<string, Value>()
   readonly #read: Set<string>
@@ -337,7 +337,7 @@ class Run {
     return items
   }
 
-  /** Assigns the names before each iteration. */
+  /** Assigns the loop variables before each iteration. */
   *#iterations({ names, each }: For | Comprehension): Iterable<void> {
     const before = this.#nullsAdded
     const all = this.#value(each)

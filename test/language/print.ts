@@ -219,7 +219,10 @@ class Layout {
     return this.#anything(each)
   }
 
-  /** In `put f(x) -1`, the key is the variable `f`. */
+  /**
+   * Parenthesizes a call used as a key if it would be ambiguous. For example, `put f(x) -1` parses with the variable
+   * `f` as its key.
+   */
   #putKey({ key, value }: Put): Expression {
     const isAmbiguous = key.type === 'call' && key.args.length === 1 && value.type !== 'literal'
     return isAmbiguous ? this.#parenthesized(key) : this.#key(key)
@@ -408,7 +411,7 @@ class Layout {
 
   #get({ type, key }: Get): Get {
     const at = this.#put(type)
-    // Before these names, "expires" would be a variable.
+    // These names need parentheses, or they would parse as clause keywords after a variable called `expires`.
     const isClause = type === 'expires' && key.type === 'variable' && ['after', 'limit', 'ttl'].includes(key.name)
     return { type, key: isClause ? this.#parenthesized(key) : this.#key(key), at }
   }

@@ -8,9 +8,9 @@ import { randomFields, randomType, valueOfType } from './random-type.ts'
 import { randomState } from './random-value.ts'
 import { render } from './spelling.ts'
 
-/** Two of these shadow built-in functions. */
+/** Names for helper programs. Two of them shadow built-in functions. */
 const HELPERS = ['helper', 'upper', 'program', 'append', '__proto__', 's']
-/** Most of these are also names that the bodies assign. */
+/** Parameter names. Most of them are also variables that the generated bodies assign. */
 const PARAMETERS = ['i', 's', 'l', 'm', 'e', 'keep', 'export', 'int', '__proto__']
 
 /** Modules that export only `main`, with arguments for it. `size` is the approximate number of nodes in each program. */

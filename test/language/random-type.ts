@@ -32,7 +32,7 @@ export function kindOfType(type: Type): Kind {
   return type.kind === 'any' ? 'null' : type.kind
 }
 
-/** A value that usually has the type. It can be wrong at any depth. */
+/** Generates a value that usually matches `type`, but occasionally has a mismatch at some depth. */
 export function valueOfType(choices: Choices, type: Type): Value {
   if (type.kind === 'any' || choices.chance(2)) {
     return randomValue(choices, choices.pick(['null', 'int', 'float', 'string', 'list', 'map']), 1)

@@ -53,7 +53,8 @@ function reader(of: ohm.Grammar): (text: string) => Tree | null {
       if (this.ctorName === 'Stop') return this.sourceString
       // The names of lexical rules start with a lowercase letter.
       if (/^[a-z]/.test(this.ctorName)) return [this.ctorName, this.sourceString]
-      // Rules may have optional parts that older ones do not have, as long as these are absent.
+      // Omit empty children, so that optional parts added since an older release do not change the tree when they are
+      // absent.
       return [this.ctorName, ...trees(children).filter((child) => child.length > 0)]
     },
   })
@@ -64,7 +65,7 @@ function reader(of: ohm.Grammar): (text: string) => Tree | null {
 }
 
 const readToday = reader(grammar)
-/** Texts without names are the same for every release, so each text is parsed only once. */
+/** Caches the current grammar's trees, because a text without identifiers is the same for every release. */
 const treesToday = new Map<string, Tree | null>()
 
 /**
@@ -106,7 +107,7 @@ describe.each(RELEASES)('programs of release $file keep their trees', (release) 
       .flatMap(({ program }) =>
         [...newer.map((name) => [name]), mixed].map((names) => renamed(release, program, names)),
       )
-    // A program without names is the same each time.
+    // Remove duplicates, because renaming does not change a program that has no identifiers.
     const kept = new Map([...new Set(texts)].map((text) => [text, keepsItsTree(release, text)]))
     expect(texts.filter((text) => kept.get(text)).length).toBeGreaterThan(1_000)
   })

@@ -11,7 +11,7 @@ export function pickQuote(style: Choices | null): string {
   return style?.chance(30) ? "'" : '"'
 }
 
-/** A text of a template, without the quotes or braces around it. */
+/** Spells a literal part of a template string, without the surrounding quotes or braces. */
 export function spellTemplateText(value: string, quote: string, style: Choices | null): string {
   return spellText(value, quote, style).replace(/[{}]/g, '$&$&')
 }
@@ -105,7 +105,7 @@ export function render(tokens: readonly string[], style: Choices | null): string
 function needsSpace(before: string, next: string): boolean {
   if (/\w$/.test(before) && /^\w/.test(next)) return true
   if (/^\d/.test(before) && next.startsWith('.')) return true
-  // In a template, two opening braces are text.
+  // In a template, two adjacent opening braces would be read as an escaped brace.
   if (/.\{$/s.test(before) && next.startsWith('{')) return true
   return before === '/' && next.startsWith('/')
 }

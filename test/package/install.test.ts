@@ -55,7 +55,7 @@ beforeAll(async () => {
   makeProject(project)
   const install = async (source: string) =>
     succeed(project, ['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', source])
-  // Building a clone takes minutes, so the short form installs the build of this tree.
+  // Building a clone takes minutes, so the short test run installs this tree's existing build.
   if (IS_SHORT) return void (await install(await pack(ROOT, '--ignore-scripts')))
   // Installing a git dependency requires git.
   const hasGit = spawnSync('git', ['--version']).status === 0
@@ -186,7 +186,8 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
       }`
     for (const file of ['use.mts', 'use.cts', 'use.ts']) writeFileSync(join(project, file), use)
     const compiler = join(process.cwd(), 'node_modules/typescript/lib/tsc.js')
-    // .ci/run supplies the newest compiler. It cannot be a dependency here, because its command has the same name.
+    // .ci/run supplies the newest TypeScript compiler. It cannot be a dependency, because its `tsc` command would clash
+    // with that of our own version.
     const newest = process.env.NEWEST_TSC || compiler
     const check = (tsc: string, ...args: string[]) =>
       succeed(project, [process.execPath, tsc, '--noEmit', '--strict', '--target', 'es2022', ...args])
@@ -201,7 +202,7 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
     for (const command of ['decree-server', 'decree-client', 'decree-start']) {
       expect(await succeed(project, npx(command, '--help'))).toContain(`Usage: ${command} `)
     }
-    // Loads packages that no other command needs.
+    // `cert init` loads packages that no other command needs.
     expect(await succeed(project, npx('decree-client', 'cert', 'init'))).toContain('ca.pem and ca-key.pem written')
     const port = String(randomInt(20_000, 32_000))
     const said = await succeed(project, npx('decree-start', '--port', port), 'put "a" "b";\n\nget "a";\n\n')

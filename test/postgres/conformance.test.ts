@@ -77,7 +77,7 @@ describe.each(TARGETS)('on %s,', (_, options) => {
       return () => session.close()
     })
 
-    // The cases differ in their programs, and hardly in their SQL, so a sample is enough for the second set of statements.
+    // The cases generate nearly the same SQL, so a sample is enough to test the SQL for distributed databases.
     const stride = options.engine === undefined ? 1 : rounds(1, 8)
     describe.each([...readCases()])('%s:', (_, all) => {
       const cases = all.filter((_, index) => index % stride === 0)
@@ -85,7 +85,7 @@ describe.each(TARGETS)('on %s,', (_, options) => {
     })
   })
 
-  /** These tests run the statements that a single client does not need. */
+  /** These tests cover the SQL statements that only run when there are several clients. */
   describe('two processes', () => {
     const { schema, open, connect } = inNewSchema({ ...options, revisions: REVISIONS })
     let engine: PostgresEngine

@@ -40,7 +40,7 @@ async function contentOf(db: Database): Promise<readonly unknown[]> {
   return entries
 }
 
-/** The rejected commands must write nothing, or the copy that follows them would fail. */
+/** Checks that entries with owners are rejected. The commands must write nothing, or the subsequent copy would fail. */
 async function expectOwnersRejected(db: Database, from: string, gateway: string, url: string): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'decree-copy-'))
   const file = join(directory, 'b.gz')

@@ -207,7 +207,7 @@ describe('a store in PostgreSQL', () => {
       await older.connect()
       onTestFinished(() => older.end())
       await db!.run('put "a" 100; put "c" 0;')
-      // Holding a lock on `meta` makes this count as one of the store's transactions.
+      // Holding a lock on `meta` makes the store treat this open transaction as one of its own.
       await older.query(`BEGIN; SELECT pg_current_xact_id() FROM "store ${schemas}".meta`)
       return db!
     }
@@ -389,11 +389,11 @@ describe('with the statements for distributed databases', () => {
     for (let n = 0; n < 10; n += 1) {
       const { revision } = await both[n % 2]!.put(n < 5 ? 'same' : `other ${n}`, n)
       expect(revision).toBeGreaterThan(last)
-      // Earlier releases name sessions after the lower revisions of a transaction.
+      // The lower revisions in a transaction's range are avoided, because earlier releases use them as session names.
       expect(revision % 1_024n).toBeGreaterThan(514n)
       last = revision
     }
-    // Each connection has taken one block, and discarded none.
+    // Each connection has reserved one block of revisions, and has not discarded any.
     expect(drawn()).toBe(before + 200)
   })
 

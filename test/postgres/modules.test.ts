@@ -10,7 +10,7 @@ import { type EngineOptions, PostgresEngine } from '../../node/postgres/index.ts
 import { BackupPiece, type RestoreRequest } from '../../proto/gen/decree/v1/store.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 
-/** Deep nesting sends `add` to the parser's thread. */
+/** A module whose `add` program is nested deeply enough to be parsed on the parser thread. */
 const counter = (step: number) => `module counter;
 export program add(name: string) {
   put key("count", name) (get key("count", name)) + ${'('.repeat(13)}${step}${')'.repeat(13)};
@@ -55,7 +55,7 @@ test('a repeated call fetches its keys together with the summary, and does not f
   const fetched = query.mock.calls
     .map(([sent]) => sent as unknown as { text: string; values: Buffer[][] })
     .filter(({ text }) => text.includes('WHERE key = ANY'))
-    // The tokens come first. They are also read in the background.
+    // Drop each query's first key, which holds the access tokens. This also removes the background reads of the tokens.
     .map(({ values: [keys = []] }) => keys.slice(1).map(String))
     .filter((keys) => keys.length > 0)
   expect(fetched).toEqual([[keysOfModule('counter')[0], 'count/b']])

@@ -219,7 +219,7 @@ describe('a replica that was promoted', () => {
     await replica.kill()
     await replica.restart()
     expect(await why(openRedisStore(replica.url))).toBe(sentence())
-    // The original server has no mark, either in memory or in its file.
+    // The original server is not marked as a copy, either in memory or in its append-only file.
     await put(store, 2)
     await store.close()
     await server.kill()

@@ -136,7 +136,7 @@ describe('a Redis that is not for this node', () => {
 
   it('is refused if the password is wrong, which is not repeated', async () => {
     vi.stubEnv('REDISCLI_AUTH', 'right')
-    // If this Redis has no password, the variable must be meant for another one.
+    // If this Redis needs no password, `REDISCLI_AUTH` is assumed to be meant for a different server.
     expect(await refusal(server.url)).toBe('')
     await server.command('CONFIG', 'SET', 'requirepass', 'right')
     expect(await refusal(server.url)).toBe('')

@@ -21,7 +21,8 @@ async function emptyRedis(options: Parameters<typeof openRedisStore>[1] = {}): P
 }
 
 /**
- * Runs the tests that all stores must pass. They are imported under a unique name, because they may already be loaded.
+ * Runs the tests that all stores must pass. The query string `name` bypasses the module cache, because the files may
+ * already have been imported.
  */
 async function loadTests(name: string): Promise<void> {
   for (const file of readdirSync(STORE).filter((file) => /^store-.*\.test\.ts$/.test(file))) {

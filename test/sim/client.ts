@@ -14,17 +14,17 @@ export interface ClientManners {
   thinkMs: number
   /** Time without a response after which a call is sent again, to another node, in ms. */
   patienceMs: number
-  /** A call is sent to two nodes concurrently. */
+  /** The probability that a call is sent to two nodes concurrently. */
   twice: number
-  /** A call is abandoned after `patienceMs` instead of being retried. */
+  /** The probability that a call is abandoned after `patienceMs` instead of being retried. */
   givesUp: number
-  /** After abandoning a call, the client asks for its outcome. */
+  /** The probability that the client asks for the outcome of a call that it has abandoned. */
   asksOutcome: number
-  /** A call is sent in a dedicated session, as in LattiStore's contract. */
+  /** The probability that a call is sent in a dedicated session, as in LattiStore's API. */
   oneShot: number
   /**
-   * A call is sent to a random node first, regardless of the known leader. That node may be a deposed leader that does
-   * not know it.
+   * The probability that a call first goes to a random node instead of the known leader. That node may be a deposed
+   * leader that still believes it leads.
    */
   wanders: number
   /** Maximum number of concurrent calls in a session. */
@@ -46,12 +46,12 @@ interface Open {
   copies: number
   /** Whether a node has rejected a copy as `overloaded`. */
   isRefused: boolean
-  /** The session in which its copies were sent. */
+  /** The session in which all copies of the call were sent. */
   session: string
   /** Whether the client asks for the outcome instead of retrying the call. */
   asks: boolean
   attempts: number
-  /** Number of attempts. The timers of earlier attempts do nothing. */
+  /** Identifies the current attempt, so that timers from earlier attempts can be ignored. */
   turn: number
   readonly ended: () => void
 }
@@ -81,7 +81,9 @@ export class Client {
   #processes = 0
   #shots = 0
   #target: string
-  /** During the storm, calls may be abandoned. Afterwards they are retried until they are answered. */
+  /**
+   * Whether fault injection has ended. From then on, calls are retried until they are answered, and never abandoned.
+   */
   #isCalm = false
 
   constructor(name: string, world: World, manners: ClientManners, random: Random) {
@@ -324,9 +326,7 @@ export class Client {
     }
   }
 
-  /**
-   * Handles a response to a finished call, that is, to another copy of it. That copy must not have been executed again.
-   */
+  /** Handles a response to a duplicate of a finished call, and checks that the call was not executed twice. */
   #late(number: number, response: Response): void {
     if (response.type === 'failed' && response.code === 'settled') this.#world.witness.saw('settled request refused')
     const revision = this.#committed.get(number)

@@ -113,8 +113,8 @@ export class Decrees {
   }
 
   /**
-   * To be called when a node forwards a request together with its promise. The leader may answer a read with the state of
-   * this moment (rule E), however long the request takes to arrive.
+   * Call this when a node forwards a request together with its promise. Under rule E, the leader may answer a read with
+   * the state as of this moment, however long the request takes to arrive.
    */
   forwarded(request: Request): void {
     if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answered)
@@ -236,7 +236,7 @@ export class Decrees {
     }
   }
 
-  /** `last`: the last revision of the decree. */
+  /** `last` is the decree's last revision. */
   #addEntry(slot: number, key: string, { revision, version, value }: PatchEntry, last: number): void {
     if (revision <= this.#revision || revision > last) fail(`slot ${slot} writes ${key} at revision ${revision}`)
     const before = this.#versions.get(key) ?? -1

@@ -152,8 +152,8 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // Long enough for every node to notice that there was no leader, and for keys to expire during the outage. Injected
-    // only once, because a cluster that is always down makes no progress.
+    // The outage lasts long enough for every node to notice the lack of a leader, and for keys to expire. It is
+    // injected only once, because a cluster that is always down makes no progress.
     name: 'outage',
     strike: (world, random) => {
       if (!world.isSetUp || world.hasHadOutage) return false
@@ -184,7 +184,7 @@ export const FAULTS: readonly Fault[] = [
     }),
   },
   {
-    // Long enough for the other members to discard what the absent member has missed.
+    // The absence lasts long enough for the other members to discard what the absent member has missed.
     name: 'long absence',
     strike: (world, random) => {
       const running = world.machines.filter(({ isRunning, leads }) => isRunning && !leads)
@@ -408,7 +408,7 @@ export const FAULTS: readonly Fault[] = [
     }),
   },
   {
-    // Simulates a host that knows a better place for the leader. The chosen member may be unfit to lead.
+    // Simulates leader placement requesting a handoff to a specific member, which may be unfit to lead.
     name: 'handed to one member',
     strike: (world, random) => {
       const leader = world.machines.find(({ leads, isPaused }) => leads && !isPaused)

@@ -50,7 +50,7 @@ export class SimFiles {
   readonly #random: Random
   /** Content on the disk. */
   readonly #files = new Map<number, Uint8Array>()
-  /** Cached writes. The operating system shows the files with them applied. */
+  /** Writes in the operating system's cache. Reads see them, although they are not on the disk yet. */
   #writes: Write[] = []
   /** Removed files, which a power cut may bring back. */
   readonly #removed = new Map<number, Uint8Array>()
@@ -61,7 +61,7 @@ export class SimFiles {
     this.#random = random
   }
 
-  /** `isHeld`: whether the process still has the disk. `failed` is called when a write has failed. */
+  /** `isHeld` returns whether the process still owns the disk. `failed` is called when a write fails. */
   open(take: Take, user: DiskUser, isHeld: () => boolean, failed: (failure: DiskFailure) => void): SegmentFiles {
     return {
       place: this.#place,

@@ -46,7 +46,7 @@ export class HistoryReader {
     this.#world.schedule.after(random.between(10, 150), () => this.begin())
   }
 
-  /** From now on, every node with a history must answer. */
+  /** Called when fault injection ends. From then on, every node that keeps a history must respond. */
   calm(): void {
     this.#answered.clear()
   }

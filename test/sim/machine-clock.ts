@@ -1,4 +1,4 @@
-/** Other members use a reported clock reading for 5 s, and it may have spent additional time in transit. */
+/** How long a clock reading can affect other members: they use it for 5 s, and it may also be delayed in transit. */
 const REMEMBERED_MS = 6_000
 
 /** The skew of a machine's wall clock. */

@@ -53,7 +53,10 @@ export interface MachineOptions {
   readonly clockRate: number
   /** Usual time in ms to parse a large program. Some take much longer. */
   readonly parseMs: number
-  /** The time that each step of work seems to take, ms. If it is long, the node divides its work into many turns. */
+  /**
+   * The simulated duration of each step of work, in ms. Long steps make the node spread its work over many event loop
+   * turns.
+   */
   readonly workStepMs: number
   /** The time until the next turn of the event loop, ms. Messages can arrive in between. */
   readonly turnMs: number
@@ -91,7 +94,7 @@ export class Machine {
   #engine: Engine | null = null
   /** Null if ticks are never deferred. */
   #resting: RestingTicks | null = null
-  /** Null until it is open. */
+  /** The store, or null until it has been opened. */
   #store: DurableStore | null = null
   /** Writes given to the store that are not yet in the log, in order. */
   #unwritten: Writes[] = []
@@ -107,7 +110,7 @@ export class Machine {
   /** The process crashes after this many actions. Infinity means never. */
   #actionsLeft = Number.POSITIVE_INFINITY
   #losesPower = false
-  /** When the node had last compared all its data, by its clock. */
+  /** When the node last finished comparing all its data, according to its own clock. */
   #comparedMs = 0
   /** The previous process, if it has lost the disk to the current one. */
   #shadow: Shadow | null = null
@@ -194,7 +197,7 @@ export class Machine {
     // A power cut also affects data that a killed process has left in the operating system's cache.
     if (!this.#isRunning && kind === 'kill') return
     if (!this.disk.isDeleted) return this.#crash(kind)
-    // The data is lost with the process, which must not happen to a majority.
+    // The files were deleted, so a crash loses the data. That must not happen to a majority of the nodes.
     if (this.#world.mayLoseDisk(this)) this.wipe()
   }
 
@@ -655,7 +658,7 @@ export class Machine {
           )
         },
         fatal: (why, error, isRemoved) => {
-          // The storage has reported that, too.
+          // Write errors are handled separately, because the storage layer also reports them.
           if (error instanceof WriteError) return
           if (isRemoved !== true) return this.#broke(`${this.name}, which was not removed, stopped: ${why}`, error)
           if (life !== this.#life) return this.endShadow()

@@ -5,7 +5,9 @@ import { Failure } from './failure.ts'
 import { run } from './run.ts'
 import { runSeries, type Series } from './series.ts'
 
-/** With fewer seeds, some faults and events may be missing by chance, so that is not an error. */
+/**
+ * The minimum number of seeds at which coverage gaps are errors. A shorter series may miss faults and events by chance.
+ */
 const VACUITY_SEEDS_MIN = 300
 
 interface Given {
@@ -45,7 +47,7 @@ if (given.mutants !== undefined) process.exitCode = (await huntMutants(given.mut
 else if (given.trace !== undefined) process.exitCode = (await trace(given.trace)) ? 0 : 1
 else process.exitCode = (await storm()) ? 0 : 1
 
-/** Imported only when needed, because it loads the TypeScript compiler. */
+/** Imports `hunt.ts` lazily, because it loads the TypeScript compiler. */
 async function huntMutants(which: string | true): Promise<boolean> {
   const { hunt } = await import('./hunt.ts')
   return hunt(which === true ? '' : which, given.workers, given.seeds)

@@ -17,7 +17,7 @@ export function isMember({ truth }: World, { identity }: Machine): boolean {
   return truth.config?.members.some(({ id }) => id === identity) === true
 }
 
-/** A machine that can become a member: one that was removed, without its data, or a new one. */
+/** Returns a machine that can become a member: either a new machine, or a removed one with its data wiped. */
 function newcomer(world: World, random: Random): Machine | undefined {
   const removed = world.machines.filter(({ isRemoved }) => isRemoved)
   if (removed.length > 0 && random.chance(0.5)) {
@@ -28,7 +28,7 @@ function newcomer(world: World, random: Random): Machine | undefined {
   return world.machines.length < MACHINES_MAX ? world.addMachine() : undefined
 }
 
-/** Long enough for the leader to attempt a failed handoff to every other member. */
+/** How long handoff messages are dropped. This gives the leader time to try every other member. */
 const HAND_OVERS_LOST_MS = 1_000
 
 /** A request is lost if the leader hands off before executing it, so operators retry. */

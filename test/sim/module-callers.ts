@@ -10,7 +10,7 @@ import { CALL_PREFIX, type ModuleTruth, mayCall, type Rules } from './module-tru
 import { leaderIn, Operator } from './operator.ts'
 import type { World } from './world.ts'
 
-/** Appears in the message of a failed call, unless that is redacted. */
+/** Text that appears in a failed call's error message, unless the message is redacted. */
 const SECRET = 'secret'
 
 const VERSIONS = [
@@ -33,7 +33,7 @@ interface ModuleCall {
   readonly id: string
   readonly request: Request
   readonly isReadOnly: boolean
-  /** The rules when the operator had last received a confirmation before the call. */
+  /** The rules as of the operator's last acknowledged change before this call. */
   readonly confirmed: Rules
 }
 
@@ -51,7 +51,7 @@ export class ModuleCallers {
   readonly #calls: ModuleCall[] = []
   #confirmed: Rules
 
-  /** `mayRepeat`: the clocks are good enough for records to be held for as long as they should be. */
+  /** `mayRepeat` is true if the clocks are accurate enough for request records to last their full retention period. */
   constructor(world: World, random: Random, mayRepeat: boolean) {
     this.#world = world
     this.#random = random
@@ -61,7 +61,7 @@ export class ModuleCallers {
     this.#confirmed = this.#truth.current
   }
 
-  /** Continues until the storm is over. */
+  /** Starts the operator and the service, which run until fault injection ends. */
   begin(): void {
     this.#operator.secure(() =>
       this.#grant(() => {
@@ -126,7 +126,7 @@ export class ModuleCallers {
     world.network.send('c service', machine.name, () => machine.submit(call.request, 1_000, answered, () => undefined))
   }
 
-  /** `hadWritten`: the write of another copy was chosen before this copy was sent. */
+  /** `hadWritten` is true if another copy's write was chosen before this copy was sent. */
   #check(call: ModuleCall, hadWritten: boolean, response: Response): void {
     if (response.type === 'committed') {
       const ran = String(response.value)
@@ -142,7 +142,7 @@ export class ModuleCallers {
     if (!this.#truth.since(call.confirmed).some((rules) => mayFail(call, code, rules))) {
       fail(call, `failed without a reason: ${code}: ${message}`)
     }
-    // A token without any grant leaves no record.
+    // No result is recorded for a call whose token has no grants.
     if (code !== 'not_allowed') this.#checkRecord(call, response)
     if (message.includes('logged')) this.#world.witness.saw('failure of a stored program redacted')
   }

@@ -6,7 +6,7 @@ import { Failure } from './failure.ts'
 /** A call that writes puts `VERSION TOKEN_HASH` under this prefix, followed by the id of the call. */
 export const CALL_PREFIX = 'call/'
 
-/** What determines the result of a call, from one revision until the next change. */
+/** The module version and tokens that determine a call's result, from `revision` until the next change. */
 export interface Rules {
   readonly revision: number
   /** The deployed version of the module `app`; null if there is none. */
@@ -57,7 +57,7 @@ export class ModuleTruth {
     }
   }
 
-  /** A call with the token `hash` has run this version at this revision. */
+  /** Checks that the token `hash` was allowed to run this module version at this revision. */
   checkRun(revision: number, version: string, hash: string): void {
     const rules = this.#history.findLast((each) => each.revision <= revision) ?? FIRST
     if (!mayCall(rules, hash)) throw new Failure('modules', `a call ran without a grant at revision ${revision}`)

@@ -1,8 +1,8 @@
 /** Replaces one text in a source file. */
 interface Edit {
-  /** Relative to the project's directory. */
+  /** The path relative to the project root. */
   readonly file: string
-  /** Must occur exactly once in the file. */
+  /** The text to replace, which must occur exactly once in the file. */
   readonly from: string
   readonly to: string
 }

@@ -70,7 +70,7 @@ export function leaderIn(response: Response, world: World): Machine | undefined 
 function isDone(response: Response): boolean {
   if (response.type === 'committed') return true
   if (response.type !== 'failed' || response.code === 'overloaded') return false
-  // A repeated request to revoke a token finds none.
+  // A retried revocation fails this way if an earlier attempt has already removed the token.
   if (response.message.startsWith('There is no token')) return true
   throw new Failure('access', `the operator was refused: ${response.message}`)
 }

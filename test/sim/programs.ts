@@ -28,7 +28,7 @@ export function outcomeOf(job: ParseJob): ParseOutcome {
   return known(OUTCOMES, job.shape, () => parseShape(job))
 }
 
-/** False if the text is not a valid program. */
+/** Whether the program can write. Returns false for an invalid program. */
 export function canWrite(text: string): boolean {
   const named = parseNamedCall(text)
   if (named !== undefined) return !named.isReadOnly

@@ -26,9 +26,9 @@ export const HANDOFF_TO_RESTARTED: Fault = {
 }
 
 /**
- * A minority is down until the others have dropped tombstones. These members follow the leader in ring order, so in a
- * cluster of five, the two ask each other first. The second returns together with the first, or when the first has received
- * a whole snapshot.
+ * Keeps a minority down until the other members have dropped tombstones. The absent members are the leader's successors
+ * in ring order, so in a cluster of five, the two try to catch up from each other first. The second restarts either
+ * together with the first, or after the first has received a whole snapshot.
  */
 export const MINORITY_ABSENT: Fault = {
   name: 'long absence of a minority',
@@ -55,12 +55,15 @@ export const MINORITY_ABSENT: Fault = {
   },
 }
 
-/** A member is removed while it is down, and returns when no member that it knows is left. */
+/** A member is removed while it is down, and restarts after all the members that it knows have been replaced. */
 export const REMOVED_WHILE_ABSENT = afterOthersAreReplaced('removed while all others are replaced', (world, absent) =>
   remove(world, absent, () => restart(absent)),
 )
 
-/** A member returns when no member that it knows is left. The new members have no leader, and no majority without it. */
+/**
+ * A member restarts after all the members that it knows have been replaced. The new members have no leader, and need
+ * the restarted member to form a majority.
+ */
 export const NEEDED_AFTER_ABSENCE = afterOthersAreReplaced('needed after all others are replaced', (world, absent) => {
   const running = world.machines.filter((machine) => machine !== absent && isMember(world, machine))
   const lost = running.sort((a, b) => Number(b.leads) - Number(a.leads)).slice(0, running.length / 2)

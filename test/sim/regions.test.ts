@@ -66,7 +66,8 @@ async function medians(isForwarding: boolean, text = INCREMENT): Promise<readonl
   const regions = [...machines].sort((a, b) => Number(b.leads) - Number(a.leads))
   const nameOf = (region: number) => regions[region]?.name ?? ''
   for (const [one, other, ms] of ROUND_TRIPS_MS) network.part(nameOf(one), nameOf(other), ms / 2)
-  // Nodes use the shortest of their recent round trips, so the ones from before the change must be forgotten first.
+  // Nodes use their shortest recent round-trip time, so wait until the samples from before the added delays have
+  // expired.
   await schedule.run(schedule.now + 5_000)
 
   const waits = regions.map((beside): readonly number[] => {

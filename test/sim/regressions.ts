@@ -10,8 +10,9 @@ export interface Regression {
 }
 
 /**
- * Each seed must pass, and its witness must occur. A change of the nodes or of the simulator can move a seed away from its
- * situation. To find another one, run `npm run sim -- --seeds 300 --nodes N`, which lists the seeds that reach each one.
+ * Each seed must pass, and its witness must occur. After a change to the nodes or the simulator, a seed may no longer
+ * reach its situation. To find a replacement, run `npm run sim -- --seeds 300 --nodes N`, which lists the seeds that
+ * reach each situation.
  */
 export const REGRESSIONS: readonly Regression[] = [
   {

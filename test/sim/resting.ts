@@ -47,7 +47,7 @@ export class RestingTicks {
   sent({ body }: Message): void {
     if (!this.#isTicking || !URGENT.has(body.type)) return
     this.#urgent = body.type
-    // This tick only happened because another event triggered it.
+    // If the alarm is not due yet, this tick ran only because another event happened to trigger it.
     if (this.#restMs > ROUNDING_MS) this.#fail(`had set no alarm for its ${body.type}`)
   }
 
@@ -64,7 +64,7 @@ export class RestingTicks {
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
-    // After a pause, every tick is late.
+    // Skip the check if the alarm is overdue, because every tick is late after the process was paused.
     if (now === this.#tickedAt && now <= this.#ringsAt) {
       this.#world.witness.saw('tick put off')
       if (this.#urgent !== null) this.#fail(`has put off the tick for its ${this.#urgent}`)
@@ -84,8 +84,8 @@ export class RestingTicks {
 }
 
 /**
- * Excludes `accept` and `handoff`: a decree that only drops idle sessions may be late, and so may the check of the
- * leader's clock.
+ * The message types that a deferred tick must not delay. `accept` and `handoff` are excluded, because a decree that
+ * only drops idle sessions may be late, and so may the check of the leader's clock.
  */
 const URGENT: ReadonlySet<Message['body']['type']> = new Set(['heartbeat', 'preVote', 'prepare'])
 

@@ -42,12 +42,12 @@ const CALM_MS_MAX = 90_000
 const RESTORE_SHARE = 0.15
 /** Share of the runs in which clients need access tokens. */
 const TENANTS_SHARE = 0.25
-/** Share of the other runs in which a module is deployed and called. */
+/** Share of the runs without tenants in which a module is deployed and called. */
 const MODULES_SHARE = 0.25
 
 /**
- * Simulates a cluster from its first start. During the storm, faults strike, and nothing may be lost, duplicated or
- * reordered. During the calm that follows, all work must be finished. Throws a `Failure`.
+ * Simulates a new cluster. In the first phase (the storm), faults are injected, and no write may be lost, duplicated or
+ * reordered. In the second phase (the calm), all work must finish. Throws a `Failure`.
  */
 export function run(seed: number, size: 3 | 5, trace: ((line: string) => void) | null = null): Promise<RunResult> {
   return new Run(seed, size, trace).result()
@@ -126,7 +126,7 @@ class Run {
     for (const machine of machines) schedule.after(this.#random.between(0, 300), () => machine.start())
     const setup = this.#workloads.flatMap((workload) => workload.setup)
     const begin = (): void => {
-      // A backup can only be restored before there are other entries.
+      // These clients start only now, because a restore requires an empty store.
       this.#tenants?.begin()
       this.#moduleCallers?.begin()
       this.#inTurn(setup, () => {

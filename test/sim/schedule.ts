@@ -1,7 +1,7 @@
 import { nextTick } from '../../proto/util/timers.ts'
 import { Failure } from './failure.ts'
 
-/** More than any run needs. It stops a run in which nodes keep creating events forever. */
+/** A limit that stops a run in which nodes create events forever. No normal run reaches it. */
 const EVENTS_MAX = 5_000_000
 
 /** A queue of events ordered by time. Simultaneous events run in the order in which they were scheduled. */

@@ -26,7 +26,7 @@ export class Series {
   readonly witnesses = new Map<string, number>()
   /** The seeds that reached each rare situation. */
   readonly rareSeeds = new Map<RareWitnessName, number[]>(RARE_WITNESSES.map((name) => [name, []]))
-  /** Keyed by seed. */
+  /** The event log hash of each run, by seed. */
   readonly hashes = new Map<number, string>()
   /** Seeds whose history a checker could not decide. */
   readonly undecided: number[] = []

@@ -43,8 +43,9 @@ export class Shadow {
 
   /**
    * Checks the response to a request that arrived after the takeover. The successor may have promised a higher ballot,
-   * so this process must not count itself when it confirms a read. The resulting stale read is too rare to wait for: it
-   * needs an election and a write elsewhere before this process hands off or receives a write.
+   * so this process must not count itself when it confirms a read. This rule is checked directly, because breaking it
+   * rarely causes a stale read: an election and a write would have to happen elsewhere before this process hands off or
+   * receives a write.
    */
   checkResponse({ kind }: Request, response: Response): void {
     if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return

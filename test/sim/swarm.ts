@@ -26,7 +26,7 @@ export interface Swarm {
   /** Whether any node keeps a history. */
   readonly hasHistory: boolean
   readonly faults: readonly { readonly fault: Fault; readonly everyMs: number }[]
-  /** Whether members change during the storm. After it, the leader of the idle cluster is removed. */
+  /** Whether membership changes during fault injection. If so, the leader is also removed once the cluster is idle. */
   readonly changesMembers: boolean
   /** Whether a minority stays down during the calm until the others have finished all work. */
   readonly leavesMinorityDown: boolean
@@ -109,13 +109,15 @@ function withNewMembers(swarm: Swarm, fault: Fault): Swarm {
   return { ...undisturbed(swarm), stormMs: 10_000, manners: { ...swarm.manners, thinkMs: 200 }, faults }
 }
 
-/** Nodes lead immediately after their start. The disks are fast, and few requests arrive in between. */
+/** Nodes become leader immediately after restarting. The disks are fast, and few requests arrive before the handoff. */
 function withEarlyLeaders(swarm: Swarm): Swarm {
   const faults = [{ fault: HANDOFF_TO_RESTARTED, everyMs: 300 }]
   return { ...undisturbed(swarm), manners: { ...swarm.manners, thinkMs: 200 }, faults, commitMs: 0.2 }
 }
 
-/** Reads reach leaders that are deposed and do not know it. On slow disks, they do not wait for the slot in flight. */
+/**
+ * Reads reach leaders that are unaware of being deposed. On slow disks, the reads do not wait for the slot in flight.
+ */
 function withStaleLeaders(swarm: Swarm): Swarm {
   const faults = FAULTS.filter(({ name }) => name === 'leader hears late' || name === 'disk taken over')
   return {
@@ -222,7 +224,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   const faults = FAULTS.filter(
     ({ name }) => drawnApart.get(name) ?? random.chance(name === 'disk wiped' ? 0.08 : isHasty ? 0.1 : 0.18),
   )
-    // The check of decree times knows the clocks of the initial members only.
+    // Omit clock faults if membership changes, because the check of decree times only knows the initial members'
+    // clocks.
     .filter(({ name }) => !changesMembers || !name.startsWith('clock'))
     .map((fault) => ({ fault, everyMs: random.between(200, 800) * 10 ** random.fraction() }))
   return {

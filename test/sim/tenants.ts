@@ -20,8 +20,8 @@ const REQUESTS = [
 ] as const
 
 /**
- * `asked`: the operator has requested a change, which may or may not have taken effect. `reader`: the token is now
- * read-only.
+ * The state of a tenant's token. `asked` means that the operator has requested a change, which may or may not have
+ * taken effect. `reader` means that the token is now read-only.
  */
 type State = 'valid' | 'reader' | 'asked' | 'revoked'
 
@@ -49,7 +49,7 @@ export class Tenants {
   #isStorm = true
   #requests = 0
 
-  /** `mayRepeat`: the clocks are accurate enough for request records to be kept for their full retention period. */
+  /** `mayRepeat` is true if the clocks are accurate enough for request records to last their full retention period. */
   constructor(world: World, random: Random, mayRepeat: boolean) {
     this.#world = world
     this.#random = random

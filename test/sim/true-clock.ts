@@ -4,16 +4,19 @@ import { Failure } from './failure.ts'
 export const WALL_CLOCK_MS = 1_700_000_000_000
 
 /**
- * Decrees may be ahead by the sum of three deviations: a clock that is wrong by less than a second, half a round trip,
- * and a fast monotonic clock.
+ * How far a decree's timestamp may exceed the limit. This is the sum of three errors: a clock skew of less than a
+ * second, half a round trip, and a fast monotonic clock.
  */
 const TOLERANCE_MS = 1_700
-/** While the time of decrees is ahead, it advances at half the speed of a monotonic clock, which may be fast itself. */
+/**
+ * The maximum rate at which decree timestamps advance while they are ahead. The nominal rate is half that of a
+ * monotonic clock, but that clock may itself run fast.
+ */
 const SLOWED = 0.7
 
 /**
- * Determines the latest valid time for a decree. It must not be further ahead than most members' clocks have been;
- * since then, it may only have advanced at the reduced speed.
+ * Computes the latest valid timestamp for a decree. A timestamp may only be as far ahead as a majority of the members'
+ * clocks have been. After those clocks are corrected, timestamps may only advance at the rate `SLOWED`.
  */
 export class TrueClock {
   #latestMs = 0
@@ -21,8 +24,8 @@ export class TrueClock {
   #lookedAtMs = 0
 
   /**
-   * Updates the limit. `mostAheadMs`: by how much a majority of the clocks is ahead; `foremostAheadMs`: by how much the
-   * fastest clock is ahead.
+   * Updates the limit. `mostAheadMs` is how far a majority of the clocks is ahead, and `foremostAheadMs` is the largest
+   * lead of any clock.
    */
   look(nowMs: number, mostAheadMs: number, foremostAheadMs: number): void {
     // A new cluster starts with the clock of its first leader.

@@ -24,7 +24,7 @@ export class TrueUptime {
   #ledAtMs: number | null = null
   #lateMs = 0
 
-  /** `renewalMs`: as in `ExecutorOptions`. */
+  /** See `ExecutorOptions` for the meaning of `renewalMs`. */
   constructor(renewalMs: number) {
     this.#renewalMs = renewalMs
   }

@@ -51,8 +51,8 @@ export class Truth {
   readonly #membersChanged: (before: Config, after: Config) => void
 
   /**
-   * `lookAtClocks` is called for each chosen slot, `membersChanged` for each one that adds or removes a member; `saw`: see
-   * `Decrees`.
+   * `lookAtClocks` is called for each chosen slot, and `membersChanged` for each slot that adds or removes a member.
+   * `saw` is passed to `Decrees`.
    */
   constructor(
     bounds: TruthBounds,
@@ -102,7 +102,7 @@ export class Truth {
     if (latest?.members.some(({ id }) => id === node) !== false) fail(`${node} left while it was still needed`)
   }
 
-  /** These writes have reached the disk of `node`. `view` contains them, and possibly later ones. */
+  /** Records that these writes have reached the disk of `node`. `view` contains them, and possibly later writes. */
   landed(node: NodeId, writes: readonly (Write | IdentityWrite)[], view: ReadView): void {
     const durable = this.#of(node)
     const isSyncing = writes.some(({ type }) => type === 'chunk')
@@ -135,8 +135,8 @@ export class Truth {
           break
         }
         case 'chunk':
-          // In such a run, no member is away long enough for the others to drop tombstones that it needs. They do not
-          // wait for a node that was removed.
+          // With `absentTicks` this high, no member is away long enough for its peers to drop tombstones that it needs.
+          // Removed nodes are exempt, because tombstones are not kept for them.
           if (write.whole !== null && this.#bounds.absentTicks >= LONG_TICKS && this.#isFounderAndMember(node)) {
             fail(`${node} had to take a whole snapshot, though it was away for moments only`)
           }
@@ -165,7 +165,7 @@ export class Truth {
     }
   }
 
-  /** The disk of `node` is lost, so a majority may not hold all chosen decrees any more. */
+  /** Records that `node` has lost its disk. A majority may then no longer hold every chosen decree. */
   lostDisk(node: NodeId | null): void {
     if (node === null) return
     this.#lost.add(node)
@@ -173,8 +173,8 @@ export class Truth {
   }
 
   /**
-   * Checks an outgoing message. Rule B: messages for a ballot must not leave a node before its promise is durable, and
-   * a vote not before the decree is. A slot that a message calls chosen must be chosen.
+   * Checks an outgoing message. Under rule B, a node may send messages for a ballot only after its promise is durable,
+   * and may vote only after the decree is durable. Any slot that a message reports as chosen must really be chosen.
    */
   sent({ from, body }: Message): void {
     const { promised, accepted } = this.#of(from)
@@ -301,7 +301,9 @@ export class Truth {
 /** Longer than any run. */
 export const LONG_TICKS = 360_000
 
-/** Not imported from the core, so that a bug in the core's function is detected. */
+/**
+ * Returns the size of a majority. This deliberately duplicates the core's function, so that a bug there is detected.
+ */
 function quorum({ members }: Config): number {
   return Math.floor(members.length / 2) + 1
 }

@@ -14,11 +14,11 @@ export interface WatcherManners {
   readonly patienceMs: number
   /** Maximum time to read a response, ms. */
   readonly readMs: number
-  /** The client disconnects after a response. */
+  /** The probability that the client disconnects after a response. */
   readonly leaves: number
   /** The maximum time that the client stays disconnected, in ms. */
   readonly awayMs: number
-  /** A disconnected client returns as a new process, without any state. */
+  /** The probability that a disconnected client returns as a new process, without any state. */
   readonly forgets: number
 }
 
@@ -281,7 +281,8 @@ export class Watcher {
       else witness.saw(last?.merged === true ? 'watch resumed with latest states' : 'watch resumed from memory')
     } else if (last?.merged === true && parts.length > 1) witness.saw('slow watch got latest states')
     if (parts.length > 1 && last?.merged === false && !last.reset) witness.saw('transaction sent to a watch in parts')
-    // All parts of a shared merged batch name its final revision, however much is chosen while they are sent.
+    // Every part of a shared merged batch carries the batch's final revision, even if more decrees are chosen during
+    // sending.
     const isFixed = parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
     const { watches } = this.#world.truth
     const steps = watches.countUpTo(last?.revision ?? 0)

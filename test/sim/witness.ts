@@ -91,7 +91,10 @@ export const WITNESSES = [
   'call retried after its grant was revoked',
 ] as const
 
-/** The situations of past bugs. A series may miss them, but each seed in regressions.ts must reach its own. */
+/**
+ * Situations that triggered past bugs. A series need not reach them, but each seed in regressions.ts must reach the
+ * situation listed for it.
+ */
 export const RARE_WITNESSES = [
   'lagging node synced from another lagging node',
   'whole snapshot with a tombstone in the slot of a live row',
@@ -105,7 +108,7 @@ export const RARE_WITNESSES = [
 export type RareWitnessName = (typeof RARE_WITNESSES)[number]
 export type WitnessName = (typeof WITNESSES)[number] | RareWitnessName
 
-/** Counts these events in one run. */
+/** Counts the witness events in one run. */
 export class Witness {
   readonly counts = new Map<WitnessName, number>(WITNESSES.map((name) => [name, 0]))
 

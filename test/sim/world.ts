@@ -27,7 +27,7 @@ export class World {
   /** Whether faults are still being injected. */
   isStorm = true
   hasHadOutage = false
-  /** Whether messages that ask a node to take over are lost. */
+  /** Whether handoff messages are dropped. */
   losesHandOvers = false
   readonly #byAddress: Map<string, Machine>
   readonly #random: Random

@@ -23,7 +23,7 @@ interface RunOptions {
   readonly input?: string
   readonly cwd?: string
   readonly env?: NodeJS.ProcessEnv
-  /** Default: no limit. */
+  /** The time limit. By default there is none. */
   readonly msMax?: number
 }
 

@@ -16,7 +16,8 @@ export async function startEtcdCluster(
   optionsFor: (hosts: readonly string[]) => Promise<readonly string[]> = async () => [],
 ): Promise<EtcdCluster> {
   const own = await freeAddresses(3)
-  // Clients discover all members through one of them, which reports its own port for each.
+  // All nodes use the same port, because a node reports its own port for every member when clients discover the
+  // cluster.
   const addresses = own.map((address) => `${hostOf(address)}:2379`)
   const options = await optionsFor(own.map(hostOf))
   const nodes = new ProcessCluster(own, (address) => {

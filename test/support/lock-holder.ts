@@ -5,7 +5,7 @@ import { clockMs } from './clock.ts'
 /** A message to the parent process. */
 export interface LockNews {
   readonly token: number
-  /** `lost`: the holder knows that the lock may be lost, and does not write any more. */
+  /** `lost` means that the holder knows it may have lost the lock, and has stopped writing. */
   readonly what: 'begin' | 'write' | 'lost'
   /** A time at which the holder believed that it held the lock. For `lost`, the time at which it found out. */
   readonly atMs: number

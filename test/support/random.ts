@@ -9,7 +9,7 @@ export class Random {
   }
 
   /**
-   * A separate generator, determined by this one's seed and the name. Drawing numbers from one does not affect the
+   * Derives an independent generator from this generator's seed and `name`. Drawing from either does not affect the
    * other.
    */
   stream(name: string): Random {
@@ -18,7 +18,7 @@ export class Random {
     return new Random(seed ^ (seed >>> 16))
   }
 
-  /** From 0 (inclusive) to 1 (exclusive). */
+  /** Returns a number from 0 (inclusive) to 1 (exclusive). */
   fraction(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0
     let mixed = this.#state

@@ -19,7 +19,7 @@ export class RedisServer {
   readonly #settings: Readonly<Record<string, string>>
   #process: ChildProcess | null = null
 
-  /** Starts a server. `settings`: as in redis.conf. Default: `DURABLE`. */
+  /** Starts a server with the given redis.conf settings. */
   static async start(settings: Readonly<Record<string, string>> = DURABLE): Promise<RedisServer> {
     const [address = ''] = await freeAddresses(1)
     const server = new RedisServer(address, settings)
@@ -79,7 +79,8 @@ export class RedisServer {
 
   /** Stops the process gracefully. */
   stop(): Promise<void> {
-    // Redis ignores SIGTERM while it writes its first file. So `remove` must still find the process.
+    // Keep `#process` set so that `remove` can still kill it, because Redis ignores SIGTERM while it writes its first
+    // file.
     return endProcess(this.#process, 'SIGTERM')
   }
 

@@ -50,7 +50,7 @@ export class Relay {
     return (this.#server.address() as AddressInfo).port
   }
 
-  /** For a relay to Redis. */
+  /** The relay's address as a Redis URL. */
   get url(): string {
     return `redis://127.0.0.1:${this.port}`
   }

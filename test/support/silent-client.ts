@@ -8,7 +8,7 @@ export class SilentClient {
   readonly #session: number
   #number = 1
 
-  /** `address`: the leader's address. */
+  /** `address` must be the leader's address. */
   static open(address: string): Promise<SilentClient> {
     const client = new StoreClient(address, credentials.createInsecure())
     const call = client.session()

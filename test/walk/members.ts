@@ -8,13 +8,13 @@ export class Newcomers {
   readonly #random: Random
   #count: number
 
-  /** `count`: number of the initial members. */
+  /** `count` is the number of initial members. */
   constructor(random: Random, count: number) {
     this.#random = random
     this.#count = count
   }
 
-  /** `lost`: members that have lost their disks. They must leave first, so that a majority remains. */
+  /** `lost` lists the members that have lost their disks. They are removed first, so that a majority remains. */
   draw(config: Config, lost: readonly NodeId[]): Config {
     const { change, members } = config
     if (change !== undefined) return withChange(config, null)

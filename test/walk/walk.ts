@@ -58,7 +58,7 @@ export interface Witnesses {
   handoffs: number
   crashes: number
   readsConfirmed: number
-  /** Followers that learned from votes what is chosen. */
+  /** How often a follower learned that a decree was chosen by counting votes. */
   learned: number
   membersAdded: number
   membersRemoved: number
@@ -449,7 +449,10 @@ export class Walk {
     throw new Stalled(`not well after the calm: chosen ${this.#invariants.highest} of ${goal}; ${where.join('; ')}`)
   }
 
-  /** A change that could leave no majority waits forever. An operator would cancel it. */
+  /**
+   * Cancels a pending membership change, as an operator would. A change that could leave no majority would otherwise
+   * wait forever.
+   */
   #cancelChange(): void {
     for (const node of this.#nodes) {
       const phase = node.core?.state.phase

@@ -44,7 +44,8 @@ const STATEMENTS = ['= 1 + 2;', '= 1; if 1 < 2 { x = 3; }', '= [1, 2, 3][0];', '
 /** Programs with the same `shape` differ only in a literal. */
 function largeText(shape: number, literal: number): string {
   const statement = (n: number) => STATEMENTS[(shape >> (n % 3)) % 2 ? n % 4 : (n + shape) % 3]
-  // Repeated statements would be parsed once, and so on the main thread.
+  // Make every statement different. Identical statements are parsed only once, which would keep the program on the main
+  // thread.
   const padding = Array.from({ length: 60 }, (_, n) => `x${n} ${statement(n)}`)
   return `${padding.join(' ')} ${INCREMENT} x = ${literal};`
 }

@@ -30,7 +30,7 @@ export function leasesWorkload(hasOwned = true): Workload {
 
   const take = (ms: number): Lease => {
     last += 1
-    // No key is a prefix of another.
+    // The trailing dot ensures that no key is a prefix of another.
     const lease = {
       key: `lease ${last}.`,
       ms,

@@ -11,7 +11,7 @@ const NAMES = ['a', 'é', '\ue000', '😀', '\u{10ffff}'] as const
 
 /**
  * Groups that members join and leave. Each call counts the members with a scan and compares the result with a counter.
- * If a scan misses a member or returns a wrong one, the call writes a mark.
+ * If a scan misses a member or returns a wrong one, the call writes the key `phantom`.
  */
 export function membersWorkload(): Workload {
   let last = 0

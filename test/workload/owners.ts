@@ -4,7 +4,10 @@ import type { Seen, Workload, WorkloadCall } from './workload.ts'
 
 /** The number of recent owners that calls use. */
 const RECENT = 3
-/** The keys of each owner. They fit into the smallest batch, and with `ownedMax` at 1, deleting them takes several decrees. */
+/**
+ * The number of keys per owner. They fit into the smallest batch, but take several decrees to delete if `ownedMax` is
+ * 1.
+ */
 const SEATS = 4
 
 /** What callers have observed of an owner and its keys. Moments are event sequence numbers. */

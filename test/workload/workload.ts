@@ -7,7 +7,7 @@ export type Simple = null | number | string
 
 /** The result of a call that was executed. */
 export interface Seen {
-  /** The values that the program's `get`s found, from before it ran. Missing keys are omitted. */
+  /** The values that the keys read with `get` had before the program ran. Missing keys are omitted. */
   readonly reads: ReadonlyMap<string, Json>
   /** The return value of the program. */
   readonly value: Json
@@ -38,7 +38,7 @@ export interface Workload {
   /** Calls to run sequentially before all others. */
   readonly setup: readonly WorkloadCall[]
   next(random: Random): WorkloadCall
-  /** Reads of all keys, to be made after the storm. */
+  /** Reads of all keys, to be made after fault injection has ended. */
   readonly final: readonly WorkloadCall[]
   /**
    * Checks the results of the final reads beyond what the checkers do, and throws an Error if they are wrong. `count`

@@ -1,8 +1,8 @@
 import type { Graph } from './graph.ts'
 
 /**
- * Returns the strongly connected components with more than one node, using only edges whose kind is in `mask`.
- * `inside`: restricts the search to these nodes. The algorithm is Tarjan's (1972), with an explicit stack instead of
+ * Returns the strongly connected components with more than one node, using only edges whose kind is in `mask`. If
+ * `inside` is given, only those nodes are searched. Uses Tarjan's algorithm (1972), with an explicit stack instead of
  * recursion.
  */
 export function components(graph: Graph, mask: number, inside?: readonly number[]): number[][] {

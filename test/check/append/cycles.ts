@@ -15,8 +15,8 @@ export interface CycleStep extends Pick<Step, 'kind'> {
 }
 
 /**
- * Returns one short cycle for each strongly connected component, with the strongest anomaly in it: a cycle with fewer
- * kinds of edges proves more. If the result is empty, an order of the operations exists.
+ * Returns one short cycle for each strongly connected component, choosing the most severe anomaly. The fewer kinds of
+ * edges a cycle has, the more severe it is. An empty result means that a valid order of the operations exists.
  */
 export function cyclesOf(graph: Graph): readonly Cycle[] {
   const knots = components(graph, ALL)
@@ -191,5 +191,5 @@ const KNOTS_MAX = 10
 const STARTS_MAX = 16
 /** Maximum number of nodes visited when searching for a cycle with one `rw` edge. */
 const VISITS_MAX = 3_000_000
-/** The search stops at a cycle with this few edges, including those to and from a helper node. */
+/** The search stops once it finds a cycle with at most this many edges, counting edges to and from helper nodes. */
 const SHORT_ENOUGH = 4

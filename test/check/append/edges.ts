@@ -4,9 +4,9 @@ import type { Append } from './lists.ts'
 import type { Order } from './order.ts'
 
 /**
- * The dependencies between operations, from reads and from real time. The first nodes are the operations, by index.
- * `unseen`: for each order, the appends that no read shows. `took`: operations with an unknown outcome that have taken
- * effect.
+ * Builds the dependency graph from the reads and from real-time order. The first graph nodes are the operations, by
+ * index. `unseen` contains, for each element of `orders`, the appends that no read observed. `took` contains the
+ * operations with an unknown outcome that did take effect.
  */
 export function dependencies(
   operations: readonly Operation[],
@@ -44,8 +44,8 @@ function dependOnList(graph: GraphBuilder, { list, appends, reads }: Order, unse
 }
 
 /**
- * For each position between two appends, from 0 to their number: the nearest known append before it. With the list and
- * the result reversed, it is the nearest one after it.
+ * Returns the nearest preceding known append for each position from 0 to `appends.length`. To find the nearest
+ * following append, reverse both the input and the result.
  */
 function nearest(appends: readonly (Append | undefined)[]): (Append | undefined)[] {
   const found: (Append | undefined)[] = [undefined]
@@ -86,7 +86,7 @@ class Unseen {
     }
   }
 
-  /** Adds the dependency of all these appends on `node`, unless `node` is the append itself. */
+  /** Makes every unseen append depend on `node`, except an append made by `node` itself. */
   follow(node: number, kind: number): void {
     const place = this.#places.get(node)
     if (place === undefined) return this.#link(node, this.#onwards[0], kind)

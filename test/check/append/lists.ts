@@ -57,7 +57,9 @@ function collect(operation: Operation, lists: ReadonlyMap<string, List>): void {
   }
 }
 
-/** `value` is a list, or null for an empty one; parsing the history has ensured that. */
+/**
+ * Returns the elements of a list. The history parser guarantees that `value` is an array, or null for an empty list.
+ */
 export function elementsOf(value: Json): readonly Element[] {
   return Array.isArray(value) ? value : NONE
 }

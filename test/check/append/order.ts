@@ -126,9 +126,9 @@ function checkNeighbours(
 }
 
 /**
- * Returns the appends that took effect but are not in any read, so that they come after everything that was read. An
- * append that a later read should contain is reported as lost instead. `took`: operations with an unknown outcome of
- * which an effect was seen.
+ * Returns the appends that took effect but appear in no read, and therefore come after everything that was read. An
+ * append that a later read should have contained is reported as lost instead. `took` contains the operations with an
+ * unknown outcome whose effects were observed.
  */
 export function unseenAppends(list: List, took: ReadonlySet<Operation>, findings: Findings): readonly Append[] {
   let latest: Read | undefined

@@ -2,7 +2,9 @@ import { ABSENT, type Access, apply, type State } from './steps.ts'
 
 export type Answer =
   | { readonly type: 'linearizable' }
-  /** No order exists. `stuck`: in the longest order that was found, the access that must come next but does not fit. */
+  /**
+   * No valid order exists. `stuck` is the access that had to come next in the longest partial order, but did not fit.
+   */
   | { readonly type: 'impossible'; readonly stuck: Access; readonly state: State }
   /** The search has reached its limit. */
   | { readonly type: 'exhausted' }
@@ -32,13 +34,13 @@ class Linearization {
   readonly #accesses: readonly Access[]
   readonly #definite: number
   /**
-   * The definite accesses that have not taken effect, as a circular list in the order in which they began. The last
-   * index is the list's head.
+   * A circular linked list of the accesses that have a known outcome and have not been applied yet, in invocation
+   * order. The last index is the list's head.
    */
   readonly #next: Int32Array
   readonly #previous: Int32Array
   readonly #unknown: readonly Access[]
-  /** For each unknown access, in the order in which they began, whether it has taken effect. */
+  /** Whether each access with an unknown outcome has been applied, in invocation order. */
   readonly #used: Uint8Array
   readonly #visited = new Set<string>()
   #state: State = ABSENT
@@ -106,7 +108,9 @@ class Linearization {
     return absorbed
   }
 
-  /** The definite accesses that may come next: no other waiting access ended before they began. */
+  /**
+   * Returns the accesses with a known outcome that may come next, because no pending access ended before they began.
+   */
   #ready(): number[] {
     const ready: number[] = []
     let earliestEnd = Number.POSITIVE_INFINITY
@@ -120,8 +124,8 @@ class Linearization {
   }
 
   /**
-   * The accesses that may come next, the most promising last. That is the definite one that ended earliest. Unknown
-   * ones are tried after all definite ones; their numbers follow those of the definite ones.
+   * Returns the accesses that may come next, with the most promising last. The most promising is the access with a
+   * known outcome that ended earliest. Accesses with an unknown outcome are numbered and tried after all the others.
    */
   #choices(): number[] {
     const ready = this.#ready()

@@ -26,7 +26,7 @@ export type Step =
 export interface Register {
   readonly key: string
   readonly accesses: Access[]
-  /** Indexed by `State`. */
+  /** The register's values, indexed by `State`. */
   readonly values: readonly Json[]
   /** Values written only by operations without effect. */
   readonly refused: ReadonlyMap<State, Operation>
@@ -129,8 +129,7 @@ class Builder {
         return { type: 'write', value: this.#number(op[2]) }
       case 'cas': {
         const [from, to] = op[2]
-        // Without this element, the response means that the value was replaced; a failed comparison is always reported
-        // as `false`.
+        // If `op[3]` is absent, the value was replaced, because a failed comparison is always reported as `false`.
         const took = sees ? (op[3] ?? true) : undefined
         return { type: 'swap', from: this.#number(from), to: this.#number(to), took }
       }

@@ -19,9 +19,9 @@ export interface Misfit {
 }
 
 /**
- * Checks the aborted programs, which have no revision. Each must give the reported result on one of the states that it
- * can have seen: not older than the revisions reported before it began, and not newer than those reported by operations
- * that began after it had ended. `sequence`: a replay in which all committed programs fit.
+ * Checks the aborted programs, which have no revision. Each must produce its reported result on some state that it
+ * could have seen. That state is no older than the revisions reported before the program began, and no newer than those
+ * reported by operations that began after it ended. `sequence` must be a successful replay of all committed programs.
  */
 export function misfitsOf(
   { aborted, unknown }: Entries,

@@ -14,10 +14,11 @@ export interface Causes {
 }
 
 /**
- * Finds the possible causes of a mismatch. The value of a key comes from its last writer. If the reads of a committed
- * program contain everything that it saw, its writes are certain. Then either another unknown program has written the
- * key after it, or an unknown program placed after it has written something that it would not have written elsewhere or
- * on another state.
+ * Finds the possible causes of a mismatch by tracing each key back to its last writer. A committed program's writes are
+ * certain if its reported reads contain everything that it saw. A wrong value after such a write has two possible
+ * causes, both involving a program with an unknown outcome. Either that program overwrote the key and has not been
+ * placed there yet, or it has been placed there and wrote something that it would not write at another position or on
+ * another state.
  */
 export function causesOf(mismatch: Mismatch, sequence: Sequence): Causes {
   return new Tracing(sequence).trace(mismatch)
@@ -68,7 +69,7 @@ class Tracing {
     this.#waiting.push({ key, at })
   }
 
-  /** Every key that `entry` uses may be a cause. */
+  /** Marks every key that `entry` uses as a possible cause. */
   #doubt(entry: Entry, at: number): void {
     if (entry.reach.keys === null) this.#isAnything = true
     else for (const key of entry.reach.keys) this.#wait(key, at)

@@ -12,7 +12,7 @@ export interface Programs {
 }
 
 export interface Entries {
-  /** In the order of their revisions. */
+  /** The committed programs, grouped and sorted by revision. */
   readonly groups: readonly Group[]
   /** Programs that may have written, at any revision or never. */
   readonly unknown: readonly Entry[]
@@ -51,7 +51,7 @@ export function entriesOf(operations: readonly Operation[], programs: Programs):
   return { groups: groupsOf(byRevision), unknown, aborted, opaque }
 }
 
-/** Without its program, an operation's writes are unknown. Returns whether there may be any. */
+/** Returns whether an operation that cannot be replayed may have written anything. */
 export function mayHaveWritten({ program, ops }: Operation): boolean {
   return (
     program !== null || ops.some((op) => op[0] === 'append' || op[0] === 'w' || (op[0] === 'cas' && op[3] !== false))
@@ -83,7 +83,7 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
       if (!entry.program.canWrite) readers.push(entry)
       else if (!isCertain(entry)) uncertain.push(entry)
       else if (writesOf(entry, told(entry)).size > 0) writers.push(entry)
-      // It may have deleted a key that it did not read, if that key existed.
+      // The program may have deleted a key without reading it, which is a write only if the key existed.
       else uncertain.push(entry)
     }
     const group = { revision, writers, uncertain, readers, firstFree, lastFree: revision - Math.min(writers.length, 1) }

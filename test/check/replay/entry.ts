@@ -27,8 +27,8 @@ export interface Group {
   /** Programs that have certainly written nothing. */
   readonly readers: readonly Entry[]
   /**
-   * The revisions that unknown programs can have before this group: from the first one after the previous group to the
-   * last one without a certain writer.
+   * The range of revisions available to programs with an unknown outcome before this group. It starts after the
+   * previous group, and ends at the last revision that has no certain writer.
    */
   readonly firstFree: number
   readonly lastFree: number

@@ -27,8 +27,9 @@ export function floorsOf(operations: readonly Operation[]): readonly Floor[] {
 }
 
 /**
- * For each operation, by index, the highest revision that it can have seen, given the revisions reported by operations
- * that began after it had ended. Infinity: there are none. `writers`: the operations that wrote at their revision.
+ * Returns the highest revision that each operation can have seen, by index. The bound comes from the revisions reported
+ * by operations that began after it ended, and is infinite if there are none. `writers` contains the operations that
+ * wrote at their revision.
  */
 export function ceilingsOf(operations: readonly Operation[], writers: ReadonlySet<Operation>): readonly number[] {
   let ceiling = Number.POSITIVE_INFINITY

@@ -9,7 +9,7 @@ import { toJson } from './values.ts'
 export type Outcome =
   /** All results are as reported, with the unknown programs placed as in `sequence`. */
   | { readonly type: 'agrees'; readonly sequence: Sequence }
-  /** Nothing explains this mismatch. Of all mismatches found, it is the last one. */
+  /** No placement explains `mismatch`, which is the latest of all mismatches found. */
   | { readonly type: 'disagrees'; readonly mismatch: Mismatch; readonly sequence: Sequence }
   /** The search has reached its limit without an explanation for this mismatch. */
   | { readonly type: 'exhausted'; readonly mismatch: Mismatch; readonly sequence: Sequence }

@@ -2,7 +2,7 @@ import type { Json } from '../json.ts'
 
 /** A conservative over-approximation, derived from a program's text, of what it may read, write and depend on. */
 export interface Reach {
-  /** Null if the program can access any key. */
+  /** The keys that the program can access, or null if it can access any key. */
   readonly keys: ReadonlySet<string> | null
   /** Whether the result and the writes depend only on the values in `reads`. */
   readonly isTold: boolean

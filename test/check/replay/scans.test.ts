@@ -21,7 +21,7 @@ describe('what is scanned', () => {
         .run(0, join('k2', 2, 1))
         .run(0, join('k3', 3, seen))
     expect(anomalies(story(2))).toEqual([])
-    // A phantom, and a missing member.
+    // The first scan reports a phantom key, and the second misses a key.
     expect(anomalies(story(3))).toEqual(['replay-mismatch'])
     expect(anomalies(story(1))).toEqual(['replay-mismatch'])
   })

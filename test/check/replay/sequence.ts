@@ -8,11 +8,11 @@ export interface Mismatch {
   /** Index of the group at which the mismatch occurred, or before which the unknown program is placed. */
   readonly at: number
   readonly entry: Entry
-  /** As in `Rerun`. */
+  /** The reads that differ, or null if any key that the program uses may be the cause. */
   readonly keys: readonly string[] | null
   /** The difference, phrased as the end of a sentence. */
   readonly difference: string
-  /** The writes of another program at the same revision, which ran before it. */
+  /** The writes of another program that ran before `entry` at the same revision. */
   readonly settled: ReadonlyMap<string, Written>
   /** Another program that has certainly written at the same revision. */
   readonly rival: Entry | null
@@ -100,8 +100,8 @@ export class Sequence {
       this.state.revision = (revisions[index] ?? 1) - 1
       const writes = writesOf(entry, this.state)
       this.runs += 1
-      // A program that writes nothing takes no revision, so it cannot be here unless another program before it changes
-      // what it does.
+      // A program that writes nothing consumes no revision. This placement is therefore invalid, unless placing another
+      // program before it causes it to write.
       if (writes.size === 0) return mismatchOf(at, entry, { keys: null, difference: VAIN })
       this.state.apply(writes, revisions[index] ?? 0)
     }

@@ -6,7 +6,7 @@ import type { Anomaly } from '../verdict.ts'
 
 type Events = readonly (Event | EndEvent)[]
 
-/** Introduces one error into a history. `anomalies`: the names under which checkers may report it. */
+/** Introduces one error into a history. `anomalies` lists the names under which the checkers may report the error. */
 export interface Corruption {
   readonly name: string
   readonly anomalies: readonly Anomaly[]
@@ -27,7 +27,7 @@ function changeRead(
   const found: { readonly line: number; readonly place: number }[] = []
   for (const operation of history.operations) {
     const { ops, sees, completed } = operation
-    // Only reads that are alone in their transaction, so that the error is visible only through other transactions.
+    // Skip reads that share a transaction with other steps, so that only other transactions can reveal the error.
     if (!sees || ops.length > 1) continue
     for (const [place, op] of ops.entries()) {
       if (isListRead(op) && eligible(op[2], operation, history)) found.push({ line: completed, place })
@@ -142,7 +142,7 @@ export const listCorruptions: readonly Corruption[] = [
       )
       const lines = history.operations.flatMap(({ ops, outcome, completed }) => {
         const isSeen = ops.some((op) => op[0] === 'append' && seen.has(Number(op[2])))
-        // Only operations without reads, so that the element was seen by another operation.
+        // Pick only operations without reads, which guarantees that a different operation saw the element.
         return outcome === 'committed' && isSeen && ops.every(([kind]) => kind === 'append') ? [completed] : []
       })
       if (lines.length === 0) return null

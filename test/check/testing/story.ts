@@ -49,7 +49,7 @@ export class Story {
     return this
   }
 
-  /** An operation without other events between its beginning and its end. */
+  /** Adds an operation that begins and completes with no other event in between. */
   run(process: number, told: Told): this {
     return this.begin(process, told).ok(process)
   }

@@ -155,5 +155,5 @@ show('leader', (await election.leader()) ?? null)
 
 client.close()
 heading('End')
-// The client leaves a timer of 30 s behind.
+// Exit explicitly, because the client leaves a 30-second timer running.
 process.exit()

@@ -107,7 +107,7 @@ export class Callers {
     return first.call('lookAtWatches')
   }
 
-  /** Idempotent. */
+  /** Stops the load processes. Safe to call more than once. */
   async end(): Promise<void> {
     await Promise.all(this.#workers.map((worker) => worker.end()))
   }

@@ -1,12 +1,14 @@
-/** A JSON document as an application might store it. Callers change only `n`, which is the number of the value. */
+/**
+ * A JSON document as an application might store it. Callers change only `n`, which identifies the value (see `Keys`).
+ */
 export type Document = { readonly n: number; readonly rows: readonly Row[] }
 
 type Row = { readonly id: number; readonly name: string; readonly price: number; readonly ok: boolean }
 
-/** A document with this many rows has about 30 KB, which still fits into one request of the light gRPC client. */
+/** A document with this many rows is about 30 KB, which still fits into one request of the lightweight gRPC client. */
 export const ROWS_MAX = 600
 
-/** Each row has about 50 bytes as JSON. */
+/** Creates rows of about 50 bytes of JSON each. */
 export function createRows(count: number): readonly Row[] {
   return Array.from({ length: count }, (_, id) => ({ id, name: `item ${id}`, price: id * 3, ok: true }))
 }

@@ -15,7 +15,10 @@ export type Operation =
 export interface Answer {
   /** Determines the order of transactions; null if the system has no revisions. */
   readonly revision: number | null
-  /** Numbers of the values read, for one or two keys; undefined if nothing was read. */
+  /**
+   * The numbers that identify the values read from the first and second key (see `Keys`). Undefined if nothing was
+   * read.
+   */
   readonly read?: number
   readonly second?: number
   /** True if an `update` wrote the value back as it was, because the program cannot change a field of a string. */
@@ -35,7 +38,7 @@ export interface Driver {
   prepare?(): Promise<void>
   /** Throws `FailedCall` if a call fails. Any other error ends the benchmark. */
   perform(operation: Operation): Promise<Answer>
-  /** Numbers of the values of the keys from `from` (inclusive) to `to` (exclusive). */
+  /** Reads the keys from `from` (inclusive) to `to` (exclusive), and returns the numbers that identify their values. */
   readBack(from: number, to: number): Promise<readonly number[]>
   /**
    * Starts `count` watches on all keys, and resolves once all are established. A failed watch terminates the process.

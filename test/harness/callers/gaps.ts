@@ -4,7 +4,10 @@ export interface Span {
   readonly toMs: number
 }
 
-/** The outages in a period, in the same columns as in Perseus. A tied caller uses a single node. */
+/**
+ * The outages in a period, using the same measures as the Perseus benchmark. A "tied" caller is pinned to a single
+ * node.
+ */
 export interface Outages {
   /** The longest time in which no tied caller received a response. */
   readonly downtimeMs: number
@@ -45,8 +48,8 @@ export function lengthMs({ fromMs, toMs }: Span): number {
 }
 
 /**
- * Calculates the outages. `tied`: for each tied caller, the times of its responses in ascending order. `afflicted`:
- * index of the caller tied to the affected node.
+ * Calculates the outages. `tied` contains each tied caller's response times in ascending order. `afflicted` is the
+ * index of the caller that is tied to the affected node.
  */
 export function outagesIn(tied: readonly (readonly number[])[], span: Span, afflicted: number): Outages {
   const all = tied.flat().sort((a, b) => a - b)
@@ -80,7 +83,7 @@ function timeOutMs(outages: readonly (readonly Span[])[], count: number): number
   return sumMs
 }
 
-/** The periods between consecutive responses that overlap the given period: at least one. */
+/** Returns the intervals between consecutive responses that overlap the given period. There is always at least one. */
 function gaps(answersMs: readonly number[], { fromMs, toMs }: Span): Span[] {
   const found: Span[] = []
   let last: number | undefined

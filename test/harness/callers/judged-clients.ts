@@ -15,7 +15,7 @@ export interface Manners {
   readonly clients: number
   /** Number of concurrent calls per client. */
   readonly lanes: number
-  /** Deadline of a call in ms. In a storm it is so short that some calls end with an unknown outcome. */
+  /** The call timeout during fault injection. It is short enough that some calls end with an unknown outcome. */
   readonly timeoutMs: number
   /** Maximum pause between a response and the next call, in ms. */
   readonly thinkMs: number
@@ -25,7 +25,7 @@ export interface Manners {
 const PATIENT_MS = 30_000
 /** Deadline of one attempt to connect, in ms. Further attempts follow. */
 const CONNECT_MS_MAX = 3_000
-/** Runs first, because the cluster is ready only after a commit and the workloads may have no setup calls. */
+/** An initial write. The cluster is ready only after a commit, and the workloads may have no setup calls. */
 const FIRST: WorkloadCall = {
   workload: 'first',
   program: 'put "first" true;',
@@ -45,7 +45,7 @@ export class JudgedClients {
   #isStopping = false
   #calling: Promise<void> = Promise.resolve()
   #processes = 0
-  /** The results of the final reads: of each workload, and for the end of the history. */
+  /** The results of the final reads, by workload in `#seen`, and by key in `#reads` for the history's `end` event. */
   readonly #seen = new Map<Workload, readonly Seen[]>()
   readonly #reads: { [key: string]: Json } = {}
 

@@ -34,7 +34,7 @@ export class Keys {
     return this.ordinary + 1 + (this.hasAccounts ? this.ordinary : 0)
   }
 
-  /** Only the names of the ordinary keys begin with this. */
+  /** A prefix that matches only the ordinary keys. */
   get ordinaryPrefix(): string {
     return `${this.prefix}key `
   }
@@ -74,7 +74,10 @@ export class Keys {
     return this.#rows === null ? piece(number).padStart(this.valueBytes, '.') : { n: number, rows: this.#rows }
   }
 
-  /** Parses a document that is passed as JSON text. Throws an Error if the benchmark cannot have written this value. */
+  /**
+   * Returns the number that identifies a value. A document may be passed as JSON text. Throws an Error if the benchmark
+   * cannot have written the value.
+   */
   numberOf(key: number, value: unknown): number {
     if (this.isAccount(key)) {
       const balance = typeof value === 'string' ? Number(value) : value
@@ -97,7 +100,7 @@ export interface KeyOptions {
   /** If set, values are documents with this many rows, and `valueBytes` is ignored. */
   readonly rows?: number | undefined
   readonly hasAccounts: boolean
-  /** Prefix of every name, for contestants that share a store. */
+  /** A prefix for every key, which separates benchmark targets that share a store. */
   readonly prefix: string
 }
 

@@ -37,7 +37,7 @@ export class Ledger {
     this.#pieces.push(operations)
   }
 
-  /** Records a failed write that may have happened once. `written`: the value's number, or `ANY`. */
+  /** Records a failed write that may have taken effect once. `written` is the value's number, or `ANY`. */
   maybeWrote(key: number, written: number): void {
     this.#doubtful.set(key, [...(this.#doubtful.get(key) ?? []), written])
   }

@@ -13,7 +13,8 @@ export interface Look {
   /** The latency of each successful call. */
   readonly latenciesMs: Float64Array
   /**
-   * With `keepsTimes`: the revision, start time and response time of each successful call. Times are from `clockMs`.
+   * The revision, start time and response time of each successful call, if `keepsTimes` is set. Times are from
+   * `clockMs`.
    */
   readonly times: Float64Array
   /** CPU time since the process started, in microseconds. */
@@ -22,7 +23,7 @@ export interface Look {
 
 /** Identifies one of several load processes. */
 export interface ProcessIndex {
-  /** Zero-based. */
+  /** The zero-based index of the process. */
   readonly index: number
   readonly of: number
 }
@@ -30,7 +31,7 @@ export interface ProcessIndex {
 /** A task for the callers. */
 export interface Task {
   readonly workload: Workload | Counting
-  /** The total across all processes. */
+  /** The total number of callers across all processes. */
   readonly callers: number
   /** Total calls per second across all processes. Default: no limit. */
   readonly rate?: number
@@ -49,7 +50,7 @@ export interface Testimony {
 
 /** What the watches of a process have received since the previous sample. */
 export interface WatchesLook {
-  /** The total across all watches. */
+  /** The total number of changes across all watches. */
   readonly changes: number
   readonly batches: number
   readonly mergedBatches: number
@@ -83,7 +84,7 @@ export class Load {
   #thrown: { readonly error: unknown } | null = null
   /** The revision up to which each watch has received everything. */
   #watched = new Float64Array(0)
-  /** The lowest of these revisions, and the number of watches that are at it. */
+  /** The lowest revision in `#watched`, and the number of watches at that revision. */
   #slowest = { revision: 0, count: 0 }
   readonly #arrivals = new NumbersLog()
   #batches = { changes: 0, batches: 0, mergedBatches: 0 }
@@ -149,7 +150,7 @@ export class Load {
     return testimony
   }
 
-  /** Numbers of the values of the keys from `from` (inclusive) to `to` (exclusive). */
+  /** Reads the keys from `from` (inclusive) to `to` (exclusive), and returns the numbers that identify their values. */
   async readBack(from: number, to: number): Promise<Float64Array> {
     const numbers = new Float64Array(to - from)
     const all = groups(from, to)

@@ -25,7 +25,7 @@ const NEVER: readonly ErrorCode[] = ['internal', 'protocol_error', 'version_mism
  */
 const MARK = 'put $mark true; '
 
-/** The program without its mark. */
+/** Returns the program without the `MARK` prefix. */
 export function unmarked(program: string): string {
   return program.startsWith(MARK) ? program.slice(MARK.length) : program
 }

@@ -25,7 +25,7 @@ export const EXPLAINED: Readonly<Record<Workload, string>> = {
 /** Ways to increment a number: in one program, or with a read followed by a separate write. */
 export type Counting = 'increment' | 'get-and-put'
 
-/** For `mixed`: the share of calls that only read. */
+/** The fraction of calls in the `mixed` workload that only read. */
 const MIXED_READ_SHARE = 0.9
 const AMOUNT_MAX = 10
 
@@ -41,7 +41,7 @@ export interface Stride {
   readonly step: number
 }
 
-/** The next operation of a caller. `number`: the number of the value to be written, if any. */
+/** Picks a caller's next operation. If the operation writes, `number` identifies the new value. */
 export function choose(workload: Workload | Counting, keys: Keys, stride: Stride, number: number): Operation {
   const key = draw(keys.ordinary, stride)
   switch (workload) {

@@ -38,7 +38,7 @@ export function hasCode(error: unknown, code: number): boolean {
   return error instanceof KubeError && error.code === code
 }
 
-/** Longer than the API server's own limit, so that the server reports what is wrong. */
+/** The request timeout. It exceeds the API server's own timeout, so that the server gets to report the cause. */
 const REQUEST_MS_MAX = 70_000
 
 /** A client of one API server. Its methods reject with a `KubeError`, or with the error of the connection. */

@@ -12,7 +12,7 @@ import { findKubernetes } from './programs.ts'
 import { Store, type StoreOptions } from './store.ts'
 
 export interface KubernetesOptions extends StoreOptions {
-  /** Default 1. */
+  /** The number of API servers. Defaults to 1. */
   readonly apiServers?: number
   /** Whether to start kube-controller-manager. Default false. */
   readonly controllers?: boolean
@@ -25,7 +25,7 @@ const CONTROLLERS = 'controller-manager'
 /** A Kubernetes control plane on loopback addresses. It has no kubelets, so no pod ever runs. */
 export class Kubernetes extends Processes {
   readonly store: Store
-  /** One for each API server. */
+  /** One client for each API server. */
   readonly clients: KubeClient[] = []
 
   /** Resolves when all API servers are ready. */
@@ -86,12 +86,12 @@ export class Kubernetes extends Processes {
           'etcd-certfile': clientFiles.cert,
           'etcd-keyfile': clientFiles.key,
         }),
-        // More often than by default, so that short runs include compactions.
+        // Compact more often than the default, so that short runs include compactions.
         'etcd-compaction-interval': '1m',
         'bind-address': hostOf(address),
         'advertise-address': hostOf(address),
         'secure-port': String(portOf(address)),
-        // Endpoints cannot have loopback addresses.
+        // Disable the reconciler, because Kubernetes endpoints cannot have loopback addresses.
         'endpoint-reconciler-type': 'none',
         // These addresses are only written into objects.
         'service-cluster-ip-range': '10.96.0.0/24',
@@ -119,7 +119,7 @@ export class Kubernetes extends Processes {
     this.#run(CONTROLLERS, join(programs, 'kube-controller-manager'), {
       kubeconfig: this.#write('kubeconfig', JSON.stringify(kubeconfig)),
       'secure-port': '0',
-      // With an election, the process would exit after an outage of ten seconds.
+      // With leader election enabled, the controller manager would exit after an outage of ten seconds.
       'leader-elect': 'false',
       'service-account-private-key-file': accountsKey,
       // The default is a system directory, which the process would create.

@@ -51,7 +51,7 @@ export class Collection {
   }
 }
 
-/** NaN for objects that Kubernetes has created itself. */
+/** Returns the object's update counter, or NaN if Kubernetes created the object itself. */
 export function updatesOf({ metadata }: KubeObject): number {
   return Number(metadata.labels?.updates)
 }

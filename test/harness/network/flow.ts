@@ -18,7 +18,7 @@ export class Flow {
   /** On a slow path, the time at which the previous chunk finishes transmitting. */
   #freeAtMs = 0
   #sinkIsFull = false
-  /** `end`: the source has finished sending. `close`: its connection is closed. */
+  /** Becomes `end` when the source has finished sending, and `close` when its connection has closed. */
   #over: 'no' | 'end' | 'close' = 'no'
   #isFinished = false
   #timer: NodeJS.Timeout | undefined

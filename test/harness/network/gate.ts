@@ -22,7 +22,9 @@ export class Gate {
   readonly #server: Server
   readonly #connections = new Set<Connection>()
 
-  /** `node`: the `host:port` to listen on. `target`: the `host:port` of the node itself. */
+  /**
+   * The gate listens on `node`, the node's public `host:port`, and forwards to `target`, where the node really listens.
+   */
   constructor(node: Party, target: string, keeper: GateKeeper) {
     this.#node = node
     this.#target = target

@@ -16,7 +16,7 @@ export class NamespaceNetwork extends Network {
   /** For each party, the senders whose path to it is slow. While there are any, the whole link to the party is slow. */
   readonly #slowFrom = new Map<Party, Set<Party>>()
 
-  /** The star must exist, and this process must run in the namespace of its clients. */
+  /** The namespaces in `star` must already exist, and this process must be running in the clients' namespace. */
   constructor(star: Star) {
     super()
     this.#star = star
@@ -32,7 +32,7 @@ export class NamespaceNetwork extends Network {
   }
 
   async close(): Promise<void> {
-    // The creator of the star removes it.
+    // Nothing to do: the process that created the namespaces also removes them.
   }
 
   protected apply(changes: readonly PathChange[]): void {
@@ -69,7 +69,7 @@ export class NamespaceNetwork extends Network {
     const wire = ['dev', this.#place(to).wire, 'root']
     if (condition.type !== 'slow') traffic(this.#star.hub, ['qdisc', 'del', ...wire])
     else {
-      // A short queue: packets that do not fit are lost.
+      // Keep the queue short, so that excess packets are dropped.
       const rate = `${Math.ceil(condition.bytesPerSecond * 8)}bit`
       traffic(this.#star.hub, ['qdisc', 'add', ...wire, 'tbf', 'rate', rate, 'burst', '4kb', 'latency', '200ms'])
     }

@@ -23,7 +23,7 @@ export interface Star {
   readonly clients: Namespace
 }
 
-/** The star with the given name. It need not exist. */
+/** Computes the namespace names and addresses for a star topology, without creating anything. */
 export function starOf(name: string, size: number): Star {
   const place = (n: number): Namespace => ({ name: `${name}-${n}`, ip: `10.213.0.${n + 1}`, wire: `wire${n}` })
   return { hub: `${name}-hub`, nodes: Array.from({ length: size }, (_, n) => place(n + 1)), clients: place(0) }

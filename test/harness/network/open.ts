@@ -39,14 +39,14 @@ export async function runInNetwork(
   return 2
 }
 
-/** Prints an error on other platforms. */
+/** Returns whether the platform is Linux, and prints an error if it is not. */
 export function isLinux(): boolean {
   if (process.platform === 'linux') return true
   process.stderr.write('This needs Linux: it asks /proc whose connections come to a node.\n')
   return false
 }
 
-/** To be called in `run`. */
+/** Opens the selected network. Call this from the `run` callback of `runInNetwork`. */
 export async function openNetwork({ inside }: NetworkOptions, size: number): Promise<Network> {
   return inside === undefined ? ProxyNetwork.open(size) : new NamespaceNetwork(starOf(inside, size))
 }

@@ -76,7 +76,7 @@ function holds(pid: number, link: string): boolean {
   return files.some((file) => orElse(() => readlinkSync(`${folder}/${file}`), '') === link)
 }
 
-/** Processes and their files may disappear while they are read. */
+/** Returns `otherwise` if `look` throws, because processes and their files may disappear while they are being read. */
 function orElse<T>(look: () => T, otherwise: T): T {
   try {
     return look()

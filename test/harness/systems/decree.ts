@@ -34,7 +34,10 @@ export class DecreeSystem implements WatchableSystem {
   readonly title: string
   readonly addresses: readonly string[]
   readonly access: AccessOptions
-  /** The servers. With `http` and `etcd`, callers use other addresses. */
+  /**
+   * The server processes. In the `http` and `etcd` variants, callers connect to different addresses than these nodes
+   * list.
+   */
   readonly nodes: ProcessCluster
   /** Each server's Redis instance, if the data is stored in Redis. */
   readonly #databases: ReadonlyMap<string, RedisServer>

@@ -184,7 +184,7 @@ export class EtcdCallers implements Driver {
 
   /** Reads the revisions of all keys in advance, so that the first write of each key is as fast as later ones. */
   async #prime(): Promise<void> {
-    // From a space to the character after it: this range contains all names that begin with the given word.
+    // `!` follows the space in ASCII, so each range covers all keys that begin with `kind` and a space.
     const kinds = ['key', 'account'].map((kind) => this.#keys.prefix + kind)
     const read = (kind: string) => waitFor('etcd to be read', () => this.#channel.range(`${kind} `, `${kind}!`))
     const all = await Promise.all(kinds.map(read))

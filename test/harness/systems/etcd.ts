@@ -9,7 +9,7 @@ import { runningPid, type WatchableSystem } from './system.ts'
 const MEMBERS = 3
 const START_MS_MAX = 60_000
 const ASK_MS_MAX = 2_000
-/** A benchmark writes more than etcd's default limit of 2 GiB. */
+/** A raised storage quota, because a benchmark writes more than etcd's default limit of 2 GiB. */
 const QUOTA_BYTES = 8 * 1024 ** 3
 
 /** Returns the version of etcd, or null if it is not installed. */
@@ -64,7 +64,7 @@ export async function startEtcd(version: string): Promise<WatchableSystem> {
   for (const address of nodes.addresses) nodes.start(address)
   return {
     title: `etcd ${version}: three members, on the disks of two before the answer`,
-    // Only the leader, because another member would forward the calls to it.
+    // Callers connect only to the leader, because other members would just forward their calls.
     addresses: [await orStop(nodes, () => nodes.leader())],
     died: nodes.died,
     processes: () => nodes.addresses.map((address) => runningPid(nodes.pid(address))),

@@ -62,7 +62,7 @@ export class GrpcConnection {
   #waiting: { readonly request: Buffer; readonly dataBytes: number }[] = []
   #failure: Error | null = null
 
-  /** `address`: `host:port` */
+  /** Connects to an address of the form `host:port`. */
   static async open(address: string): Promise<GrpcConnection> {
     const socket = connect({ host: hostOf(address), port: portOf(address), noDelay: true })
     await once(socket, 'connect')
@@ -235,7 +235,7 @@ export class GrpcConnection {
     this.#socket.destroy()
   }
 
-  /** Encoded as literals without indexing, so that the bytes are the same for each call. */
+  /** Encodes the request headers as HPACK literals without indexing, so that every call can reuse the same bytes. */
   #headersOf(path: string): Buffer {
     const known = this.#headers.get(path)
     if (known !== undefined) return known

@@ -32,7 +32,7 @@ const READ_BACK = 'SELECT key, value FROM entries WHERE key = ANY($1)'
 export async function openPostgres({ addresses: [address = ''], keys, callersMax }: DriverOptions): Promise<Driver> {
   const place = { host: hostOf(address), port: portOf(address), user: 'postgres', database: 'postgres' }
   const pool = new pg.Pool({ ...place, max: callersMax })
-  // Ignored here, because a broken connection also fails the call that uses it.
+  // Ignore pool errors, because a broken connection also fails the call that uses it.
   pool.on('error', () => {})
   return {
     /** Callers with the same keys would have to retry after conflicts. */

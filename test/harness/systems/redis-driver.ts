@@ -26,8 +26,8 @@ export function openRedisWaiting(options: DriverOptions): Promise<Driver> {
 }
 
 /**
- * Executes the operations on Redis with the client that is common in Node.js projects. `waits`: whether each write is
- * followed by WAIT for one replica.
+ * Executes the operations on Redis with the client that is common in Node.js projects. If `waits` is true, each write
+ * is followed by a WAIT for one replica.
  */
 async function open(
   { addresses: [address = ''], keys }: DriverOptions,
@@ -36,7 +36,7 @@ async function open(
 ): Promise<Driver> {
   const first = createClient({ url: `redis://${address}`, RESP: 2 })
   const clients = [first, ...Array.from({ length: connections - 1 }, () => first.duplicate())]
-  // Ignored here, because a broken connection also fails the calls that use it.
+  // Ignore error events, because a broken connection also fails the calls that use it.
   for (const client of clients) client.on('error', () => {})
   await Promise.all(clients.map((client) => client.connect()))
   const appendScript = `local x = redis.call('GET', KEYS[1])
@@ -65,7 +65,7 @@ async function open(
   }
 
   return {
-    /** Redis has no revisions. */
+    /** Each caller needs its own keys, because Redis has no revisions by which to order transactions. */
     ownKeys: true,
 
     async fill(from, to) {
