@@ -36,12 +36,10 @@ export async function follow({ next, hear, onOpen, onLost, signal }: Following):
     let why = 'The node has shut down.'
     try {
       const either = AbortSignal.any([signal, hidden])
-      const thisTurnMs = turnMs
-      // The stream may be closed before its first event arrives, so double each stream's lifetime until an event is
-      // received.
-      turnMs *= 2
+      let hasEvent = false
       const onEvent = (event: ServerEvent) => {
         if (event.type === 'problem') throw new Problem(JSON.parse(event.data))
+        hasEvent = true
         turnMs = TURN_MS
         pauseMs = PAUSE_MS
         hear(event)
@@ -49,7 +47,11 @@ export async function follow({ next, hear, onOpen, onLost, signal }: Following):
       const { body } = await ask(await next(), { signal: either, headers: { accept: 'text/event-stream' } })
       isOpen = true
       onOpen?.()
-      if (body !== null && (await receive(body, onEvent, thisTurnMs))) continue
+      if (body !== null && (await receive(body, onEvent, turnMs))) {
+        // A large first event can take longer to arrive than the stream stays open, so allow more time for the next one.
+        if (!hasEvent) turnMs *= 2
+        continue
+      }
     } catch (error) {
       if (signal.aborted) return
       if (hidden.aborted) continue
