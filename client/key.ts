@@ -6,7 +6,8 @@ export { type KeyPart, parseKey } from '../lang/key-parts.ts'
 
 /**
  * Makes a key from parts, with `/` between them: `key('order', 'ann', 7)` is `order/ann/00000000000000000007`. Keys sort by
- * their parts: numbers by value, strings by code point. `parseKey` returns the parts.
+ * their parts: numbers by value, strings by code point unless they contain `/` or a character that sorts before it.
+ * `parseKey` returns the parts.
  *
  * Strings stay as they are, except for `/` and `%`, which become `%2F` and `%25`.
  *

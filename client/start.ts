@@ -54,7 +54,7 @@ async function main(): Promise<void> {
 async function start(given: StartOptions): Promise<number> {
   const port = parseCount(given.port, '--port', 65_533)
   if (given.memory && given.fresh)
-    throw new UsageError('--memory and --fresh cannot be used together: memory is always fresh.')
+    throw new UsageError('--memory and --fresh cannot be used together: in-memory nodes always start empty.')
   if (given.fresh && !given.yes && !process.stdin.isTTY) {
     throw new UsageError('--fresh asks for confirmation, which needs a terminal; --yes skips the question.')
   }

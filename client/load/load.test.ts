@@ -81,7 +81,7 @@ describe('load', () => {
     ['a key', ['', 1], 'invalid_key', 'entry 2, "": the key must not be empty'],
     ['the type of a key', [7, 1], 'invalid_key', 'entry 2: the key must be a string'],
     ['a large value', ['b', 'x'.repeat(2 ** 21 + 1)], 'limit_exceeded', 'entry 2, "b": '],
-    ['no entry', 'b', 'invalid_argument', 'entry 2 must be a list of a key and its value'],
+    ['no entry', 'b', 'invalid_argument', 'entry 2 must be a [key, value] pair'],
   ])('%s that cannot be stored ends it, and the error names the entry', async (_, entry, code, message) => {
     const error = await failure(db.load([['a', 1], entry] as LoadEntry[]))
     expect(error).toMatchObject({ code, message: expect.stringContaining(message) })

@@ -32,7 +32,7 @@ export async function load(
   /** Encodes an entry. Returns null if it is rejected. */
   const itemOf = (entry: LoadEntry, index: number): Item | null => {
     if (!Array.isArray(entry) || entry.length < 2) {
-      throw writer.failure(invalid(`entry ${index + 1} must be a list of a key and its value`))
+      throw writer.failure(invalid(`entry ${index + 1} must be a [key, value] pair`))
     }
     const [key, value] = entry as LoadEntry
     const problem = typeof key === 'string' ? keyProblem(key) : 'must be a string'

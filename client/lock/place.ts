@@ -241,7 +241,7 @@ function explainRights(error: unknown, prefix: string): unknown {
   if (!(error instanceof DecreeError) || error.code !== 'not_allowed') return error
   const { code, outcome, requestId, readable } = error
   const rights = `locks need the rights to read and write ${JSON.stringify(`${prefix}lock/`)}`
-  const message = `${error.message}; ${rights}, or an option prefix that the token covers`
+  const message = `${error.message}; ${rights}, or a prefix option that the token covers`
   return new DecreeError(code, message, { outcome, requestId, readable, cause: error })
 }
 

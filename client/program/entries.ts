@@ -107,5 +107,5 @@ function isTrue(result: ProgramResult): boolean {
 
 function written(result: ProgramResult): Written {
   if (result.$case === 'committed') return withJson({ revision: BigInt(result.value.revision) })
-  throw new DecreeError('protocol_error', 'a write without `abort` was answered as aborted', { outcome: 'unknown' })
+  throw new DecreeError('protocol_error', 'a write without `abort` was reported as aborted', { outcome: 'unknown' })
 }

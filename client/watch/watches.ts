@@ -39,7 +39,7 @@ export class Watches {
     const options = { timeoutMs: Number.POSITIVE_INFINITY, signal }
     const answer = await this.#session.execute({ text: '', parameters: [] }, false, options)
     if (answer.$case === 'committed') return answer.value.revision
-    throw new DecreeError('protocol_error', 'an empty program was answered as aborted')
+    throw new DecreeError('protocol_error', 'an empty program was reported as aborted')
   }
 
   /** Starts a watch. The caller must end it. */

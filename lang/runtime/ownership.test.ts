@@ -80,7 +80,7 @@ describe('a key with an owner', () => {
     ['put "x" 1 ttl "absent";', 'there is no key "absent" that could own "x"'],
     ['put "x" 1 ttl "24h";', 'write ttl 24h, without quotes'],
     ['put "x" 1 ttl "a";', '"a" cannot own "x": it has an owner itself'],
-    ['put "c" 1 ttl "c";', '"c" cannot own "c"'],
+    ['put "c" 1 ttl "c";', '"c" cannot own itself'],
     ['put "session" 1 ttl "c";', '"session" owns keys, so it cannot be owned'],
   ])('cannot be had by %s', (text, message) => {
     const error = errorOf(() => store().run(text))

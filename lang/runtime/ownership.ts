@@ -29,7 +29,8 @@ export class Ownership {
     }
     // Ownership chains are not allowed, because deleting one key could then cascade through any number of levels.
     if (owner === key || entry.owner !== undefined) {
-      throw new TokenError('invalid_argument', `${own} cannot own ${owned}: it has an owner itself`, at)
+      const problem = owner === key ? 'itself' : `${owned}: it has an owner itself`
+      throw new TokenError('invalid_argument', `${own} cannot own ${problem}`, at)
     }
     for (const _ of this.of(key)) {
       throw new TokenError('invalid_argument', `${owned} owns keys, so it cannot be owned`, at)

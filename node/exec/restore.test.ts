@@ -217,8 +217,8 @@ describe('the restore of a backup', () => {
   it('refuses entries that no program could have written, and a program that older software has run meanwhile', () => {
     const cluster = new LoneCluster().lead()
     expect(ending(cluster, piece(0, 2, { patch: new Uint8Array([1, 2, 3]) }))).toContain('cannot be restored')
-    expect(ending(cluster, piece(0, 2, { entries: 1 }))).toContain('there are 2, and 1 are missing')
-    expect(ending(cluster, piece(0, 0))).toContain('there are 0, and 4 are missing')
+    expect(ending(cluster, piece(0, 2, { entries: 1 }))).toContain('contains 2 entries, but 1 remain')
+    expect(ending(cluster, piece(0, 0))).toContain('contains 0 entries, but 4 remain')
     const odd = (key: string, revision: number, value: Value) => {
       const entries = new Map([[key, { revision, version: 0, value }]])
       return piece(0, 1, { patch: encodePatch({ revision: 5, timeMs: 1, entries, sessions: new Map() }) })

@@ -225,7 +225,8 @@ function decoded({ entries, from, patch: bytes }: RestoreChunk): Patch | Failure
   if (patch.revision > REVISION_MAX) return invalid(`the revision ${patch.revision} is too high`)
   const { size } = patch.entries
   const missing = entries - from
-  if (size > missing || (size === 0 && missing > 0)) return invalid(`there are ${size}, and ${missing} are missing`)
+  if (size > missing || (size === 0 && missing > 0))
+    return invalid(`the chunk contains ${size} entries, but ${missing} remain to be restored`)
   for (const [key, { value, revision }] of patch.entries) {
     const name = JSON.stringify(key)
     if (isModuleKey(key) && !isValidModuleEntry(key, value)) return invalid(`${name} does not contain a module`)

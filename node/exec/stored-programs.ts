@@ -68,7 +68,8 @@ export class StoredPrograms {
     if (programIn(deployment, call) === undefined) return null
     const whole = state.layers.get(WHOLE_PREFIX + call.module)?.value ?? null
     const text = whole === null ? undefined : programIn(decodeModule(whole), call)?.text
-    if (text === undefined) return failed('internal', `the module ${call.module} is incomplete; remove and deploy it`)
+    if (text === undefined)
+      return failed('internal', `the module ${call.module} is incomplete; remove it and deploy it again`)
     const program = parsed?.text === text ? parsed : this.#compiler.prepare(text)
     if ('shape' in program) throw new NotParsed(text, program)
     if ('code' in program) return program

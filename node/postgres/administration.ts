@@ -36,7 +36,7 @@ export function tokensTask(request: TokenRequest, caller: Caller, respond: Respo
     keys: [],
     change: (term) => changeTokens(term, request, caller, respond, contextOf(term)),
     deadlineMs: performance.now() + CHANGE_MS,
-    failed: (why) => respond(failed('internal', `The database: ${why}.`, 'unknown')),
+    failed: (why) => respond(failed('internal', `Database error: ${why}.`, 'unknown')),
   }
 }
 
@@ -46,7 +46,7 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
     keys: [],
     change: (term) => manageModules(term, request, caller, respond, contextOf(term)),
     deadlineMs: performance.now() + CHANGE_MS,
-    failed: (why) => respond(failed('overloaded', `The database: ${why}.`, 'unknown')),
+    failed: (why) => respond(failed('overloaded', `Database error: ${why}.`, 'unknown')),
   }
 }
 
@@ -61,7 +61,7 @@ export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task 
       else restoreChunk(term, piece, respond, contextOf(term))
     },
     deadlineMs: performance.now() + CHANGE_MS,
-    failed: (why) => respond(failed('overloaded', `The database: ${why}.`, 'unknown')),
+    failed: (why) => respond(failed('overloaded', `Database error: ${why}.`, 'unknown')),
   }
 }
 

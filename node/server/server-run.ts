@@ -114,7 +114,7 @@ export class ServerRun {
     // A node that has failed does not close its store.
     releases.push(() => store.close())
     if (this.#id !== null && store.restored.identity !== this.#id) {
-      const message = `${settings.dataDirectory} holds the data of another node since the files there were deleted.`
+      const message = `${settings.dataDirectory} now contains the data of another node, after the original files were deleted.`
       throw new StoreError('unusable', message)
     }
     logInitialState(store, log)

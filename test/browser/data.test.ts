@@ -226,7 +226,9 @@ describe('the page Data', () => {
     const download = page.waitForEvent('download')
     await page.getByRole('button', { name: 'Download' }).click()
     expect((await download).suggestedFilename()).toBe('logo.png')
-    await page.getByLabel('Replace by a file').setInputFiles({ name: 'a', mimeType: '', buffer: Buffer.from([1, 255]) })
+    await page
+      .getByLabel('Replace with a file')
+      .setInputFiles({ name: 'a', mimeType: '', buffer: Buffer.from([1, 255]) })
     await page.getByText('01 ff').waitFor()
     await page.getByRole('button', { name: 'Save' }).click()
     await page.getByText('Saved.').waitFor()

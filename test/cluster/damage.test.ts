@@ -45,7 +45,7 @@ it('a node of three with damaged data says what to do, and returns by itself wit
     const data = cluster.dataDirectory(address)
     const args = ['--my-ip', address, '--node-ips', ...cluster.addresses, '--data-dir', data]
     expect(await lastWords(args)).toBe(
-      `The data file in ${data} is damaged: it has changed since the node was stopped; start the node with --jointo fetch its data from the other members.`,
+      `The data file in ${data} is damaged: it has changed since the node was stopped; start the node with --join to fetch its data from the other members.`,
     )
     cluster.start(address, { options: ['--join'] })
     await waitFor('the node to be a member again', async () => {

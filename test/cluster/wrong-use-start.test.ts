@@ -33,7 +33,7 @@ describe('a command line that cannot be meant', () => {
     [
       'without an address',
       ['--node-ips', '127.0.0.1'],
-      '--my-ip is missing; DECREE_MY_IP or "my-ip" in a --config file.',
+      '--my-ip is missing; you can also set DECREE_MY_IP, or "my-ip" in a --config file.',
     ],
     [
       'with an impossible port',

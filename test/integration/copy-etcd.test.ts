@@ -136,7 +136,7 @@ it('reads by TLS, with a certificate if etcd wants one', async () => {
     const alice = await authority.certify('alice', { type: 'client', name: 'alice' })
     const url = `etcds://${secure.address}?cacert=${ca}`
     expect((await copy(`${url}&cert=${alice.cert}&key=${alice.key}`)).stdout).toMatch(/^1 entry copied/)
-    expect(await refusal(`etcd://${secure.address}`)).toContain('no etcd without TLS')
+    expect(await refusal(`etcd://${secure.address}`)).toContain('not etcd without TLS')
     expect(await refusal(`etcds://${etcd.address}?cacert=${ca}`)).toContain(`etcds://${etcd.address}: `)
   } finally {
     secure.stop()

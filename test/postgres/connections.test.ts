@@ -90,7 +90,8 @@ test('when a database moves, everybody reads and watches it at its new place', a
       () => null,
       (thrown: unknown) => thrown,
     )
-    if (error !== null) expect(error).toMatchObject({ message: expect.stringMatching(/no longer accepts writes/) })
+    if (error !== null)
+      expect(error).toMatchObject({ message: expect.stringMatching(/(no longer accepts|does not accept) writes/) })
     return error !== null
   })
   expect(await db.get('stock')).toBe(100)

@@ -102,7 +102,7 @@ it(
         await redis?.command('FLUSHALL')
         await waitFor('the node to end', () => nodes.pid(victim) === undefined)
         expect(nodes.output(victim)).toContain(
-          `The data of this node was deleted from Redis at ${redis?.host}:${redis?.port}; start the node with --jointo fetch its data from the other members.`,
+          `The data of this node was deleted from Redis at ${redis?.host}:${redis?.port}; start the node with --join to fetch its data from the other members.`,
         )
         nodes.start(victim)
         await waitFor('the remedies', () =>

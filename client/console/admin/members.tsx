@@ -95,7 +95,7 @@ export function Members() {
             <td class="actions">
               {node.reached && node.role === 'follower' && (
                 <Button kind="quiet" aria-label={`Make leader: ${node.address}`} onClick={() => handOver(node.address)}>
-                  Let it lead
+                  Make leader
                 </Button>
               )}
               <Button

@@ -78,7 +78,7 @@ export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
       )}
       {!isFirst && (
         <Field label="Validity" as="select" value={days} onText={(days) => change({ days })}>
-          <option value="">for ever</option>
+          <option value="">forever</option>
           {VALIDITIES_DAYS.map((each) => (
             <option key={each} value={each}>
               {each === 1 ? '1 day' : `${each} days`}

@@ -46,7 +46,7 @@ export function ValueInput({
         {children}
         {format === 'bytes' && (
           <label class="button file">
-            Replace by a file
+            Replace with a file
             <input
               class="unseen"
               type="file"

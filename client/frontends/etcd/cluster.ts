@@ -66,7 +66,7 @@ export const maintenance: Serving<typeof MaintenanceDefinition> = {
   /** No alarm is ever active. The console and the metrics show Decree's warnings. */
   async alarm(call, { action }) {
     if (action !== AlarmAction.GET && action !== AlarmAction.DEACTIVATE) {
-      throw unsupportedFeature('activation of alarms', 'To stop writes, use access tokens that may only read.')
+      throw unsupportedFeature('activation of alarms', 'To stop writes, use read-only access tokens.')
     }
     return { header: await headerNow(call) }
   },

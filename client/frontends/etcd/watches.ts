@@ -100,7 +100,7 @@ class WatchStream {
     const isToEnd = rangeEnd.length === 0 || rangeEnd.equals(ZERO)
     if (!isToEnd && Buffer.compare(key.length === 0 ? ZERO : key, rangeEnd) >= 0) return 'mvcc: watcher range is empty'
     if (watchId !== 0n && this.#all.has(watchId)) return 'mvcc: duplicate watch ID provided on the WatchStream'
-    return prevKv && !this.#hasHistory ? 'Decree has no previous values on PostgreSQL' : null
+    return prevKv && !this.#hasHistory ? 'Decree does not keep previous values on PostgreSQL' : null
   }
 
   /**

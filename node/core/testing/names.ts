@@ -5,7 +5,7 @@ import type { Node, World } from './world.ts'
 /** The node with this name. Throws an Error if there is none. */
 export function nodeOf(world: World, name: string): Node {
   const node = world.nodes.find((other) => other.name === name)
-  if (node === undefined) throw new Error(`there is not a node "${name}"`)
+  if (node === undefined) throw new Error(`there is no node "${name}"`)
   return node
 }
 
@@ -19,7 +19,7 @@ export function upNodeOf(world: World, name: string): Node {
 /** Ordered pairs of nodes. `A->B,C` and `A<->B` are two pairs each; `*` stands for all nodes. */
 export function pairsOf(world: World, route: string): readonly string[] {
   const match = /^([A-Z,]+|\*)(<?->)([A-Z,]+|\*)$/.exec(route)
-  if (match === null) throw new Error(`"${route}" is not a way between nodes`)
+  if (match === null) throw new Error(`"${route}" is not a route between nodes`)
   const [, left = '', arrow, right = ''] = match
   const namesOf = (side: string) =>
     side === '*' ? world.nodes.map(({ name }) => name) : side.split(',').map((name) => nodeOf(world, name).name)

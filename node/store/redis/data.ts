@@ -57,7 +57,7 @@ function refuseIncomplete(place: string, what: string, count: number, expected: 
   if (count === expected) return
   throw new StoreError(
     'corrupt',
-    `The data in ${place} is incomplete: there are ${count} ${what}, and not ${expected}.`,
+    `The data in ${place} is incomplete: there are ${count} ${what} instead of ${expected}.`,
   )
 }
 

@@ -106,7 +106,7 @@ export class Recorder {
     const reads = new Map([...result.reads].map(([key, read]) => [key, simple(read)]))
     if (result.status === 'aborted') {
       if (!/\babort\b/.test(call.program)) {
-        this.problems.push(`a program without abort was answered as aborted: ${call.program}`)
+        this.problems.push(`a program without abort was reported as aborted: ${call.program}`)
       }
       this.counts.refused += 1
       this.#add({ process, type: 'ok', status: 'aborted', value, reads: Object.fromEntries(reads) })

@@ -116,5 +116,5 @@ function explain(code: codes, details: string, isSecure: boolean): string {
   if (/alert bad certificate|certificate required/.test(details)) {
     return 'it requires a client certificate: add &cert=FILE&key=FILE'
   }
-  return describeConnectError(details).replace('Decree node', isSecure ? 'etcd with TLS' : 'etcd without TLS')
+  return describeConnectError(details, isSecure ? 'etcd with TLS' : 'etcd without TLS')
 }
