@@ -469,7 +469,7 @@ describe('client status', () => {
       stdout: expect.stringMatching(/2 of 3 nodes are up, but there is no leader/),
     })
     Object.assign(follower.status!, { cluster: 'd' })
-    expect(await ask()).toMatchObject({ status: 1, stdout: expect.stringMatching(/nodes of 2 clusters/) })
+    expect(await ask()).toMatchObject({ status: 1, stdout: expect.stringMatching(/belong to 2 separate clusters/) })
     for (const each of [leader, follower]) Object.assign(each.status!, { cluster: '', role: 'forming', members: [] })
     expect(await ask()).toMatchObject({ status: 1, stdout: expect.stringMatching(/not formed a cluster yet/) })
     const { leader: alone, follower: stopped } = await cluster()

@@ -26,7 +26,7 @@ export interface OpenStorage {
   /**
    * Whether this process is certain that it still has exclusive access. While this is false, the node does not confirm
    * that reads are up to date, because another process may have voted in its place. Called often, so it must be cheap.
-   * Defaults to true.
+   * Defaults to true. Even after a takeover, `tables` must not show the other process's writes.
    */
   isHeld?(): boolean
   /**

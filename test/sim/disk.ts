@@ -176,15 +176,22 @@ export class SimDisk {
   }
 
   #copy() {
+    const tables = this.#copyTables()
+    const snapshot = tables.snapshot()
+    const { log } = readState(snapshot, this.place)
+    snapshot.release()
+    if (log === null) throw new Error(`${this.place} has tables without a log`)
+    return { tables, log }
+  }
+
+  #copyTables(): MemoryTables {
     const tables = new MemoryTables(this.place)
     const snapshot = this.#tables.snapshot()
     for (const table of TABLES) {
       tables.apply([...snapshot.rows(table, new Uint8Array())].map((row) => ({ table, ...row })))
     }
-    const { log } = readState(snapshot, this.place)
     snapshot.release()
-    if (log === null) throw new Error(`${this.place} has tables without a log`)
-    return { tables, log }
+    return tables
   }
 
   /** A read-only view of the disk as it would be after a power cut. */
@@ -198,6 +205,15 @@ export class SimDisk {
     this.#commits.clear()
     this.#files.crash(kind)
     this.manners.failure = null
+  }
+
+  /**
+   * Takes the disk away from a process that keeps running. As with Redis, that process still reads its own copy of the
+   * tables, and never sees the writes of its successor.
+   */
+  takeOver(): void {
+    this.crash('kill')
+    this.#tables = this.#copyTables()
   }
 
   /** Deletes everything. */

@@ -258,7 +258,7 @@ export class Machine {
     this.#note(`is taken over, but not for ${peers.map(({ name }) => name).join(' ')}`)
     const [engine, life] = [this.#engine, this.#life]
     this.#world.witness.saw(this.leads ? 'leader without its disk' : 'follower without its disk')
-    this.disk.crash('kill')
+    this.disk.takeOver()
     this.#ended()
     this.#shadow = new Shadow(engine, life, new Set(peers.map(({ name }) => name)), this.#world.schedule)
     this.start()

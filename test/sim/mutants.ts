@@ -519,12 +519,17 @@ export const MUTANTS: readonly Mutant[] = [
     '      this.#hasSeen = true\n      return entry\n',
     '      return entry\n',
   ),
-  mutant(
-    'a scan does not wait for the slot in flight',
-    'node/exec/layers.ts',
-    'Iterable<Keyed<PatchEntry>> {\n    this.#hasSeen = true\n',
-    'Iterable<Keyed<PatchEntry>> {\n',
-  ),
+  {
+    name: 'a scan does not wait for the slot in flight',
+    from: 4_857,
+    changes: [
+      change(
+        'node/exec/layers.ts',
+        'Iterable<Keyed<PatchEntry>> {\n    this.#hasSeen = true\n',
+        'Iterable<Keyed<PatchEntry>> {\n',
+      ),
+    ],
+  },
   mutant(
     'a read beside the slot in flight reports its revision',
     'node/exec/execute.ts',
@@ -690,12 +695,17 @@ export const MUTANTS: readonly Mutant[] = [
     "if (message.body.type === 'heartbeatAck' && !this.#host.holdsStorage()) continue",
     '',
   ),
-  mutant(
-    'a leader without its storage answers reads',
-    'node/engine/engine.ts',
-    'this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined',
-    'executor.confirmed(notice.round)',
-  ),
+  {
+    name: 'a leader without its storage answers reads',
+    from: 165,
+    changes: [
+      change(
+        'node/engine/engine.ts',
+        'this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined',
+        'executor.confirmed(notice.round)',
+      ),
+    ],
+  },
   {
     name: 'two nodes of five confirm a read',
     from: 112,
