@@ -419,8 +419,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'requests looked up in the merged state only',
     'node/exec/sessions.ts',
-    '    if (update === undefined) continue\n    // Whatever lies',
-    '    if (update !== null) continue\n    // Whatever lies',
+    '    if (update === undefined) continue\n    //',
+    '    if (update !== null) continue\n    //',
   ),
   mutant(
     'requests not looked up in the decree in flight',
@@ -851,12 +851,11 @@ export const MUTANTS: readonly Mutant[] = [
     'if (isOpen && !block.isContinued)',
     'if (false)',
   ),
-  mutant(
-    'watches take a restored cluster for the lost one',
-    'node/watch/decree-changes.ts',
-    'revision - before > LIMITS.restoreRevisions',
-    'false',
-  ),
+  {
+    name: 'watches take a restored cluster for the lost one',
+    from: 48_211_133,
+    changes: [change('node/watch/decree-changes.ts', 'revision - before > LIMITS.restoreRevisions', 'false')],
+  },
   mutant(
     'a watch takes restored entries for old ones',
     'node/watch/decree-changes.ts',
