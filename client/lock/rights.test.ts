@@ -15,7 +15,7 @@ test('a token for the prefix of an application suffices for locks and elections 
   const shop = await administer({ servers, token: ops }).tokens.add({ name: 'shop', read: [prefix], write: [prefix] })
   await using db = await connect({ servers, token: shop.secret })
 
-  const advice = expect.stringContaining('the rights to read and write "lock/", or an option prefix')
+  const advice = expect.stringContaining('the rights to read and write "lock/", or a prefix option')
   expect(await failure(db.lock('report'))).toMatchObject({ code: 'not_allowed', message: advice })
 
   const first = await db.lock('report', { prefix })
