@@ -21,32 +21,28 @@ export class StoredCalls {
   }
 
   /** Runs `program`, whose text calls `name`. */
-  async execute(name: string, program: Program, options: CallOptions): Promise<ProgramResult> {
-    try {
-      return await (this.#writers.has(name)
-        ? this.#write(name, program, options)
-        : this.#tryRead(name, program, options))
-    } catch (error) {
-      if (!(error instanceof DecreeError) || error.code !== 'syntax_error') throw error
-      const { outcome, requestId } = error
-      const message = `the server is too old to run the stored program ${name}; upgrade all nodes`
-      throw new DecreeError('version_mismatch', message, { outcome, requestId, cause: error })
-    }
-  }
-
-  async #tryRead(name: string, program: Program, options: CallOptions): Promise<ProgramResult> {
+  execute(name: string, program: Program, options: CallOptions): Promise<ProgramResult> {
+    if (this.#writers.has(name)) return this.#write(name, program, options)
     const deadline = new Deadline(options)
-    try {
-      return await this.#send({ ...program, text: `${READ_ONLY_PREFIX}call ${name}` }, false, options)
-    } catch (error) {
-      if (!(error instanceof DecreeError) || error.code !== 'protocol_error') throw error
-    }
-    if (this.#writers.size >= LIMITS.knownWritersMax) this.#writers.clear()
-    this.#writers.add(name)
-    return await this.#write(name, program, deadline.options())
+    return this.#send({ ...program, text: `${READ_ONLY_PREFIX}call ${name}` }, false, options).catch((error) => {
+      if (!(error instanceof DecreeError) || error.code !== 'protocol_error') throw explainOldServer(error, name)
+      if (this.#writers.size >= LIMITS.knownWritersMax) this.#writers.clear()
+      this.#writers.add(name)
+      return this.#write(name, program, deadline.options())
+    })
   }
 
   #write(name: string, program: Program, options: CallOptions): Promise<ProgramResult> {
-    return this.#send({ ...program, text: `${WRITE_PREFIX}call ${name}` }, true, options)
+    return this.#send({ ...program, text: `${WRITE_PREFIX}call ${name}` }, true, options).catch((error) => {
+      throw explainOldServer(error, name)
+    })
   }
+}
+
+/** Servers before 0.2.0 report a call by name as a syntax error. Returns other errors unchanged. */
+function explainOldServer(error: unknown, name: string): unknown {
+  if (!(error instanceof DecreeError) || error.code !== 'syntax_error') return error
+  const { outcome, requestId } = error
+  const message = `the server is too old to run the stored program ${name}; upgrade all nodes`
+  return new DecreeError('version_mismatch', message, { outcome, requestId, cause: error })
 }

@@ -10,10 +10,15 @@ export function isModule(text: string): boolean {
 
 /** Returns the offset after the white space and comments that begin at `start`. */
 export function skipSpace(text: string, start: number): number {
-  let end = start
-  SPACE.lastIndex = start
-  while (SPACE.test(text)) end = SPACE.lastIndex
-  return end
+  for (let end = start; ; end = COMMENT.lastIndex) {
+    while (isSpace(text[end])) end++
+    COMMENT.lastIndex = end
+    if (text[end] !== '/' || !COMMENT.test(text)) return end
+  }
 }
 
-const SPACE = /[ \t\r\n]+|\/\/[^\r\n]*|\/\*.*?\*\//sy
+const COMMENT = /\/\/[^\r\n]*|\/\*.*?\*\//sy
+
+function isSpace(character: string | undefined): boolean {
+  return character === ' ' || character === '\t' || character === '\r' || character === '\n'
+}
