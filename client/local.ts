@@ -59,7 +59,7 @@ const ROTATE_MS = 5_000
  * when a node leads. The cluster keeps the process alive: call `close`, or declare it with `await using`.
  *
  * Throws `DecreeError`: `invalid_argument` for invalid options and for a directory that is unusable or in use;
- * `version_mismatch` for data that newer software has written; `timeout` if no leader is elected in time; `internal`
+ * `version_mismatch` for data written by a later release; `timeout` if no leader is elected in time; `internal`
  * for corrupt data and for a failed write to disk.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {

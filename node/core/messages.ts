@@ -79,7 +79,7 @@ export type MessageBody =
        * software cannot.
        */
       readonly collects: boolean
-      /** Version of the sender's configuration; 0 from older software, which does not support changes of members. */
+      /** Version of the sender's configuration; 0 from Decree 0.1.0, which does not support membership changes. */
       readonly configVersion: number
     }
   /**

@@ -2,7 +2,7 @@ import { reasonOf } from '../shared/reason.ts'
 
 /**
  * - `locked`: another process, or another part of this one, uses the data directory.
- * - `newer_format`: newer software wrote the records.
+ * - `newer_format`: a later release wrote the records.
  * - `corrupt`: a record cannot be read, or contradicts another.
  * - `unusable`: the path is not a directory, not writable, full, or contains other files.
  */

@@ -174,11 +174,7 @@ describe('a backup file', () => {
   })
 
   test.each([
-    [
-      'another format',
-      [HEAD.replace('"format":1', '"format":6')],
-      'is a backup in format 6, which this version cannot',
-    ],
+    ['another format', [HEAD.replace('"format":1', '"format":6')], 'is a backup in format 6, which is unsupported'],
     ['other lines', ['{"key":"a"}'], 'is not a backup'],
     ['no JSON', [HEAD, 'a,b'], 'line 2 is not a valid entry'],
     ['a key twice', [HEAD, A, A], 'line 3 has a key that is out of order'],

@@ -84,7 +84,7 @@ function headOf(path: string, line: string): BackupHead {
   if (typeof head !== 'number') return head
   throw unusableBackupError(
     path,
-    `is a backup in format ${head}, which this version cannot read; use the version that wrote it`,
+    `is a backup in format ${head}, which is unsupported; use the Decree release that wrote it`,
   )
 }
 
