@@ -100,7 +100,7 @@ export async function reportDamage(damage: string, settings: Settings & Extensio
     if (settings.dataDirectory !== null) noteDamage(settings.dataDirectory, damage)
     if (settings.store !== null) await condemnRedisData(settings.store, damage)
   } catch (error) {
-    log.error({}, `the next start may not know of the damage, because it could not be recorded: ${reasonOf(error)}`)
+    log.error({}, `could not record the damage, so it may go undetected after a restart: ${reasonOf(error)}`)
   }
   log.fatal({}, withRemedy(damage, settings))
 }

@@ -111,7 +111,7 @@ export class Formation {
     this.#known.set(news.address, news.from)
     if (news.pledge !== null && this.#pledge !== null && news.pledge.cluster !== this.#pledge.cluster) {
       return warningStep(
-        `${news.address} has pledged to found a different cluster than this node has; nothing is lost: stop all nodes, delete their data directories, and start them again.`,
+        `${news.address} has pledged to form a different cluster than this node has; nothing is lost: stop all nodes, delete their data directories, and start them again.`,
       )
     }
     if (news.pledge !== null) this.#pledgedBy.set(news.from, news.pledge.cluster)

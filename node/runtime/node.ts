@@ -98,7 +98,7 @@ export class Node implements ApiHandler {
     this.#wallClockMs = options.wallClockMs ?? (() => Date.now())
     this.#recent = new RecentEvents(address, this.#wallClockMs())
     this.#calls = new CallTimes((response, ms) => options.observer?.answered(response, ms))
-    this.#parser = new Parser((error) => log.error({ err: error }, 'the parser of large programs died'))
+    this.#parser = new Parser((error) => log.error({ err: error }, 'the parser thread died'))
     const storage = storageOf(store, {
       isStopping: () => this.stopping,
       fail: (why, error) => this.#fail(why, error),

@@ -26,8 +26,8 @@ class File {
 }
 
 describe.each([
-  ['json', /"lines":2,"why":"ENOSPC","msg":"lines of the log were lost"/],
-  ['pretty', /WARN: lines of the log were lost {2}lines=2 {2}why=ENOSPC$/],
+  ['json', /"lines":2,"why":"ENOSPC","msg":"log lines were dropped"/],
+  ['pretty', /WARN: log lines were dropped {2}lines=2 {2}why=ENOSPC$/],
 ] as const)('a log in the format %s', (logFormat, loss) => {
   it('loses the lines for which the disk has no room, and goes on with a whole one that says so', async () => {
     const file = new File()

@@ -40,7 +40,7 @@ export async function openLog(
     { write: (line) => output.write(prioritized ? prioritize(line) : format(line)) },
   )
   const log = logFormat === 'json' ? all.child({ node: address }) : all
-  output.onResumed = (lines, why) => log.warn({ lines, why }, 'lines of the log were lost')
+  output.onResumed = (lines, why) => log.warn({ lines, why }, 'log lines were dropped')
   return log
 }
 

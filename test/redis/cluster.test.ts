@@ -118,7 +118,7 @@ it(
         await redis?.command('DEL', 'decree:entries')
         const args = ['--my-ip', victim, '--node-ips', ...nodes.addresses, '--store', redis?.url ?? '']
         expect(await lastWords(args)).toMatch(
-          /^The data in Redis at \S+ is incomplete: .*; start the node with --join, and/,
+          /^The data in Redis at \S+ is incomplete: .*; start the node with --join to fetch/,
         )
         nodes.start(victim, { options: ['--join'] })
         await returned(victim)

@@ -213,7 +213,7 @@ describe('a replica that was promoted', () => {
     await waitFor('the mark', async () => (await replica.command('HEXISTS', 'decree:head', 'copy')) === 1)
     await hasFile()
     expect(warnings).toEqual([
-      `${place} has a replica, which is of no use to the node: after a failover to it, the data is lost`,
+      `${place} has a replica, which the node cannot use: after a failover to it, the data is lost`,
     ])
     await replica.command('REPLICAOF', 'NO', 'ONE')
     await replica.kill()

@@ -101,7 +101,7 @@ function instanceMonitor(warn: (message: string) => void) {
     await connection.call('EVAL', MARK_REPLICAS, '0')
     if (hasWarned) return
     hasWarned = true
-    warn(`${place} has a replica, which is of no use to the node: after a failover to it, the data is lost`)
+    warn(`${place} has a replica, which the node cannot use: after a failover to it, the data is lost`)
   }
   return {
     usage: (): StorageUsage => usage,

@@ -74,7 +74,7 @@ describe('what is recorded', () => {
     await recorder.run(ending({ status: 'aborted', value: null, reads: new Map() }), 'a', WRITE, 1_000)
     expect(recorder.problems).toEqual([
       expect.stringContaining('session_expired'),
-      expect.stringContaining('answered as aborted'),
+      expect.stringContaining('reported as aborted'),
     ])
   })
 })
