@@ -123,7 +123,8 @@ export class ModuleCallers {
       if (leader !== undefined && mayFollow) this.#send(call, leader, false)
       world.checkSoon(() => this.#check(call, hadWritten, response))
     }
-    world.network.send('c service', machine.name, () => machine.submit(call.request, 1_000, answered, () => undefined))
+    const deliver = (): void => machine.submit(call.request, 1_000, answered, () => undefined)
+    world.network.send('c service', machine.name, deliver, this.#mayRepeat)
   }
 
   /** `hadWritten` is true if another copy's write was chosen before this copy was sent. */

@@ -39,8 +39,11 @@ export class SimNetwork {
     this.#random = random
   }
 
-  /** Calls `deliver` later: once, twice or never. Cutting a direction also drops the messages in flight. */
-  send(from: string, to: string, deliver: () => void): void {
+  /**
+   * Calls `deliver` after a delay, unless the message is lost. If `mayDuplicate` is true, the message can arrive twice.
+   * Cutting a direction also drops the messages in flight.
+   */
+  send(from: string, to: string, deliver: () => void, mayDuplicate = true): void {
     const { manners, counts } = this
     const random = this.#random
     counts.sent += 1
@@ -49,7 +52,7 @@ export class SimNetwork {
       return
     }
     this.#travel(from, to, deliver)
-    if (random.chance(manners.duplication)) {
+    if (random.chance(manners.duplication) && mayDuplicate) {
       counts.duplicated += 1
       // The copy may arrive much later: in another ballot, or after a restart of the receiver.
       this.#schedule.after(random.chance(0.3) ? random.fraction() ** 2 * REPLAY_MS_MAX : 0, () =>

@@ -129,9 +129,8 @@ export class Tenants {
   #send(request: TenantRequest, check: (response: Response) => void): void {
     const machine = this.#random.pick(this.#world.machines)
     const answered = (response: Response): void => this.#world.checkSoon(() => check(response))
-    this.#world.network.send(NAME, machine.name, () => {
-      machine.submit({ ...request, deadlineMs: 0 }, 1_000, answered, () => undefined)
-    })
+    const deliver = (): void => machine.submit({ ...request, deadlineMs: 0 }, 1_000, answered, () => undefined)
+    this.#world.network.send(NAME, machine.name, deliver, this.#mayRepeat)
   }
 
   /** Checks the response to a committed write that the tenant resent after losing write access. */
