@@ -1,9 +1,9 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { Fifo } from './fifo.ts'
 
-test('what comes first goes first, however much comes and goes', () => {
+test('items leave in order across compactions', () => {
   const fifo = new Fifo<number>()
   let next = 0
   let taken = 0
@@ -18,7 +18,19 @@ test('what comes first goes first, however much comes and goes', () => {
   expect(fifo.removeFirst()).toBeUndefined()
 })
 
-test('what is put back is the first again', () => {
+test('draining a long queue copies no more items than the queue held', () => {
+  const count = 100_000
+  const fifo = new Fifo<number>()
+  for (let n = 0; n < count; n += 1) fifo.push(n)
+  const slice = vi.spyOn(Array.prototype, 'slice')
+  while (fifo.length > 0) fifo.removeFirst()
+  const copied = slice.mock.results.reduce((sum, { value }) => sum + value.length, 0)
+  slice.mockRestore()
+  expect(copied).toBeGreaterThan(0)
+  expect(copied).toBeLessThanOrEqual(count)
+})
+
+test('putBack returns an item to the front', () => {
   const fifo = new Fifo<string>()
   fifo.putBack('b')
   fifo.push('c')
@@ -28,7 +40,7 @@ test('what is put back is the first again', () => {
   expect(fifo.takeAll()).toEqual(['a', 'b', 'c'])
 })
 
-test('what was taken is not held on to', async () => {
+test('a removed item can be garbage-collected', async () => {
   const fifo = new Fifo<object>()
   for (let n = 0; n < 100; n += 1) fifo.push({ n })
   const taken = new WeakRef(fifo.removeFirst() ?? {})
