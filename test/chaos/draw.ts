@@ -31,7 +31,7 @@ export function draw(random: Random, { can, addresses }: Network, { stormMs, rot
     ({ needs, nodesMin = 0 }) => (needs === undefined || can.has(needs)) && addresses.length >= nodesMin,
   )
   const kinds = Math.min(KINDS_MAX, Math.max(KINDS_MIN, Math.floor(stormMs / STORM_MS_PER_KIND)))
-  const makers = shuffled(random, WORKLOADS).slice(0, 2 + random.below(WORKLOADS.length - 1))
+  const makers = random.shuffled(WORKLOADS).slice(0, 2 + random.below(WORKLOADS.length - 1))
   return {
     stormMs,
     rotate: rotate ?? random.pick(['1s', '5s', 'off']),
@@ -42,14 +42,7 @@ export function draw(random: Random, { can, addresses }: Network, { stormMs, rot
       thinkMs: random.pick([30, 60, 100]),
     },
     workloads: makers.map((make) => make()),
-    faults: shuffled(random, possible).slice(0, kinds),
+    faults: random.shuffled(possible).slice(0, kinds),
     restMs: random.pick([200, 800, 2_000]),
   }
-}
-
-export function shuffled<T>(random: Random, items: readonly T[]): readonly T[] {
-  return items
-    .map((item) => ({ item, at: random.fraction() }))
-    .sort((a, b) => a.at - b.at)
-    .map(({ item }) => item)
 }

@@ -3,7 +3,7 @@ import type { JudgedClients } from '../harness/callers/judged-clients.ts'
 import type { Network } from '../harness/network/network.ts'
 import type { Nodes } from '../harness/network/nodes.ts'
 import type { Random } from '../support/random.ts'
-import { type Drawn, shuffled } from './draw.ts'
+import type { Drawn } from './draw.ts'
 import type { Fault } from './faults.ts'
 
 /** The environment in which a fault runs. */
@@ -49,7 +49,7 @@ export async function storm(
   const order = random.stream('queue')
   const left: Fault[] = []
   const next = (): Fault => {
-    if (left.length === 0) left.push(...shuffled(order, drawn.faults))
+    if (left.length === 0) left.push(...order.shuffled(drawn.faults))
     const fault = left.shift()
     if (fault === undefined) throw new Error('no fault was drawn')
     return fault

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect, type Database, DecreeError, type Transaction } from '../../client/index.ts'
 import { ProcessCluster, withCluster } from '../support/cluster.ts'
+import { Random } from '../support/random.ts'
 import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -62,14 +63,15 @@ describe('while the leader is killed again and again', () => {
       withCluster([], async (cluster, db) => {
         const accounts = Array.from({ length: 5 }, (_, n) => `account/${n}`)
         await db.run('for key in $accounts { put key 100; }', { accounts })
+        const random = new Random(1)
         let transfers = 0
         await underKills(cluster, async (caller) => {
           // One caller only reads.
           if (caller === 0) return expect(await db.transact(total, PATIENT)).toBe(500)
-          const [from = '', to = ''] = [...accounts].sort(() => Math.random() - 0.5)
+          const [from = '', to = ''] = random.shuffled(accounts)
           await db.transact(async (tx) => {
             const [have, has] = await Promise.all([tx.get(from), tx.get(to)])
-            const amount = Math.min(Number(have), 1 + Math.floor(Math.random() * 20))
+            const amount = Math.min(Number(have), 1 + random.below(20))
             tx.put(from, Number(have) - amount)
             tx.put(to, Number(has) + amount)
           }, PATIENT)

@@ -39,8 +39,7 @@ function partition(
   cuts: (machines: readonly Machine[], world: World, random: Random) => [string, string][],
 ): Fault['strike'] {
   return (world, random) => {
-    const shuffled = [...world.machines].sort(() => random.fraction() - 0.5)
-    const directions = cuts(shuffled, world, random)
+    const directions = cuts(random.shuffled(world.machines), world, random)
     for (const [from, to] of directions) world.network.cut(from, to)
     world.note(`cut: ${directions.map((direction) => direction.join('>')).join(' ')}`)
     world.schedule.after(random.between(100, 3000), () => {

@@ -44,4 +44,12 @@ export class Random {
   pick<T>(items: readonly T[]): T {
     return items[this.below(items.length)] as T
   }
+
+  /** Returns the items in random order. Unlike a random comparator, this does not depend on V8's sorting algorithm. */
+  shuffled<T>(items: readonly T[]): readonly T[] {
+    return items
+      .map((item) => ({ item, at: this.fraction() }))
+      .sort((a, b) => a.at - b.at)
+      .map(({ item }) => item)
+  }
 }
