@@ -35,13 +35,13 @@ export function checkTimeout(timeoutMs: unknown): void {
   throw invalid(`timeoutMs is ${given}; it must be a number of milliseconds above 0`)
 }
 
-/** Checks an option that is true, false or undefined. */
+/** Throws unless the option is a boolean or undefined. */
 export function checkFlag(value: unknown, name: string): void {
   if (value === undefined || typeof value === 'boolean') return
   throw invalid(`${name} is ${describeArgument(value)}; it must be true or false`)
 }
 
-/** Checks the addresses of servers, and returns them as a list. */
+/** Checks that `servers` is a string or a list of strings, and returns it as a list. */
 export function checkServers(servers: unknown): readonly string[] {
   const list: unknown = typeof servers === 'string' ? [servers] : servers
   if (!Array.isArray(list)) throw invalid(`servers is ${kindOf(servers)}; it must be an address or a list of addresses`)

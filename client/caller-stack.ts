@@ -1,9 +1,10 @@
 import { DecreeError } from './errors.ts'
 
-// Most errors are created in the handler of a response or a timer, where the stack contains nothing of the application.
-// Capturing a stack for every call would be slow, so it is captured after a failure: V8 then lists the async functions that
-// await the call. V8 stops at a promise with more than one listener, so the library must not also listen to a promise
-// that it returns.
+// Adds the application's frames to error stack traces. Most errors are created in a response handler or a timer
+// callback, where the stack has no application frames. Capturing a stack trace for every call would be slow, so we
+// capture it only after a failure, and rely on V8 to list the async functions that are awaiting the call. V8 ends the
+// trace at any promise with more than one listener, so the library must not attach listeners to a promise that it
+// returns.
 
 const completed = new WeakSet<DecreeError>()
 
@@ -17,13 +18,14 @@ export async function withCallerStack<T>(call: Promise<T>): Promise<T> {
 }
 
 /**
- * Appends the functions that await the current one to the stack trace of a `DecreeError`, and returns the error. This happens
- * once per error, so calls that fail together each need a copy.
+ * Appends the async callers of this function to the stack trace of a `DecreeError`, and returns the error. Each error
+ * object is extended only once, so calls that fail with the same error each need their own copy of it.
  */
 export async function addCallerStack(error: unknown): Promise<unknown> {
   if (!(error instanceof DecreeError) || completed.has(error)) return error
   completed.add(error)
-  // Wait one microtask, because an async function that returns a promise subscribes to it only then.
+  // Wait one microtask so that V8 can see the whole chain of callers. An async function that returns a promise does not
+  // subscribe to that promise until the next microtask.
   await undefined
   if (error.retryable) {
     // Under overload, thousands of calls fail together. Replacing the trace is much cheaper than formatting and extending it.
@@ -32,11 +34,11 @@ export async function addCallerStack(error: unknown): Promise<unknown> {
   }
   const { stack } = error
   const { stack: current } = new Error()
-  // An application's `Error.prepareStackTrace` can return anything.
+  // `stack` may not be a string if the application has overridden `Error.prepareStackTrace`.
   if (typeof stack !== 'string' || typeof current !== 'string') return error
-  // The first two lines are the message and this function.
+  // Skip the first two lines: the error message and this function's own frame.
   const frames = current.split('\n').slice(2)
-  // An error that was created on behalf of the caller already has these frames.
+  // If the error was created within the caller's own call chain, its trace already contains these frames.
   if (stack.includes(frames.at(-1) ?? '')) return error
   error.stack = [stack, ...frames.filter((frame) => !stack.includes(frame))].join('\n')
   return error

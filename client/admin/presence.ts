@@ -1,7 +1,10 @@
 import type { MemberStatus } from '../../proto/gen/decree/v1/store.ts'
 import type { ServerStatus } from './fetch-status.ts'
 
-/** Nodes poll each other twice a second, so a running node is silent for less than this. */
+/**
+ * Contact with a node counts as recent for this long. Nodes poll each other twice a second, so a running node always
+ * responds within this interval.
+ */
 const RECENT_CONTACT_MS_MAX = 1_000
 
 /** The status of the node with this id; undefined if another node answers at its address. */
@@ -17,7 +20,7 @@ export function isUp(servers: readonly ServerStatus[], member: MemberStatus): bo
   )
 }
 
-/** Whether this member has answered this command, as a node of the cluster. */
+/** Whether the member responded to our status request and reported that it belongs to a cluster. */
 export function isReached(servers: readonly ServerStatus[], member: MemberStatus): boolean {
   const node = nodeOf(servers, member)
   return node?.reached === true && node.status.cluster !== ''

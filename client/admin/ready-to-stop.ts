@@ -7,17 +7,20 @@ import { fetchStatusAwaitingLeader } from './leader-client.ts'
 import { changeOf, changeText } from './member-list.ts'
 import { listText } from './words.ts'
 
-/** Time between the two samples, in ms. A node may briefly lag behind its peers. */
+/** Delay between the two status samples, in ms. It gives a node that is only briefly lagging time to catch up. */
 const SAMPLE_INTERVAL_MS = 1_000
 
-/** Whether a cluster stays available if it loses a member now. */
+/** Whether the cluster would stay available if a given member stopped now. */
 export interface Readiness {
   readonly ready: boolean
   /** Why the cluster would become unavailable, or null if it would not. */
   readonly why: string | null
 }
 
-/** Throws `invalid_argument` if there is no such member. */
+/**
+ * Checks whether the member at `address` can be stopped without making the cluster unavailable. Throws
+ * `invalid_argument` if there is no such member.
+ */
 export async function readyToStop(
   access: ClusterAccess,
   address: string,

@@ -4,7 +4,7 @@ import { dayOf, expiresSoon } from '../../proto/transport/tls/credentials.ts'
 import type { ServerStatus } from './fetch-status.ts'
 import { countText, durationText, formatIsoSeconds } from './words.ts'
 
-// Clauses that describe node problems, shared by `client status` and the doctor's findings.
+// Message fragments that describe node problems. Both `client status` and `client doctor` use them.
 
 /** Whether any node's data is unreadable or differs from another node's. */
 export function hasFaults(servers: readonly ServerStatus[]): boolean {
@@ -12,8 +12,8 @@ export function hasFaults(servers: readonly ServerStatus[]): boolean {
 }
 
 /**
- * Returns one clause per node (`other`) whose data differs, and one with an empty `other` for records that this node
- * cannot read.
+ * Describes a node's data faults. Returns one message for each peer whose data differs, with that peer in `other`.
+ * Records that the node cannot read get a separate message, in which `other` is empty.
  */
 export function faultRemarks(node: StatusResponse): readonly { readonly other: string; readonly text: string }[] {
   const { address, faults } = node
@@ -63,7 +63,7 @@ export function delayRemark(held: HeldStatus, delay: DelayStatus | undefined): s
   }
 }
 
-/** Describes outside interference with the node's files while it was running. Empty if there was none. */
+/** Returns a warning if the node's data files were deleted while it was running, or an empty list otherwise. */
 export function deletedFilesFault(
   server: ServerStatus,
 ): readonly { readonly text: string; readonly isSaved: boolean }[] {
@@ -84,14 +84,17 @@ export function clockFault(server: ServerStatus): readonly string[] {
 }
 
 /**
- * How many ms cluster time, as returned by `now()`, is ahead of wall-clock time. 0 if it is accurate to within a
- * second.
+ * Returns how far cluster time (the value of `now()`) is ahead of wall-clock time, in ms. Returns 0 if the two are
+ * within a second of each other.
  */
 export function timeAheadMs(servers: readonly ServerStatus[]): number {
   return Math.max(0, ...servers.map((server) => (server.reached ? (server.status.timeAheadMs ?? 0) : 0)))
 }
 
-/** Describes how far cluster time is ahead and how long that will last. Empty if it is accurate. */
+/**
+ * Returns a warning if cluster time is ahead of wall-clock time, stating the offset and how long it will take to
+ * correct. Otherwise returns an empty list.
+ */
 export function timeFault(servers: readonly ServerStatus[]): readonly string[] {
   const aheadMs = timeAheadMs(servers)
   if (aheadMs === 0) return []

@@ -36,7 +36,7 @@ export interface NodeStatus extends Pick<OwnStatus, CopiedField> {
   readonly id: string
   /** The id of the leader according to this node, or empty if it knows of no leader. */
   readonly leader: string
-  /** The number of slots that the node is behind. */
+  /** The node's replication lag, in log slots. */
   readonly lag: number
   /** Statistics of the compiled-program cache since the node started, or null if unknown. */
   readonly programs: OwnStatus['programs'] | null
@@ -82,7 +82,7 @@ function describe(server: ServerStatus & { readonly reached: true }, highest: nu
     complete: status.complete,
     lag: highest - status.complete,
     revision: status.revision,
-    // Null for an older node, which does not report this.
+    // Nodes running an older version do not report program cache statistics.
     programs: programs === undefined ? null : { ...programs },
     clockAheadMs: status.clockAheadMs,
     timeAheadMs: status.timeAheadMs ?? 0,

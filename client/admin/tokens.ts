@@ -6,7 +6,7 @@ import { DecreeError } from '../errors.ts'
 import type { ClusterAccess } from './fetch-status.ts'
 import { ADMIN_RETRY_MS_MAX, type AdminRpc, callLeader } from './leader-client.ts'
 
-/** An access token. Its secret is known to its holder only. */
+/** An access token. Only the token's holder knows its secret. */
 export interface Token {
   readonly name: string
   /** The key prefixes that the holder may read. An empty string matches all keys. */
@@ -24,7 +24,7 @@ export interface Token {
 
 /** A token to create. It allows only what `read`, `write`, `call` and `admin` grant. */
 export interface NewToken extends Partial<Omit<Token, 'name' | 'created'>> {
-  /** 1 to 64 letters, digits and characters of `.@:+-_`. */
+  /** The token's name: 1 to 64 characters, each a letter, a digit or one of `.@:+-_`. */
   readonly name: string
 }
 
@@ -61,14 +61,16 @@ export async function addToken(
   const expiresMs = expires?.getTime() ?? 0
   const token = { name, read: [...read], write: [...write], call: [...call], admin, expiresMs, createdMs: 0 }
   const request = { token, hash: hashOfSecret(secret) }
-  // An older leader would accept `addToken` and silently drop the grants.
+  // Use a separate RPC for tokens with `call` grants. A leader running an older version would accept `addToken` and
+  // silently drop the grants.
   const method = call.length === 0 ? 'addToken' : 'addTokenWithGrants'
   const add: AdminRpc<TokensResponse> = (client, ...rest) => client[method](request, ...rest)
   const { tokens } = await callLeader(access, patienceMs, add).catch((error: unknown) => {
     const isLockedOut = error instanceof DecreeError && error.code === 'not_allowed' && !hasToken(access.credentials)
     if (!isLockedOut) throw error
-    // If the first token was added but the response was lost, the retry was rejected for not carrying that token. With
-    // the token, the same request succeeds without adding a duplicate.
+    // Retry, authenticating with the new token. Adding the cluster's first token turns authentication on, so if that
+    // response was lost, the automatic retry was rejected as unauthenticated. Repeating the request does not add a
+    // duplicate token.
     return callLeader<TokensResponse>(access, patienceMs, (client, metadata, ...rest) => {
       metadata.set('authorization', `Bearer ${secret}`)
       return add(client, metadata, ...rest)

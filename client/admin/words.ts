@@ -31,7 +31,7 @@ export function entriesText(count: number): string {
   return countText(count, 'entry', 'entries')
 }
 
-/** A time in ms with a sensible number of digits. */
+/** Formats a duration in ms with two or three significant digits. */
 export function msText(ms: number): string {
   return `${ms.toLocaleString('en-US', { maximumSignificantDigits: ms < 10 ? 2 : 3 })} ms`
 }
@@ -41,7 +41,7 @@ export function sentence(clause: string): string {
   return `${clause.charAt(0).toUpperCase()}${clause.slice(1)}.`
 }
 
-/** A time as `2026-12-20T10:11:12Z`. */
+/** Formats a timestamp in ISO 8601 without milliseconds, such as `2026-12-20T10:11:12Z`. */
 export function formatIsoSeconds(ms: number): string {
   return new Date(ms).toISOString().replace(/\.\d+/, '')
 }

@@ -244,7 +244,8 @@ describe('changes of one key by one process', () => {
       if (kind?.$case !== 'program' || !kind.value.text.includes('put')) met.reply(answer)
     })
     const db = await join(server)
-    // The first call is alone in its round. The outcome of its write is known before the deadline of the others.
+    // The first call runs in a batch of its own. Its shorter timeout leaves the other two calls time to run together in
+    // the next batch.
     const first = failure(db.change('n', increment, { timeoutMs: 100 }))
     const others = [1, 2].map(() => failure(db.change('n', increment, { timeoutMs: 500 })))
     const errors = await Promise.all([first, ...others])

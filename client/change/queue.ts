@@ -16,7 +16,10 @@ import { isNull, NULL_VALUE } from '../wire/parts.ts'
 const CHECK = 'if revision $key != $revision { abort null; } '
 const COMMIT = `${CHECK}put $key $value;`
 const COMMITS_KEEPING_EXPIRY = keepingPuts('$key', '$value').map((put) => CHECK + put)
-/** For a batch that deletes the key and creates it again. The delete also removes the keys that the key owns. */
+/**
+ * The start of the program for a batch that deletes and then recreates the key. The explicit `delete` also removes any
+ * keys owned by this key.
+ */
 const CHECK_AND_DELETE = `${CHECK}delete $key; `
 
 /** Computes the new value of a key from the old one. Null means that the key does not exist, or is to be deleted. */
@@ -36,21 +39,21 @@ interface PendingChange {
   conflicts: number
 }
 
-/** The value that a call's function has returned. */
+/** A `change` call and the new value that its callback returned. */
 interface ComputedValue {
   readonly call: PendingChange
   readonly value: WireValue
 }
 
-/** The state of a batch of calls. */
+/** The result of running the callbacks for a batch of `change` calls. */
 interface Applied {
   readonly made: readonly ComputedValue[]
   /**
-   * The call whose function is still running on the last value in `made`. Resolves to null if the call failed and was
-   * already rejected.
+   * The pending result of a slow callback, whose input was the last value in `made`. Resolves to null if the callback
+   * fails, in which case its `change` call has already been rejected.
    */
   readonly late?: Promise<ComputedValue | null>
-  /** Calls whose functions have not been started. */
+  /** The calls whose callbacks have not been invoked yet. */
   readonly left: readonly PendingChange[]
 }
 
@@ -87,12 +90,13 @@ interface State {
 }
 
 /**
- * The `change` calls of one key, executed in rounds. A round reads the key, applies the functions of all waiting calls
- * in order, and writes the last result if nobody else has written the key in the meantime. So calls over one connection
- * do not conflict with each other, and a round for thousands of calls takes about as long as a round for one.
+ * Queues the `change` calls for one key and executes them in rounds. Each round reads the key, runs the callbacks of
+ * all waiting calls in order, and writes the final value unless the key was modified in the meantime. As a result,
+ * calls on the same connection do not conflict with each other, and a round of thousands of calls takes about as long
+ * as a single call.
  *
- * Each write is one request and is executed at most once. The queue writes again only after a write that certainly had
- * no effect.
+ * Each write is a single request that is executed at most once. A write is retried only if it is known to have had no
+ * effect.
  */
 class ChangeQueue {
   readonly #ask: Ask
@@ -113,7 +117,7 @@ class ChangeQueue {
     this.#onEmpty = onEmpty
   }
 
-  /** Resolves with the new value when it is written. */
+  /** Queues a change. Resolves with the new value once that value has been written. */
   add(next: Change, options?: ChangeOptions): Promise<Value> {
     return new Promise((resolve, reject) => {
       this.#enqueue({ next, ttlMs: options?.ttlMs, deadline: new Deadline(options), resolve, reject, conflicts: 0 })
@@ -143,7 +147,10 @@ class ChangeQueue {
     this.#onEmpty()
   }
 
-  /** Takes the first call and all calls whose deadline is close enough to share its requests. */
+  /**
+   * Dequeues the next batch: the first waiting call, plus every call with a similar deadline and the same abort signal.
+   * The batch's requests use the first call's deadline and signal.
+   */
   #take(): readonly PendingChange[] {
     const [first] = this.#waiting.keys()
     return [...this.#waiting.keys()]
@@ -172,7 +179,10 @@ class ChangeQueue {
     if (late !== undefined) this.#writeLateResult(late, written)
   }
 
-  /** Writes the last value if the key is unchanged. Returns the new state of the key, or null if it is unknown. */
+  /**
+   * Writes the batch's final value, provided that the key has not changed since it was read. Returns the key's new
+   * state, or null if that state is unknown.
+   */
   async #write(made: readonly ComputedValue[], state: State): Promise<State | null> {
     const last = made.at(-1)
     if (last === undefined) return state
@@ -187,7 +197,8 @@ class ChangeQueue {
     } catch (thrown) {
       const error = DecreeError.from(thrown)
       const others = made.slice(0, -1)
-      // An owner of many keys cannot be deleted and recreated in one transaction, so retry the call in a separate one.
+      // Deleting and recreating a key in one transaction exceeds a limit if the key owns many other keys. In that case,
+      // requeue the last call so that it runs in a separate transaction.
       if (error.code === 'limit_exceeded' && recreates(made, state.revision)) this.#enqueue(last.call)
       else last.call.reject(error)
       // Only the last value caused the error, so retry the write without it.
@@ -204,7 +215,7 @@ class ChangeQueue {
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
     const write = (text: string) => request(programOf(text, given))
     if (ttl === null) return write(`${start}put $key $value;`)
-    // After a delete, `ttl` is never undefined.
+    // This branch can ignore `start`, because `ttl` is never undefined if the batch deletes the key.
     if (ttl === undefined) return keepingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
     return needingTtl(
       request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),
@@ -227,7 +238,7 @@ class ChangeQueue {
     return null
   }
 
-  /** Writes the result of a slow function if the key has not changed since the function began. */
+  /** Waits for a slow callback, and writes its result if the key has not changed since the callback started. */
   async #writeLateResult(late: Promise<ComputedValue | null>, state: State | null): Promise<void> {
     const made = await late
     if (made === null) return
@@ -246,11 +257,11 @@ class ChangeQueue {
 }
 
 /**
- * Applies the functions in order, each to the result of the previous one.
+ * Runs the calls' callbacks in order, passing each one the previous callback's result.
  *
- * The batch ends at a function that does not return soon, because that function may itself wait for another change of
- * the same key. Each conflict of a call doubles the time that its function gets. The batch also ends after a large
- * value: if that value exceeds a limit, only the last call fails.
+ * The batch ends early if a callback is slow, because that callback may be waiting for another change to the same key.
+ * The time allowed for a callback doubles each time its call hits a write conflict. The batch also ends after a
+ * callback returns a large value, so that only that call fails if the value exceeds a size limit.
  */
 async function applyInOrder(calls: readonly PendingChange[], value: WireValue): Promise<Applied> {
   const made: ComputedValue[] = []
@@ -266,8 +277,8 @@ async function applyInOrder(calls: readonly PendingChange[], value: WireValue): 
 }
 
 /**
- * Returns null if the function threw, returned an invalid value or timed out. The caller's promise has then already
- * been rejected.
+ * Runs a call's callback and encodes the new value. If the callback throws, times out or returns an invalid value,
+ * rejects the call and returns null.
  */
 async function make(call: PendingChange, before: WireValue): Promise<ComputedValue | null> {
   try {

@@ -9,7 +9,7 @@ import { reportCommandFailure } from './output.ts'
 import type { SharedOptions, Streams } from './shared-options.ts'
 import { UsageError } from './usage.ts'
 
-/** Returns to the beginning of the line, and erases it. */
+/** The escape sequence that moves the cursor to the start of the line and erases the line. */
 const ERASE = '\r\u001b[K'
 /** Interval in ms between progress lines when standard error is not a terminal. */
 const LINE_MS = 10_000
@@ -21,7 +21,9 @@ export interface Progress {
 
 export const NO_PROGRESS: Progress = { show: () => {}, clear: () => {} }
 
-/** Updates a single line on a terminal. Otherwise prints a line periodically. */
+/**
+ * Creates a progress display. On a terminal, it updates one line in place. Otherwise it prints a new line periodically.
+ */
 export function createProgress(stderr: Writable & { readonly isTTY?: boolean }): Progress {
   const isTerminal = stderr.isTTY === true
   let [saidAtMs, said] = [performance.now(), '']
@@ -47,7 +49,7 @@ export async function runAndReport(
   act: (progress: Progress) => Promise<CommandResult>,
   jsonOf?: (error: DecreeError) => string,
 ): Promise<0 | 1> {
-  // Scheduled commands should write nothing to standard error unless they fail.
+  // Show progress only on a terminal. A scheduled job should write nothing to standard error unless it fails.
   const progress = stderr.isTTY === true && !json ? createProgress(stderr) : NO_PROGRESS
   try {
     const { text, fields } = await act(progress)

@@ -21,7 +21,7 @@ afterEach(() => {
   for (const close of open.splice(0).reverse()) close()
 })
 
-/** Runs the client against a server with this behaviour. */
+/** Runs the client against a fake server that responds according to `behave`. */
 async function runOn(behave: Behaviour | undefined, args: readonly string[], input: string | Uint8Array = '') {
   const server = await serve(behave)
   return { ...(await run(['--server-ip', server.address, ...args], input)), server }
@@ -328,7 +328,8 @@ describe('client status', () => {
     expect(lines).toContainEqual(['*', leader.address, 'leader', '3', '9', '9', '0', '8', '1.2.3', '0000'])
     expect(lines).toContainEqual([follower.address, 'follower', '3', '9', '5', '4', '8', '1.2.3', '0001'])
     expect(lines).toContainEqual([gone, 'unreachable: connection refused'])
-    // The second table contains nodes that report their data, the third one nodes that have compiled programs.
+    // The second table lists the nodes that report storage statistics. The third lists the nodes that have compiled
+    // programs.
     expect(lines[4]).toEqual(['data', 'keys', 'tombstones', 'sessions', 'expired', 'in use', 'on disk', 'memory'])
     expect(lines[5]).toEqual(['*', leader.address, '100000', '12345', '7', '0', '28 MiB', '9.5 GiB', '95 MiB'])
     expect(lines[6]).toEqual(['program cache', 'shapes', 'bytes', 'text hits', 'shape hits', 'misses'])
@@ -385,7 +386,7 @@ describe('client status', () => {
     const told = { address: gone, slots: null, sinceMs: null, leftMs: null, ...delay }
     expect(nodes.map(({ held }) => held)).toContainEqual(expect.objectContaining({ entries: 100_000, delay: told }))
     expect(nodes.map(({ held }) => held)).toContain(null)
-    // Without tombstones and expired sessions, there is nothing to report.
+    // The message disappears only when both the tombstone count and the expired session count are zero.
     Object.assign(leader.status!.held!, { tombstones: 0, expiredSessions: 1 })
     expect((await run(['status', '--server-ip', leader.address])).stdout).toMatch(/: 1 expired session is kept /)
     Object.assign(leader.status!.held!, { expiredSessions: 0 })

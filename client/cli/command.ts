@@ -117,7 +117,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
       const given = program.opts<SharedOptions>()
       if (!needsServer(action)) return
       if (action !== program && action.opts().from !== undefined) return
-      // For `import`, `--key` names the key column.
+      // `--key` normally names the TLS key file, but `import` redefines it as the key column.
       const isFile = action === program || action.options.every(({ long }) => long !== '--key')
       program.setOptionValue('credentials', await readCredentials(isFile ? given : { ...given, key: undefined }))
     })
@@ -215,7 +215,7 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
   }
   const text = isTyped ? undefined : await programText(given, stdin)
   const terminal = stdin.isTTY === true && stdout.isTTY === true
-  // Fails on a bad `DECREE_HISTORY` before connecting.
+  // Validate `DECREE_HISTORY` now, so that an invalid path is reported before connecting.
   if (isTyped && terminal) historyFile()
   try {
     if (text === undefined) {
@@ -250,7 +250,7 @@ function subcommandOf(parent: Command, word: string): Command {
   return command
 }
 
-/** Maps commands of other stores' clients to their Decree equivalents. */
+/** Maps command names familiar from other databases to their Decree equivalents. */
 const EQUIVALENTS: ReadonlyMap<string, string> = new Map([
   ['set', 'put'],
   ['version', '--version'],
@@ -267,8 +267,9 @@ function notACommand(word: string, { commands }: Command): string {
 }
 
 /**
- * Lets `--server-ip` take several addresses in a row. An argument with neither a dot nor a colon is not joined, because
- * it may be a command, possibly misspelled. Nothing is joined after a command whose operands can look like addresses.
+ * Joins the addresses that follow `--server-ip` into one argument, so that users can separate them with spaces. An
+ * argument with neither a dot nor a colon ends the list, because it may be a (possibly misspelled) command. Joining is
+ * disabled after a command whose own operands can look like addresses.
  */
 function joinServers(args: readonly string[]): readonly string[] {
   const joined: string[] = []

@@ -1,7 +1,7 @@
 import { Argument, type Command, type Option } from 'commander'
 import type { Define, Streams } from './shared-options.ts'
 
-/** The hidden first argument with which a shell asks for completions. The words up to the cursor follow it. */
+/** The hidden subcommand that a shell runs to request completions. Its arguments are the words up to the cursor. */
 export const COMPLETE = '__complete'
 
 /** The response that makes the shell complete file names. */
@@ -42,7 +42,7 @@ end
 complete -c decree-client -f -a '(__decree_client)'`,
 }
 
-/** Adds `completion`. */
+/** Registers the `completion` command. */
 export function addCompletionCommand(define: Define, { stdout }: Streams): void {
   define('completion', 'prints the completion script for a shell', async (_given, [shell = '']) => {
     stdout.write(`${SCRIPTS[shell]}\n`)
@@ -50,7 +50,10 @@ export function addCompletionCommand(define: Define, { stdout }: Streams): void 
   }).addArgument(new Argument('<shell>', 'the shell').choices(Object.keys(SCRIPTS)))
 }
 
-/** Completes the last argument from the command definitions. Each line is a word, optionally with a tab and a description. */
+/**
+ * Returns the completions for the last argument, based on the command definitions. Each line contains one candidate,
+ * optionally followed by a tab and a description.
+ */
 export function completeArguments(program: Command, args: readonly string[]): readonly string[] {
   // Bash passes the `=` of `--name=value` as a separate word.
   const words = args.filter((word) => word !== '=').flatMap((word) => /^(--[^=]+)=(.*)$/s.exec(word)?.slice(1) ?? word)

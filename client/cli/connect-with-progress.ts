@@ -4,7 +4,7 @@ import { LIMITS } from '../limits.ts'
 import { dialGrpc } from '../session/grpc.ts'
 import { clusterOf, type SharedOptions, type Streams, timeoutOf } from './shared-options.ts'
 
-/** After one server is unreachable, how long to wait for the remaining servers before notifying the user. */
+/** How long to wait for the remaining servers after the first connection failure, before notifying the user. */
 const OTHERS_MS = 100
 /** How long to wait for any response before notifying the user. */
 const SILENCE_MS = 1_000
@@ -27,7 +27,7 @@ export function createConnector(given: SharedOptions, { stderr }: Streams): Conn
   return async (willWrite) => {
     const failures = new Set<string>()
     const reportDelay = () => {
-      // With a short timeout, the error itself arrives soon enough.
+      // Skip the notice if the timeout is short, because the user will see the timeout error soon anyway.
       if (isQuiet || timeoutMs <= SILENCE_MS) return
       const why = failures.size === 0 ? `no answer yet from ${servers.join(', ')}` : [...failures].join('; ')
       say(`${why}; trying for ${timeoutMs / 1_000} s`)

@@ -2,7 +2,10 @@ import type { Behaviour } from '../../lang/tools/explain.ts'
 import { quoted, visible } from '../../lang/tools/visible.ts'
 import type { CostReason, Explanation, KeySet, Measure } from '../program/tools.ts'
 
-/** Formats an explanation as text: one line per fact, then the shape. */
+/**
+ * Formats the result of `explain` as text: one line per property, followed by the program's shape (its normalized
+ * text).
+ */
 export function describeExplanation(explanation: Explanation): string {
   return [
     ...explanationRows(explanation).map(
@@ -19,7 +22,7 @@ export function describeExplanation(explanation: Explanation): string {
 
 type Row = readonly [name: string, text: string]
 
-/** The facts of an explanation, each with its name. For a module, the names repeat for each exported program. */
+/** Converts the result of `explain` to labelled rows. For a module, each exported program gets its own set of rows. */
 export function explanationRows(explanation: Explanation): readonly Row[] {
   const { module, call, bytes, nesting, tokens } = explanation
   if (call !== undefined) return [['kind', `calls the stored program ${call}`]]

@@ -1,7 +1,7 @@
 import type { Command, Option } from 'commander'
 import { clientLine } from '../admin/command-lines.ts'
 
-/** The arguments of example invocations, by command. A group such as `member` shows those of its commands. */
+/** Example arguments for each command's help. A command group such as `member` shows its subcommands' examples. */
 const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   '': ['--server-ip 10.0.0.1', `-e 'put "visits" get "visits" + $n;' --param n=1`, 'get visits', 'help scan'],
   get: ['user/1', 'logo > logo.png'],
@@ -44,12 +44,15 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
 
 const WITHOUT_SERVER = ['cert', 'check', 'completion', 'explain', 'format', 'help', 'types']
 
-/** Whether the command connects. Other commands work even if the variables for certificates and tokens are wrong. */
+/**
+ * Whether the command connects to a server. Commands that do not connect skip loading credentials, so they work even if
+ * the certificate or token environment variables are invalid.
+ */
 export function needsServer(command: Command): boolean {
   return !WITHOUT_SERVER.includes(pathOf(command)[0] ?? '')
 }
 
-/** Adds examples and the relevant global options to the help of a command, and of all commands below it. */
+/** Adds examples and the relevant global options to the help text of a command and all its subcommands. */
 export function extendHelp(command: Command): void {
   command.configureHelp({
     showGlobalOptions: true,
@@ -96,7 +99,7 @@ function appliesTo(command: Command, option: Option): boolean {
   }
 }
 
-/** The words that select a command, such as `member` and `add`. */
+/** Returns the command's full name as a list of words, such as `['member', 'add']`. */
 function pathOf(command: Command): readonly string[] {
   return command.parent === null ? [] : [...pathOf(command.parent), command.name()]
 }

@@ -12,7 +12,7 @@ describe('an address for a server', () => {
     expect(await probe(`127.0.0.1:${port}`)).toMatchObject({ code: 'EADDRINUSE' })
     other.close()
     expect(await probe(await freeAddress())).toBeNull()
-    // An address reserved for documentation, which no machine has.
+    // This address is reserved for documentation, so it is never assigned to a local interface.
     expect(await probe('192.0.2.1:50051')).toMatchObject({ code: 'EADDRNOTAVAIL' })
   })
 })

@@ -12,7 +12,7 @@ export const START_MS_MAX = 20_000
 /** How long a server may take to stop before it is killed, in milliseconds. */
 const STOP_MS_MAX = 5_000
 
-/** The number of lines of a dead server's output to show. */
+/** How many lines of output to show when a server dies. */
 const LAST_LINES = 15
 
 /** A log file larger than this is rotated at the next start, replacing the previously rotated file. */
@@ -27,7 +27,7 @@ export interface LocalServer {
   readonly http: string | null
 }
 
-/** Tries to listen at `host:port`. Returns the error if that is impossible. */
+/** Checks whether `host:port` is available by listening on it. Returns the error, or null on success. */
 export async function probe(address: string): Promise<NodeJS.ErrnoException | null> {
   const server = createServer()
   server.listen({ host: hostOf(address), port: portOf(address), exclusive: true })
@@ -44,7 +44,7 @@ export async function probe(address: string): Promise<NodeJS.ErrnoException | nu
 /** The command that started this process, for messages: `npm start` in a clone, or `decree-start`. */
 export const START_COMMAND = process.env.npm_lifecycle_event === 'start' ? 'npm start --' : 'decree-start'
 
-/** Server processes on this machine. They exit when this process does, even if it is killed. */
+/** Manages server processes on this machine. The servers exit when this process exits, even if it is killed. */
 export class LocalServers {
   readonly #running = new Map<string, ChildProcess>()
   readonly #recentOutput = new Map<string, string>()
@@ -67,7 +67,7 @@ export class LocalServers {
     const log = dataDirectory === null ? undefined : openLog(dataDirectory)
     const output = log?.descriptor ?? ('pipe' as const)
     // `detached` gives the server its own process group, so that Ctrl-C at the prompt does not reach it. The server
-    // exits when the pipe to its standard input closes, which happens however this process terminates.
+    // exits when its standard input closes, so it stops no matter how this process terminates.
     const child = spawn(process.execPath, [program, ...args, ...data, ...web], {
       detached: true,
       stdio: ['pipe', output, output],
@@ -85,7 +85,7 @@ export class LocalServers {
     // Ignore errors from writing to a server that has just exited.
     child.stdin?.on('error', () => {})
     child.on('error', (error) => this.#onExit(server, error.message))
-    // `close` instead of `exit`, because the last output may still be unread at `exit`.
+    // Listen for `close` rather than `exit`, which can fire before the server's final output has been read.
     child.on('close', (code, signal) =>
       this.#onExit(server, signal === null ? `exit status ${code}` : `signal ${signal}`),
     )

@@ -7,7 +7,10 @@ import type { ProgramResult } from '../session/call.ts'
 import { isNull } from '../wire/parts.ts'
 import type { Streams } from './shared-options.ts'
 
-/** Formats the result of a transaction for a pipe: a line `result: {…}`, then one with the value of `return` or `abort`. */
+/**
+ * Formats a transaction result for non-terminal output. The first line, `result: {…}`, lists the reads. A second line
+ * shows the `return` or `abort` value, if any.
+ */
 export function describeAnswer(answer: ProgramResult): readonly string[] {
   const { value, reads } = answer.value
   const after = (name: string) => name + formatValue(value, 'spaced')
@@ -17,7 +20,9 @@ export function describeAnswer(answer: ProgramResult): readonly string[] {
   return isNull(value) ? [result] : [result, after('value: ')]
 }
 
-/** Formats the result of a stored program, which has no reads. */
+/**
+ * Formats the result of a stored program call. Omits the `result:` line, because such calls do not report their reads.
+ */
 export function describeCallResult(answer: ProgramResult): string {
   return describeAnswer(answer).find((line) => !line.startsWith('result: ')) ?? 'committed'
 }
@@ -51,7 +56,7 @@ export function describeNotes(notes: readonly Note[], text?: string): readonly s
 
 /** Appends the source line, with a caret marking the position. */
 function withExcerpt(message: string, position: Position | undefined, text: string | undefined): string {
-  // The positions of a stored program refer to its module, not to the text of the call.
+  // Omit the excerpt for a stored program call, because the position refers to the module's source, not to `text`.
   if (text === undefined || calledName(text) !== undefined) return message
   const offset = position === undefined ? undefined : offsetAt(text, position)
   // A message with several lines already contains the excerpt.

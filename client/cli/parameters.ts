@@ -31,7 +31,7 @@ export function parseParameters({
 /** Where a value comes from, for error messages. */
 interface ValueSource {
   readonly from: string
-  /** How to pass the same text as a string. */
+  /** A hint that tells the user how to pass the value as a string instead. */
   readonly asString: string
   readonly encoding?: string | undefined
 }
@@ -51,7 +51,7 @@ export function readValue(name: string, written: string, { from, asString, encod
     if (error instanceof DecreeError)
       throw new UsageError(`${from} ${abbreviate(name)}: ${error.message}; ${asString}.`)
     if (!(error instanceof SyntaxError)) throw error
-    // A JSON file with a syntax error would otherwise be stored as a string, without any notice.
+    // Report syntax errors in a `.json` file. Otherwise its contents would silently be stored as a string.
     if (file?.endsWith('.json')) {
       throw new UsageError(
         `${from} ${abbreviate(name)}: ${file} is not valid JSON: ${error.message.replace(/\s+/g, ' ')}.`,

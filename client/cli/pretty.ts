@@ -33,7 +33,10 @@ export function formatCallAnswer(answer: ProgramResult, name: string, output: Ou
   return display ? prettyAnswer(answer, callText(name), display) : describeCallResult(answer)
 }
 
-/** Formats one answer for a terminal: the value of the program `text`, or its reads if it does not return a value. */
+/**
+ * Formats the result of the program `text` for a terminal. Shows the return value, or the entries that the program read
+ * if it returns nothing.
+ */
 export function prettyAnswer(answer: ProgramResult, text: string, display: Display): string {
   const { value, reads } = answer.value
   if (answer.$case === 'aborted') return prettyJson(value, display, 'aborted: ')
@@ -46,7 +49,7 @@ export function prettyAnswer(answer: ProgramResult, text: string, display: Displ
   return table === undefined ? prettyJson(value, display) : `${table}\n(${countText(items.length, 'row')})`
 }
 
-/** Formats a whole value as indented and coloured JSON, after a label. */
+/** Formats a value in full as indented, coloured JSON, prefixed with `label`. */
 export function prettyJson(value: WireValue | undefined, { columns, hasColours }: Display, label = ''): string {
   const json = formatIndented(value, columns, label.length)
   return label + (hasColours ? colourJson(json) : json)

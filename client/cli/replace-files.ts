@@ -22,12 +22,13 @@ interface NewFile {
 }
 
 /**
- * Writes a set of related files, replacing any existing ones. Once all are written and synced, they are renamed in
- * quick succession, in the given order. Nothing is replaced if any write fails. File system errors propagate.
+ * Writes a set of related files, replacing any existing ones. All contents are first written to temporary files and
+ * synced. The temporary files are then renamed into place in quick succession, in the given order. Nothing is replaced
+ * if any write fails. File system errors propagate.
  */
 export function replaceFiles(files: readonly NewFile[]): void {
   const suffix = `.partial-${randomBytes(4).toString('hex')}`
-  // A signal must not terminate the process between two files.
+  // Ignore termination signals, so that the process does not exit with only some of the files replaced.
   const ignore = (): void => {}
   for (const signal of SIGNALS) process.on(signal, ignore)
   const partials: string[] = []

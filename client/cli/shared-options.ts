@@ -8,7 +8,7 @@ import type { ClusterAccess } from '../admin/fetch-status.ts'
 import { serversInEnvironment, VARIABLES, variable } from '../environment.ts'
 import { parseTimeout, UsageError } from './usage.ts'
 
-/** The options that all commands of `client` share, as they were typed. */
+/** The unparsed options shared by all `client` commands. */
 export interface SharedOptions {
   readonly serverIp?: readonly string[]
   readonly execute?: string
@@ -41,7 +41,7 @@ export interface Streams {
   readonly stderr: OutputStream
 }
 
-/** Rejects options that apply only when running a program. */
+/** Throws `UsageError` if the user passed any of the options in `names`, which `command` does not support. */
 export function rejectOptions(command: string, given: SharedOptions, names: readonly (keyof SharedOptions)[]): void {
   const name = names.find((each) => given[each] !== undefined)
   if (name === undefined) return
@@ -96,7 +96,7 @@ export function clusterOf({ serverIp, credentials = PLAIN_CREDENTIALS }: SharedO
   throw new UsageError(`${from} contains no server address.`)
 }
 
-/** `--timeout` or the environment variable, in milliseconds; undefined if neither is set. */
+/** Returns the timeout in ms from `--timeout` or the timeout environment variable, or undefined if neither is set. */
 export function timeoutOf(given: SharedOptions): number | undefined {
   const text = variable('timeout')
   return explicitTimeoutOf(given) ?? (text === undefined ? undefined : parseTimeout(text, VARIABLES.timeout))
@@ -117,7 +117,10 @@ export function addressOf(text: string, command: string): string {
   throw new UsageError(`${command} takes the address of one member, not ${JSON.stringify(text)}.`)
 }
 
-/** Parses `texts` into `host:port` addresses. `from` names their source in the `UsageError` for an invalid address. */
+/**
+ * Parses `texts` into `host:port` addresses. Throws `UsageError` for an invalid address. `from` is the option, variable
+ * or command to mention in the error message.
+ */
 export function addressesIn(texts: readonly string[], from: string): readonly string[] {
   try {
     return parseAddresses(texts)

@@ -9,7 +9,7 @@ import { clientCommand } from './command.ts'
 
 afterEach(closeAll)
 
-/** Moves the cursor, and changes the order of what follows. */
+/** Characters that are unsafe to print: a clear-screen control sequence and a right-to-left override. */
 const HOSTILE = '\u009b2J\u202e'
 const KEY = `k${HOSTILE}`
 const VALUE = { [`a${HOSTILE}`]: [`b${HOSTILE}`] }

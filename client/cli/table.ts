@@ -1,8 +1,8 @@
 export interface Row {
-  /** One character before the cells. */
+  /** A one-character marker printed at the start of the row. */
   readonly mark?: string
   readonly cells: readonly string[]
-  /** Text after the cells, in place of missing ones. */
+  /** Free-form text printed after the last cell, for a row that does not fill every column. */
   readonly remark?: string
 }
 

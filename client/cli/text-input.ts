@@ -33,8 +33,8 @@ export function parseEncoding(name: string): string {
 }
 
 /**
- * Checks text from the command line or the prompt; `from` names its source. Node replaces invalid UTF-8 by U+FFFD,
- * which would then be stored, so this throws `UsageError` if the text contains U+FFFD.
+ * Throws `UsageError` if text from the command line or the prompt contains U+FFFD. Node substitutes that character for
+ * invalid UTF-8, so accepting it could store corrupted text. `from` identifies the input in the error message.
  */
 export function checkArgument(text: string, from: string): string {
   if (!text.includes('\ufffd')) return text

@@ -69,7 +69,7 @@ export async function formatCommand(
 function writeProgram({ name, formatted, encode }: Extract<Formatted, { formatted: string }>): void {
   if (name === null || encode === null) return
   try {
-    // A full disk must not destroy the existing program.
+    // Replace the file atomically, so that a full disk cannot destroy the original.
     replaceFiles([{ path: name, content: encode(formatted) }])
   } catch (error) {
     throw new UsageError(`${name} cannot be written: ${systemReason(error)}`)

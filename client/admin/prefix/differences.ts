@@ -12,16 +12,16 @@ import type { Write } from './writes.ts'
 
 export type Difference = 'missing' | 'different' | 'added'
 
-/** A key that the backup or the cluster contains. */
+/** The comparison result for a key that exists in the backup, the cluster, or both. */
 export interface ComparedKey {
-  /** Null if both have the same entry. An expired entry counts as absent. */
+  /** How the cluster's entry differs from the backup's, or null if they match. Expired entries count as absent. */
   readonly difference: Difference | null
   readonly inBackup: 'absent' | 'expired' | 'valid'
   /** The write that restores the key to its state in the backup. */
   readonly write: Write
 }
 
-/** Compares the entries with a prefix in the cluster with those in a backup, in key order. Throws a DecreeError. */
+/** Compares the cluster's entries under `prefix` with the backup's, in key order. Throws a DecreeError. */
 export async function* comparePrefix(
   { request, aheadMs }: BulkRunner,
   backup: Pick<BackupFile, 'read'>,
@@ -35,7 +35,7 @@ export async function* comparePrefix(
   })
   const presentEntries = flattenChunks(pagesWithOwners(request, prefix), (entries) => entries)
   for await (const [then, now] of mergeJoin(savedEntries, presentEntries)) {
-    // The cluster deletes an entry some time after it has expired.
+    // Treat expired entries as absent. The cluster may still return them, because it deletes them after a delay.
     const [saved, present] = [then && hasExpired(then) ? undefined : then, now && hasExpired(now) ? undefined : now]
     yield {
       difference: differenceOf(saved, present, aheadMs),
@@ -51,7 +51,10 @@ export async function* comparePrefix(
   }
 }
 
-/** Returns a clock for cluster time, which governs expiry. The local clock may be wrong. */
+/**
+ * Returns a function that estimates the current cluster time in ms. Keys expire according to cluster time, and the
+ * local clock may be wrong.
+ */
 async function timeOf(request: Request): Promise<() => number> {
   const { value } = await request(programOf('return now();', {}))
   const beganMs = performance.now()
@@ -67,7 +70,8 @@ function differenceOf(
 ): Difference | null {
   if (saved === undefined) return present === undefined ? null : 'added'
   if (present === undefined) return 'missing'
-  // Expiry times in backups are corrected by the cluster's clock offset, which varies over time.
+  // Allow the expiry times to differ by up to `aheadMs`. The backup's times were adjusted for the cluster's clock
+  // offset, and that offset changes over time.
   const isSame =
     (present.owner ?? '') === saved.owner &&
     Math.abs((present.expiresMs ?? 0) - saved.expiresMs) <= aheadMs &&

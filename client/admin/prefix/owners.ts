@@ -5,7 +5,10 @@ import { listOf, programOf, type Request } from '../../program/requests.ts'
 import { type FoundEntry, scanPages } from '../../program/scan.ts'
 import { asString } from '../../wire/parts.ts'
 
-/** An entry, and the key that owns it. `owner` is empty or absent if there is none, and `HIDDEN_OWNER` if the token may not read it. */
+/**
+ * An entry and the key that owns it. `owner` is empty or absent if the entry has no owner. It is `HIDDEN_OWNER` if the
+ * access token does not permit reading the owner key.
+ */
 export interface EntryWithOwner extends FoundEntry {
   readonly owner?: string
 }
@@ -21,7 +24,10 @@ export async function supportsOwners(request: Request): Promise<boolean> {
   }
 }
 
-/** Whether a program has exceeded a limit of the language. A full disk has the same error code, but names no such limit. */
+/**
+ * Whether the error means that a program exceeded one of the language's limits. A disk-full error has the same code,
+ * but has no `subject` identifying a limit.
+ */
 export function isTooLarge(error: unknown): boolean {
   return error instanceof DecreeError && error.code === 'limit_exceeded' && error.subject !== undefined
 }
@@ -50,7 +56,7 @@ export async function* pagesWithOwners(
     for await (const { entries } of expiryPages(request, prefix, say)) yield entries
     return
   }
-  // `scanPages` decodes only the first three lists of a page.
+  // Intercept each response to extract its fourth list, the owners. `scanPages` decodes only the first three.
   let owners: readonly WireValue[] = []
   const notingOwners: Request = async (program) => {
     const answer = await request(program)

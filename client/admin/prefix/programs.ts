@@ -7,12 +7,15 @@ import { type ClusterAccess, fetchClusterStatus } from '../fetch-status.ts'
 import { authoritativeStatus } from '../health.ts'
 import { timeAheadMs } from '../remarks.ts'
 
-/** How long one program may take by default, in ms. A cluster without a leader may need some time. */
+/** Default timeout per program, in ms. It is generous because the cluster may have to elect a leader first. */
 const DEFAULT_TIMEOUT_MS = 60_000
-/** Maximum pause between programs, in ms. A program may have been slow only because there was no leader. */
+/**
+ * Maximum pause between programs, in ms. The pause normally equals the previous program's latency, but that latency may
+ * include a long wait for a leader election.
+ */
 const REST_MS_MAX = 200
 
-/** Runs the programs of a command that changes many entries. */
+/** Runs programs on behalf of a bulk command, such as a prefix restore. */
 export interface BulkRunner {
   readonly request: Request
   /** How far cluster time, which governs expiry, is ahead of wall-clock time. */
@@ -21,7 +24,7 @@ export interface BulkRunner {
   readonly cluster?: string | undefined
 }
 
-/** Connects to a cluster, and calls `act`. Throws a DecreeError. */
+/** Connects to a cluster and calls `act` with a `BulkRunner` for it. Throws a DecreeError. */
 export function withBulkRunner<T>(
   access: ClusterAccess,
   timeoutMs: number | undefined,
@@ -34,7 +37,10 @@ export function withBulkRunner<T>(
   })
 }
 
-/** Runs one program at a time and pauses for as long as each one took, to limit the impact on other callers. */
+/**
+ * Returns a request function that runs one program at a time. To limit the impact on other clients, it pauses between
+ * programs for as long as the previous program took.
+ */
 export function createThrottledRequest(
   session: Pick<Session, 'execute'>,
   { timeoutMs = DEFAULT_TIMEOUT_MS, signal }: CallOptions = {},

@@ -12,7 +12,7 @@ import { createThrottledRequest } from './programs.ts'
 import { restorePrefix } from './restore.ts'
 
 const HOUR_MS = 3_600_000
-/** More than one page, and several batches. */
+/** Enough entries to span multiple scan pages and several write batches. */
 const COUNT = 600
 
 let place: string
@@ -96,7 +96,7 @@ async function owners(prefix: string): Promise<unknown> {
 }
 
 test('owned keys are restored with their owners, unless the owner is missing', async () => {
-  // One owner sorts after its key, and two are outside the prefix.
+  // The owner "s/z" sorts after the key that it owns. The other two owners are outside the restored prefix.
   await change((db) =>
     db.run(`
       put "s/z" 1; put "kept" 1; put "lost" 1;

@@ -8,9 +8,9 @@ import { supportsOwners } from './owners.ts'
 import type { BulkRunner } from './programs.ts'
 import { createWriteBatcher, deleteUnlessOwner, type Write, writeOwned, writeUnowned } from './writes.ts'
 
-/** How the entries with a prefix differ from those of a backup. */
+/** Counts of the differences between the cluster and a backup, for the entries under one prefix. */
 export interface PrefixDifferences {
-  /** Entries with the prefix that the backup contains. If there are none, the prefix or the file is probably wrong. */
+  /** The number of backup entries under the prefix. Zero usually means that the prefix or the file is wrong. */
   readonly saved: number
   /** Entries that only the backup contains, except for those counted in `owned`. */
   readonly missing: number
@@ -26,7 +26,10 @@ export interface PrefixDifferences {
 export interface PrefixRestore extends PrefixDifferences {
   /** The number of entries written or deleted. Entries written concurrently by other clients are left unchanged. */
   readonly written: number
-  /** Entries that `exact` has not replaced or deleted, because they own other keys or their owner in the backup is missing. */
+  /**
+   * The number of entries that an `exact` restore could not replace or delete, because they own other keys or because
+   * the owner recorded in the backup does not exist.
+   */
   readonly kept: number
 }
 
@@ -37,9 +40,9 @@ export interface PrefixMode {
   /** Also replace entries that are different, and delete those that the backup does not have. */
   readonly exact?: boolean | undefined
   /**
-   * Called with a warning before `exact` replaces or deletes entries, if the backup comes from another cluster or
-   * contains no entry with the prefix. The restore proceeds only if the callback returns true. By default, only a
-   * backup without such entries is rejected.
+   * Asks for confirmation before an `exact` restore replaces or deletes entries based on a suspicious backup: one that
+   * comes from another cluster or has no entries under the prefix. The restore proceeds only if the callback returns
+   * true. Without a callback, a backup is rejected only if it has no entries under the prefix.
    */
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
 }
@@ -72,7 +75,10 @@ export async function restorePrefixFrom(
   return { ...(await use(act).finally(backup.close)), time: new Date(backup.head.timeMs) }
 }
 
-/** Throws unless the backup is plausible, an exact restore would destroy nothing, or the caller confirms the restore. */
+/**
+ * Guards against an exact restore from the wrong backup. If the backup looks suspicious (see `PrefixMode.confirm`) and
+ * the restore would replace or delete entries, throws unless the caller confirms.
+ */
 async function confirmSuspiciousBackup(
   programs: BulkRunner,
   backup: BackupFile,
@@ -95,7 +101,7 @@ async function confirmSuspiciousBackup(
   if (!(await confirm?.(warning))) throw invalid(warning)
 }
 
-/** Entries between two calls of `onProgress`. */
+/** `onProgress` is called each time this many entries have been compared. */
 const PROGRESS_ENTRIES = 1_000
 
 /**
@@ -163,7 +169,8 @@ export async function restorePrefix(
   }
   await ownedPuts.flush()
 
-  // Retry the blocked deletions: an owner that was added after the backup may no longer own any keys.
+  // Retry the deletions that were skipped because the key owned other keys. Those keys may since have been deleted or
+  // restored to their original owners.
   for (const write of undeleted.splice(0)) await deletions.add(write)
   await deletions.flush()
   return { ...found, missing: found.missing - found.owned, kept: found.kept + undeleted.length }

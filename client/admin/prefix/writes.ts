@@ -8,7 +8,10 @@ import { asInt, listValue } from '../../wire/parts.ts'
 import { countedBytes } from '../../wire/size.ts'
 import { isTooLarge } from './owners.ts'
 
-/** A write that takes effect only if its key still has the given revision (0: does not exist). A null value deletes the key. */
+/**
+ * A conditional write, applied only if the key is still at the given revision. Revision 0 means that the key must not
+ * exist. A null value deletes the key.
+ */
 export interface Write extends FoundEntry {
   /** 0 if the entry never expires. */
   readonly expiresMs: number
@@ -25,7 +28,7 @@ export interface Outcome {
 
 /** Maximum number of entries per program. Other callers must wait while the program runs. */
 const ENTRIES_MAX = 200
-/** A batch is complete when its entries have this size. */
+/** A batch is sent once the total size of its entries reaches this many bytes. */
 const BYTES_MAX = 64 * 1024
 
 /** Collects writes, and passes them to `send` in batches that fit into one program. */
@@ -60,7 +63,10 @@ const put = (ttl = '') => `put key value ${ttl}; written = written + 1;`
 const BLOCK = 'blocked = append(blocked, next);'
 
 const PLAIN = forEachUnchanged(put())
-/** A separate program, because older servers do not support `ttl`. */
+/**
+ * The program that writes entries with expiry times. It is separate from `PLAIN` because older servers do not support
+ * `ttl`.
+ */
 const EXPIRING = forEachUnchanged(`
   end = $ends[next];
   if end == 0 { ${put()} } else if end > now() { ${put('ttl end - now()')} }
@@ -78,7 +84,10 @@ export function writeUnowned(request: Request, writes: readonly Write[]): Promis
   return expires ? needingTtl(run(request, EXPIRING, writes)) : run(request, PLAIN, writes)
 }
 
-/** Deletes entries. Owners are blocked, because their keys would be deleted with them. */
+/**
+ * Deletes entries. An entry that owns other keys is skipped and reported as blocked, because deleting it would also
+ * delete those keys.
+ */
 export async function deleteUnlessOwner(request: Request, writes: readonly Write[]): Promise<Outcome> {
   try {
     return await run(request, DELETING, writes)
@@ -89,9 +98,14 @@ export async function deleteUnlessOwner(request: Request, writes: readonly Write
 }
 
 /**
- * Writes entries with their owners. An entry is blocked if its owner does not exist or is itself owned, if the entry
- * has become an owner, if the access token does not cover the owner, or if the store does not support owners. With
- * `check`, only identifies the blocked entries.
+ * Writes entries and attaches them to their owners. An entry is skipped and reported as blocked if:
+ *
+ * - its owner does not exist or is itself owned
+ * - the entry now owns other keys
+ * - the access token does not cover the owner
+ * - the store does not support owners
+ *
+ * With `check`, reports the blocked entries without writing anything.
  */
 export async function writeOwned(request: Request, writes: readonly Write[], check: boolean): Promise<Outcome> {
   try {

@@ -19,7 +19,7 @@ const BEFORE: LoadStatus = {
   ],
 }
 
-/** Two seconds later. */
+/** The node's load counters two seconds after `BEFORE`. */
 const NOW: LoadStatus = {
   upMs: 12_000,
   committed: 140,

@@ -56,7 +56,9 @@ export function percentile({ durations }: Interval, share: number): number | nul
   return null
 }
 
-/** Adds up programs with the same text, and leaves out those that did not run. */
+/**
+ * Merges the rates of programs with the same text and sorts them by descending cost. Omits programs that did not run.
+ */
 function byCost(programs: readonly ProgramRate[]): readonly ProgramRate[] {
   const byText = new Map<string, ProgramRate>()
   for (const { text, runs, cost } of programs) {

@@ -36,7 +36,7 @@ export function topJson(nodes: readonly NodeSample[]): string {
   })
 }
 
-/** Counts per second, and latencies; null if they are unknown. */
+/** Returns the transaction rates (per second) and latency percentiles. Unknown values are null. */
 function rates(interval: Interval | null): object {
   if (interval === null) return { committed: null, aborted: null, failed: null, p50Ms: null, p99Ms: null }
   const [committed, aborted, failed] = [interval.committed, interval.aborted, interval.failed].map(rounded)

@@ -18,7 +18,7 @@ const ROUND_MS = 800
 /** A node's state as of its last response. */
 export interface NodeSample {
   readonly server: ServerStatus
-  /** Activity between the last two responses. Null if unknown, as with older versions. */
+  /** The node's activity between its last two responses. Null if unknown, for example if it runs an older version. */
   readonly interval: Interval | null
 }
 
@@ -81,7 +81,7 @@ export class Poll {
     await within(ROUND_MS, asked)
   }
 
-  /** The nodes that are known, by address. */
+  /** The latest sample for each known node, sorted by address. */
   get nodes(): readonly NodeSample[] {
     const servers = deduplicateNodes([...this.#nodes.values()].map(({ server }) => server))
     return servers

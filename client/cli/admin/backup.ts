@@ -31,7 +31,7 @@ interface BackupCommandOptions extends SharedOptions {
   readonly keep?: string
 }
 
-/** How many of the latest backups are kept by default. */
+/** Default number of recent backups to keep. */
 const KEEP = 48
 const KEEP_MAX = 100_000
 const EVERY_MS_MAX = 7 * 86_400_000
@@ -44,7 +44,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
       if (given.every !== undefined) return runScheduledBackups(given, file, streams)
       if (given.keep !== undefined) throw new UsageError('--keep needs --every.')
       validateLocation(given)
-      // The backup itself may be written to standard output.
+      // If the backup is written to standard output, print the summary to standard error instead.
       const output = file === '-' ? streams.stderr : streams.stdout
       return runAndReport(given, { ...streams, stdout: output }, (progress) => backup(given, file, streams, progress))
     },
@@ -96,7 +96,8 @@ async function backup(
     throw new UsageError('A backup is binary; specify a file or redirect standard output.')
   }
   const { directory, survivors } = given
-  // The output must be complete, so it is an error if the reader closes the pipe early.
+  // Set a failure exit status in advance. If the reader closes the pipe early, the process exits immediately, and a
+  // truncated backup must not look like a success.
   if (file === '-' && stdout === process.stdout) process.exitCode = 1
   const to = file === '-' ? stdout : file
   const saving = {
@@ -158,7 +159,7 @@ async function runScheduledBackups(
   return 1
 }
 
-/** Rereads the access token file. Throws a DecreeError. */
+/** Returns the cluster's addresses and credentials, rereading the token file if there is one. Throws a DecreeError. */
 async function accessOf(given: SharedOptions): Promise<ClusterAccess> {
   if (given.tokenFile === undefined) return clusterOf(given)
   try {

@@ -38,7 +38,7 @@ export function examinationJson({ status, findings }: Examination): string {
   return JSON.stringify({ status, findings })
 }
 
-/** Status 2 is reserved for usage errors, as in all commands. */
+/** The exit status for each diagnosis. 2 is skipped because all commands reserve it for usage errors. */
 const EXIT_STATUS = { healthy: 0, attention: 1, broken: 3 } as const
 
 export function addDoctorCommands(define: Define, streams: Streams): void {

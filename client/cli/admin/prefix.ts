@@ -19,7 +19,7 @@ export interface RestoreCommandOptions extends SharedOptions {
   readonly yes?: boolean
 }
 
-/** `restore FILE PREFIX`. */
+/** Implements `restore FILE PREFIX`, which restores the entries under a prefix from a backup. */
 export async function restorePrefix(
   given: RestoreCommandOptions,
   file: string,

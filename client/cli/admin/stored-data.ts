@@ -2,7 +2,9 @@ import { filesOf } from '../../admin/backup/series.ts'
 import { invalid } from '../../arguments.ts'
 import type { LocalData } from '../../local-data.ts'
 
-/** Opens a non-empty `openLocal` data directory. */
+/**
+ * Opens a data directory created by `openLocal`, calls `use`, and closes the directory. Throws if it contains no data.
+ */
 export async function withStoredData<T>(directory: string, use: (data: LocalData) => Promise<T>): Promise<T> {
   if (filesOf(directory).length === 0) throw invalid(`${directory} contains no data; specify another directory`)
   // Imported lazily, because it loads the server's code, which other commands do not need.

@@ -42,7 +42,7 @@ export function addTokenCommands(define: Define, streams: Streams): void {
   define('list', 'shows the tokens, without their secrets', (given) =>
     report(given, async () => {
       const tokens = await listTokens(clusterOf(given), explicitTimeoutOf(given))
-      // The JSON output of a listing has no `status` field.
+      // Suppress the default `status` field, which is not part of the token list's JSON output.
       return { text: lines(tokens), fields: { status: undefined, tokens } }
     }),
   )
@@ -73,7 +73,7 @@ function prefixesText(prefixes: readonly string[]): string {
   return prefixes.length === 0 ? '-' : prefixes.map((prefix) => quoted(prefix)).join(' ')
 }
 
-/** Throws `UsageError`. */
+/** Converts an `--expires` duration such as `90d` to an expiry date. Throws `UsageError` if it is invalid. */
 function validUntil(text: string): Date {
   const ms = parseValidity(text)
   if (ms !== undefined) return new Date(Date.now() + ms)

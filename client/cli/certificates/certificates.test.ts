@@ -42,7 +42,7 @@ async function refusal(...args: readonly string[]): Promise<string> {
 
 const read = (name: string) => readFileSync(name, 'utf8')
 
-/** Certificate, key and CA in the form of TLS options. */
+/** Reads a certificate, its key and the CA certificate, and returns them as TLS options. */
 const identity = (name: string, ca = 'ca.pem') => ({
   cert: read(`${name}.pem`),
   key: read(`${name}-key.pem`),
@@ -51,7 +51,7 @@ const identity = (name: string, ca = 'ca.pem') => ({
 
 type Identity = ReturnType<typeof identity>
 
-/** Returns each side's result of verifying its peer's certificate: `ok` or an error code. */
+/** Performs a TLS handshake. Returns the verification result for each side's certificate: `ok` or an error code. */
 async function shakeHands(server: Identity, client: Identity, servername = '127.0.0.1') {
   const verdict = ({ authorized, authorizationError }: TLSSocket) => {
     const error = authorizationError as unknown as Error | string | undefined
@@ -104,7 +104,7 @@ describe('certificates of client cert', () => {
     const stranger = identity('alice')
     const unknown = 'SELF_SIGNED_CERT_IN_CHAIN'
     expect(await shakeHands(node, stranger)).toEqual({ serverIs: unknown, clientIs: unknown })
-    // While a new CA replaces an old one, both are trusted.
+    // During a CA rotation, both the old and the new CA are trusted.
     const both = `${node.ca}${stranger.ca}`
     expect(await shakeHands({ ...node, ca: both }, { ...stranger, ca: both })).toEqual({
       serverIs: 'ok',
@@ -126,7 +126,7 @@ describe('certificates of client cert', () => {
       status: 0,
       stderr: expect.stringMatching(/^warning: Safari .* at most 825 days; renew them with --days 825\.\n$/),
     })
-    // The limit is for servers only.
+    // The 825-day limit applies only to server certificates.
     await cert('client', 'alice', '--days', '826')
     expect(validDays('alice')).toBeGreaterThan(826)
   })
@@ -174,7 +174,7 @@ describe('certificates of client cert', () => {
       ['2001-db8--1-70.pem', `IP Address:2001:DB8:0:0:0:0:0:1, ${more}`],
       ['db1.example.org-50052.pem', `DNS:db1.example.org, ${more}`],
     ])
-    // The common name would be too long.
+    // This host name is too long for a common name, so the certificate gets no subject.
     const long = `${'a'.repeat(60)}.example.org`
     await cert('node', long)
     expect(new X509Certificate(read(`${long}.pem`)).subject).toBeFalsy()

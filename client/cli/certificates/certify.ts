@@ -21,13 +21,13 @@ export interface Request {
   readonly owner: CertificateSubject
 }
 
-/** The names of the two files of a certificate. */
+/** The file names of a certificate and its private key. */
 interface CertificateFiles {
   readonly certificate: string
   readonly key: string
 }
 
-/** Placeholder file names for the hint that covers several nodes. */
+/** Placeholder file names, shown in the usage hint when certificates are issued for several nodes. */
 const ANY_NODE: CertificateFiles = { certificate: 'ADDRESS.pem', key: 'ADDRESS-key.pem' }
 
 interface Written extends CertificateFiles {
@@ -76,8 +76,9 @@ export async function issue(
 }
 
 /**
- * Adds the existing certificate's names to the owner, so that a renewal preserves them. Throws `UsageError` if either
- * file has a different purpose, such as the certificate of a client with the same name as the node.
+ * Returns the subject with the existing certificate's host names added, so that a renewal preserves them. Throws
+ * `UsageError` if the certificate file or key file already holds something else, such as the certificate of a client
+ * with the same name as the node.
  */
 function withExistingNames(owner: CertificateSubject, { certificate, key }: CertificateFiles): CertificateSubject {
   const [earlier, earlierKey] = [readIfExists(certificate), readIfExists(key)]
@@ -123,7 +124,7 @@ function describe(written: readonly Written[], use: string, json: boolean): stri
   return [...lines, use].join('\n')
 }
 
-/** The files of the CA, in the current directory. */
+/** The CA's certificate and key files, relative to the current directory. */
 const AUTHORITY = { certificate: 'ca.pem', key: 'ca-key.pem' } as const
 
 /** Reads the CA in the current directory. Throws `UsageError` if there is none, or if it cannot sign at this time. */
@@ -158,7 +159,7 @@ function parse<T>(path: string, kind: string, read: (text: string) => T): T {
   }
 }
 
-/** The text of a file; undefined if there is none. Throws `UsageError` if it cannot be read. */
+/** Reads a text file, or returns undefined if it does not exist. Throws `UsageError` on any other error. */
 function readIfExists(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8')

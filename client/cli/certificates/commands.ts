@@ -10,7 +10,7 @@ interface CertificateCommandOptions extends SharedOptions {
 }
 
 const DAYS = 365
-/** The validity period of a CA created by `cert init`. */
+/** The maximum value of `--days`, which equals the validity period of a CA created by `cert init`. */
 const DAYS_MAX = 3_650
 
 export function addCertificateCommands(define: Define, { stdout, stderr }: Streams): void {
@@ -54,7 +54,10 @@ function parseDays(text: string): number {
   return parseCount(text, '--days', DAYS_MAX)
 }
 
-/** A common name has at most 64 characters (RFC 5280, appendix A). */
+/**
+ * Matches a valid client name. It becomes the certificate's common name, which is limited to 64 characters (RFC 5280,
+ * appendix A).
+ */
 const NAME = /^[A-Za-z0-9_][A-Za-z0-9._@+-]{0,63}$/
 
 /** Returns the name if it is valid as both a client name and a file name. Throws `UsageError` otherwise. */
@@ -65,7 +68,7 @@ function clientName(text: string): string {
 }
 
 const LABEL = '[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?'
-/** A name whose last part is a number is a mistyped IP address. */
+/** Matches a valid host name. The last label must not be numeric, because that indicates a mistyped IP address. */
 const HOST = new RegExp(`^(?=.{1,253}$)(?:${LABEL}\\.)*(?!\\d+$)${LABEL}$`)
 
 /** Parses host names and IP addresses, separated by commas or white space. Throws `UsageError`. */
@@ -89,12 +92,13 @@ function hostName(text: string): string {
   )
 }
 
-/** Returns the requests for the nodes at these addresses, without duplicates. Throws `UsageError`. */
+/** Builds one certificate request for each distinct node address. Throws `UsageError`. */
 function requestsFor(addresses: readonly string[], names: readonly string[]): readonly Request[] {
   const requests = addressesIn(addresses, 'cert node').map((address): [string, Request] => {
     const host = hostName(hostOf(address))
     const port = portOf(address)
-    // File names cannot contain colons on Windows, and those that begin with a hyphen look like options.
+    // Sanitize the file name: Windows does not allow colons, and a leading hyphen would look like a command-line
+    // option.
     const file = (port === DEFAULT_PORT ? host : `${host}-${port}`).replaceAll(':', '-').replace(/^-/, '0-')
     return [file, { file, owner: { type: 'node', hosts: [host, ...names] } }]
   })

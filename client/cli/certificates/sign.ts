@@ -32,7 +32,8 @@ const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 const AUTHORITY_DAYS = 3_650
 /**
- * macOS and iOS, including Safari, reject server certificates with a longer validity period (support.apple.com/103769).
+ * The longest validity period that macOS and iOS, including Safari, accept for a server certificate
+ * (support.apple.com/103769).
  */
 export const APPLE_DAYS_MAX = 825
 /** Maximum length of a common name (RFC 5280, appendix A). */
@@ -40,11 +41,12 @@ const COMMON_NAME_MAX = 64
 
 const { KeyUsageFlags } = x509
 
-/** Makes a CA that is valid for ten years. `nowMs` is the time of its creation. */
+/** Creates a CA that is valid for ten years from `nowMs`. */
 export async function createAuthority(nowMs: number): Promise<Pair> {
   const keys = await createKeys()
   const { keyId } = await x509.SubjectKeyIdentifierExtension.create(keys.publicKey)
-  // While one CA replaces another, both are trusted, and their names must differ.
+  // Include the key id to make the name unique. During a CA rotation, the old and the new CA are both trusted, so their
+  // names must differ.
   const name = [{ CN: [`Decree CA ${keyId.slice(0, 8)}`] }]
   const extensions = [
     new x509.BasicConstraintsExtension(true, 0, true),
@@ -60,7 +62,10 @@ export async function authorityOf(certificate: X509Certificate, key: KeyObject):
   return { certificate: new x509.X509Certificate(certificate.raw), key: signing }
 }
 
-/** Makes a certificate that is valid for `days`, but not longer than the CA. `nowMs` is the time of its creation. */
+/**
+ * Creates a certificate and its private key. The certificate expires `days` days after `nowMs`, or when the CA expires
+ * if that is sooner.
+ */
 export async function createPair(
   owner: CertificateSubject,
   authority: Authority,
@@ -83,8 +88,9 @@ export async function createPair(
 }
 
 /**
- * Returns the expiry time of a certificate valid for `days`. At `APPLE_DAYS_MAX`, the backdated hour and the inclusive
- * last second count toward the limit.
+ * Returns the expiry time of a certificate that is valid for `days` days. If `days` equals `APPLE_DAYS_MAX`, subtracts
+ * an hour and a second to stay within Apple's limit: certificates are backdated by an hour, and their validity period
+ * includes its final second.
  */
 export function expiryOf(days: number, nowMs: number): number {
   return nowMs + days * DAY_MS - (days === APPLE_DAYS_MAX ? HOUR_MS + 1_000 : 0)
@@ -120,7 +126,7 @@ function extensionsOf(owner: CertificateSubject): readonly x509.Extension[] {
   return [
     // Nodes also act as clients when they connect to each other.
     new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth]),
-    // Without a subject, the alternative names must be critical (RFC 5280, section 4.2.1.6).
+    // If the subject is empty, this extension must be marked critical (RFC 5280, section 4.2.1.6).
     new x509.SubjectAlternativeNameExtension(names, subjectOf(owner).length === 0),
   ]
 }

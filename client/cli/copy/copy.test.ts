@@ -82,7 +82,7 @@ describe('client copy', () => {
       })
     await expect(begin()).rejects.toBe(interrupted)
     await withPlaces((source, target) => copyEntries(source, target, ({ entries }) => sent.push(entries)))
-    // The first request discovers how much the target already has.
+    // The resumed copy learns from its first request how many entries the target already has.
     expect(sent[0]).toBe(1_000)
     expect(sent[1]).toBe(2_000)
     expect(sent.at(-1)).toBe(COUNT + 2)
@@ -125,14 +125,14 @@ describe('client copy', () => {
     await expect(runClient(['copy', to])).rejects.toThrow('copy requires a source and a target')
     vi.stubEnv('DECREE_COPY_TO', '')
     expect((await runClient(['copy', to])).stdout).toContain(`copied from ${from} to ${to}`)
-    // Arguments take precedence.
+    // Command-line arguments take precedence over the environment variables.
     const other = join(directory, 'other')
     expect((await runClient(['copy', to, other])).stdout).toContain(`copied from ${to} to ${other}`)
   })
 })
 
 describe('the comparison after a copy', () => {
-  /** Copies, and compares with a source that has changed in this way. */
+  /** Runs a copy, then compares the target with a version of the source modified by `change`. */
   const compared = (change: (piece: BackupPiece) => BackupPiece) =>
     withPlaces(async (source, target) => {
       const copied = await copyEntries(source, target, quiet)
@@ -154,7 +154,7 @@ describe('the comparison after a copy', () => {
     expect(await compared(created), 'not every place keeps creations').toEqual({ changed: 0, wrong: null })
     rmSync(to, { recursive: true })
     expect(await compared(without)).toEqual({ changed: 0, wrong: 'key 1000' })
-    // A session's keys can expire on one side before the other.
+    // An owned key that exists in only one store is not a mismatch, because its owner may have expired in the other.
     const owned = ({ state, entries }: BackupPiece): BackupPiece => {
       const more = entries.map((entry) => ({ ...entry, key: `${entry.key}!`, owner: 'session' }))
       return { state, entries: [...entries, ...more.slice(-1)] }

@@ -38,8 +38,8 @@ export function addCopyCommand(define: Define, streams: Streams): void {
 }
 
 /**
- * A source or target missing from the arguments is read from the environment, because arguments are visible to other
- * users of the machine.
+ * Returns the source and target of the copy. Either can be given in an environment variable instead of an argument,
+ * because command-line arguments are visible to other users of the machine.
  */
 function resolveSourceAndTarget(args: readonly string[]): readonly [from: string, to: string] {
   const given = [...args]
@@ -108,14 +108,14 @@ async function* entriesIn(pieces: AsyncIterable<BackupPiece>): AsyncGenerator<re
 }
 
 /**
- * Copies all entries of `from` into `to`, which must be empty, and returns the copied state. Resumes an interrupted
- * copy of the same state. Throws a DecreeError.
+ * Copies a snapshot of `from` into `to`, which must be empty, and returns the snapshot's metadata. If an earlier copy
+ * of the same snapshot was interrupted, resumes that copy. Throws a DecreeError.
  */
 export async function copyEntries(from: DataSource, to: CopyTarget, onProgress: OnEntries): Promise<BackupState> {
   if (await to.isPostgres?.()) await checkFitsPostgres(entriesIn(from.read()))
   const { state, pieces } = await openSnapshot(from)
   const read = () => entriesIn(pieces)
-  // Fingerprint the state, so that an interrupted copy cannot resume from a different state.
+  // Fingerprint the snapshot, so that an interrupted copy cannot be resumed after the source has changed.
   const hash = createHash('sha256').update(JSON.stringify([state.cluster, state.revision, state.entries]))
   const backup = { head: state, trailer: { entries: state.entries, sha256: hash.digest('hex') }, read }
   await restoreBackup(backup, to.write, onProgress, await to.timeAheadMs?.())
@@ -123,9 +123,9 @@ export async function copyEntries(from: DataSource, to: CopyTarget, onProgress: 
 }
 
 /**
- * Compares all entries of the source and the target after copying the state `copied`. Returns the number of entries
- * written or deleted on either side since then, and the first key with an unexplained difference, or null. Throws a
- * DecreeError.
+ * Verifies a copy by comparing all entries in the source and the target. `copied` describes the snapshot that was
+ * copied. In the result, `changed` counts the entries written or deleted in either store since the snapshot, and
+ * `wrong` is the first key with an unexplained difference, or null. Throws a DecreeError.
  */
 export async function compare(
   from: DataSource,
@@ -144,9 +144,9 @@ export async function compare(
     if (isCopied(a, b, from, copied.revision)) continue
     const nowMs = Date.now()
     const hasExpired = [a, b].some((entry) => entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs)
-    // The entry was deleted on one side when its owner expired.
+    // If an owned entry is missing from one store, assume that it was deleted there when its owner expired.
     const hasGone = (a === undefined || b === undefined) && (a ?? b)?.owner !== ''
-    // Revisions of the target continue above those of the copy.
+    // A target entry with a higher revision than the copied snapshot was written after the copy.
     const isNew = b !== undefined && b.revision > copied.revision
     if (hasChanged || hasExpired || hasGone || isNew) changed += 1
     else wrong ??= a?.key ?? b?.key ?? ''
@@ -154,7 +154,7 @@ export async function compare(
   return { changed, wrong }
 }
 
-/** The hidden entries that belong to the access tokens. */
+/** The keys of the hidden entries that store access tokens and their grants. */
 const TOKEN_KEYS: ReadonlySet<string> = new Set(['\0access', `${MODULE_KEYS} grants`])
 
 function isCopied(
@@ -184,5 +184,5 @@ function normalizeForComparison(entry: BackupEntry, copy: BackupEntry, { renewsS
   }
 }
 
-/** Entries between two calls of `onProgress`. */
+/** `onProgress` is called each time this many entries have been compared. */
 const PROGRESS_ENTRIES = 1_000

@@ -32,7 +32,7 @@ export async function openSource(
   patienceMs: number,
 ): Promise<DataSource> {
   const kind = kindOf(text)
-  // Opening a missing directory would create it.
+  // Check that the directory exists first, because opening it would create it.
   if (kind === 'directory' && !existsSync(text)) throw new UsageError(`copy: there is no directory ${text}.`)
   if (kind !== 'etcd') return openCopyTarget(text, credentials, patienceMs)
   const { openEtcd } = await import('./etcd/source.ts')
@@ -63,7 +63,10 @@ export async function openCopyTarget(
   }
 }
 
-/** Addresses contain no slashes and do not begin with a dot. Throws a UsageError for an unsupported URL scheme. */
+/**
+ * Determines which kind of store `text` refers to. Text that is not a URL is a directory if it contains a slash or
+ * starts with a dot, and a list of node addresses otherwise. Throws a UsageError for an unsupported URL scheme.
+ */
 function kindOf(text: string): 'etcd' | 'postgres' | 'directory' | 'nodes' {
   if (/^etcds?:/.test(text)) return 'etcd'
   if (/^postgres(ql)?:/.test(text)) return 'postgres'

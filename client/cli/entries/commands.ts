@@ -24,7 +24,7 @@ interface PutOptions extends SharedOptions {
   readonly owner?: string
 }
 
-/** Adds `get`, `put` and `scan`. */
+/** Registers the `get`, `put` and `scan` commands. */
 export function addEntryCommands(define: Define, streams: Streams): void {
   const description = `prints the value of a key; exits with ${MISSING_KEY} if the key does not exist`
   define('get <key>', description, (given, [key = '']) => get(checkArgument(key, 'the key'), given, streams))
@@ -81,7 +81,7 @@ async function put(key: string, argument: string | undefined, given: PutOptions,
   })
 }
 
-/** Connects, and returns the exit status of `act`. Prints the error if a request fails. */
+/** Connects to the cluster, runs `act`, and returns its exit status. Prints the error if a request fails. */
 async function withRequests(
   given: SharedOptions,
   streams: Streams,

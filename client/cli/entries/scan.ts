@@ -10,7 +10,7 @@ import { displayOf } from '../pretty.ts'
 import type { SharedOptions, Streams } from '../shared-options.ts'
 import { entriesTable, quotedIfNeeded } from '../value-table.ts'
 
-/** The default limit of a scan on a terminal. */
+/** The default row limit for `scan` when the output is a terminal. */
 export const TERMINAL_ROWS = 100
 
 export interface ScanOptions extends SharedOptions, Bounds {
@@ -27,7 +27,7 @@ export async function printScan(
   const { after, reverse, keysOnly } = given
   const display = given.json ? undefined : displayOf(stdout)
   const limit = given.limit ?? (display === undefined ? Number.POSITIVE_INFINITY : TERMINAL_ROWS)
-  // One extra entry reveals whether there are more.
+  // On a terminal, fetch one extra entry to find out whether the output is truncated.
   const bounds = { after, reverse, limit: display === undefined ? limit : limit + 1 }
   let count = 0
   for await (const page of scanPages(request, prefix, keysOnly ? { ...bounds, keysOnly } : bounds)) {

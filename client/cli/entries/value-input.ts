@@ -8,14 +8,20 @@ import type { InputStream } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
 
-/** In the order in which they are tried. */
+/** The types that `put --type` accepts. Without `--type`, they are tried in this order. */
 export const VALUE_TYPES = ['json', 'string', 'bytes'] as const
 export type ValueType = (typeof VALUE_TYPES)[number]
 
-/** Larger than the limit on values, because JSON with indentation or escapes is longer than its value. */
+/**
+ * Maximum input size. It exceeds the value size limit, because indentation and escapes make JSON text larger than the
+ * value that it encodes.
+ */
 const INPUT_BYTES_MAX = 16 * 1024 * 1024
 
-/** Reads the value of `put` from its argument, or from standard input if that is absent or `-`. Throws `UsageError`. */
+/**
+ * Reads the value for `put` from the argument, or from standard input if the argument is missing or `-`. Throws
+ * `UsageError`.
+ */
 export async function readPutValue(
   argument: string | undefined,
   type: ValueType | undefined,
@@ -59,7 +65,7 @@ function convert(bytes: Buffer, type: ValueType | undefined): Input {
   }
   if (type === 'string') return bytes.toString()
   try {
-    // TextDecoder removes a byte-order mark.
+    // Use TextDecoder because it strips a leading byte-order mark.
     return parseValue(new TextDecoder().decode(bytes))
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error

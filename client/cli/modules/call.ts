@@ -24,7 +24,7 @@ interface Argument {
 
 type Arguments = ReadonlyMap<string, Argument>
 
-/** Adds `call`. */
+/** Registers the `call` command. */
 export function addCallCommand(define: Define, streams: Streams): void {
   const description = 'calls a stored program'
   define('call <program> [name=value...]', description, async (given, [name = '', ...words]) => {
@@ -57,7 +57,10 @@ export function parseCallArguments(words: readonly string[], given: SharedOption
   return args
 }
 
-/** JSON that is not a valid value, such as an account number with 30 digits, is also a string. */
+/**
+ * Parses the text as JSON, falling back to a plain string. The fallback also applies to valid JSON that Decree cannot
+ * represent, such as a 30-digit account number.
+ */
 function jsonOrString(text: string): Input {
   try {
     const value = parseValue(text)
@@ -70,8 +73,9 @@ function jsonOrString(text: string): Input {
 }
 
 /**
- * Calls a stored program. Only its signature decides whether `code=123` is a number or a string, and only administrators can read
- * signatures. So the JSON value is tried first. If the server rejects it before running the program, the text is sent instead.
+ * Calls a stored program. Whether `code=123` means a number or a string depends on the program's signature, which only
+ * administrators can read. So each argument is first sent as a JSON value. If the server rejects its type before
+ * running the program, the call is retried with that argument as a string.
  */
 export async function callProgram(
   session: Session,
@@ -88,7 +92,7 @@ export async function callProgram(
     if (text === undefined) throw error
     return callProgram(session, name, new Map(args).set(parameter, { value: text }), options).catch(
       (second: unknown) => {
-        // If the parameter does not accept a string either, the first error describes what the user entered.
+        // If the string is rejected too, report the original error, which describes the value that the user typed.
         throw mistypedParameter(second) === parameter ? error : second
       },
     )

@@ -11,7 +11,7 @@ export interface Problem extends Position {
   readonly file: string
   readonly severity: 'error' | 'note'
   readonly message: string
-  /** The line of the file, and a caret below the column. */
+  /** The source line, with a caret underneath marking the column. */
   readonly excerpt?: string
 }
 
@@ -26,10 +26,13 @@ export function readSource(file: string, encoding?: string): string {
   return readText(file, encoding).text.replaceAll('\r\n', '\n')
 }
 
-/** Compiles a module or bare statements. In a module, notes are errors. Throws `UsageError` if the file cannot be read. */
+/**
+ * Compiles a file that contains either a module or a plain program. For a module, compiler notes are treated as errors.
+ * Throws `UsageError` if the file cannot be read.
+ */
 export async function compileFile(file: string, encoding?: string): Promise<CompiledFile> {
   const text = readSource(file, encoding)
-  // Loading the parser is slow, and most commands do not need it.
+  // Import the parser lazily, because it is slow to load and most commands do not need it.
   const { compile, compileModule } = await import('../../../lang/index.ts')
   try {
     if (!isModule(text)) return { problems: compile(text).notes.map((note) => locate(file, text, 'note', note)) }
@@ -71,7 +74,7 @@ function locate(
   { message, position }: Pick<LanguageError, 'message' | 'position'>,
 ): Problem {
   if (position === undefined) return fileError(file, message)
-  // The message ends with the position, and possibly an excerpt.
+  // Strip the position and any source excerpt from the end of the message. They are returned as separate fields.
   const [sentence = message] = message.split(` (line ${position.line}, column ${position.column})`)
   return { file, ...position, severity, message: sentence, excerpt: excerptAt(text, offsetAt(text, position) ?? 0) }
 }

@@ -3,7 +3,7 @@ import type { Define, Streams } from '../shared-options.ts'
 import { compileFile, fileError, type Problem, readSource, reportProblems } from './check-file.ts'
 import { GENERATORS } from './types.ts'
 
-/** Adds `client check`. */
+/** Registers the `check` command. */
 export function addCheckCommand(define: Define, streams: Streams): void {
   const description =
     'checks modules and programs without a cluster, and verifies that their generated files are up to date'

@@ -15,7 +15,7 @@ interface ChangeGiven extends SharedOptions {
   readonly yes?: boolean
 }
 
-/** Adds `deploy`. */
+/** Registers the `deploy` command. */
 export function addDeployCommand(define: Define, streams: Streams): void {
   const description = 'stores a module in the cluster and prints its hash (-: standard input)'
   define<ChangeGiven>('deploy <file>', description, async (given, [file = '']) => {
@@ -37,7 +37,7 @@ export function addDeployCommand(define: Define, streams: Streams): void {
     .option('--force', 'allow changes that could break existing callers')
 }
 
-/** Adds the commands of the group `modules`. */
+/** Registers the `modules` subcommands. */
 export function addModuleCommands(define: Define, streams: Streams): void {
   const list = (given: SharedOptions) =>
     runAndReport(given, streams, async () => {
@@ -52,7 +52,7 @@ export function addModuleCommands(define: Define, streams: Streams): void {
     try {
       const module = await modules.get(name, { timeoutMs })
       if (module === null) throw notDeployed(name)
-      // A file receives the exact source, so that it has the same hash.
+      // If the output is redirected, print the source unmodified, so that the saved file has the module's hash.
       const source = streams.stdout.isTTY ? `${visible(module.source.trimEnd())}\n` : module.source
       streams.stdout.write(given.json ? `${visible(JSON.stringify({ status: 'done', ...module }))}\n` : source)
       return 0

@@ -3,7 +3,7 @@ import type { ExportedProgram, Module } from '../../../lang/module/module.ts'
 import { formatSignature } from '../../../lang/module/signature.ts'
 import { IDEMPOTENCY, json, object, PROBLEM, RESULT, TIMEOUT } from '../../frontends/http/schemas.ts'
 
-/** Describes the HTTP calls of a module's exported programs as an OpenAPI 3.1 document. */
+/** Generates an OpenAPI 3.1 document that describes how to call a module's exported programs over HTTP. */
 export function openApiOf({ name, doc, programs }: Module): object {
   const { $id, ...problem } = PROBLEM
   return {
@@ -67,7 +67,7 @@ function committedSchema({ result }: ExportedProgram): object {
   return object({ status: literal('committed'), revision, value }, { complete })
 }
 
-/** A record in an argument must not have undeclared fields, but a record in a result may. */
+/** Where a type is used. Records may contain undeclared fields in a result, but not in an argument. */
 type Use = 'argument' | 'result'
 
 function schemaOf(type: Type, use: Use): object {

@@ -7,7 +7,7 @@ import { compileFile, fileError, type Problem, reportProblems } from './check-fi
 import { openApiOf } from './openapi.ts'
 import { typeScriptOf } from './typescript.ts'
 
-/** The files that can be generated from a module. Each has the path of the source, followed by `suffix`. */
+/** The files that can be generated from a module. Each output path is the source path with `suffix` appended. */
 export const GENERATORS = {
   typeScript: { suffix: '.ts', command: 'decree-client types', generate: typeScriptOf },
   openApi: {
@@ -21,7 +21,7 @@ interface TypesOptions extends SharedOptions {
   readonly openapi?: boolean
 }
 
-/** Adds `client types`. */
+/** Registers the `types` command. */
 export function addTypesCommand(define: Define, streams: Streams): void {
   const description = 'writes FILE.ts, with a typed function for each exported program of the module in FILE'
   define<TypesOptions>('types <files...>', description, (options, files) => writeTypes(files, options, streams)).option(

@@ -8,7 +8,10 @@ const RESERVED_EXPORTS =
   public return static super switch this throw true try typeof var void while with yield
   __esModule __proto__ Object decree exports require then undefined`.split(/\s+/)
 
-/** Methods that JavaScript calls implicitly, which must never start a transaction. */
+/**
+ * Method names that a generated wrapper must not use. JavaScript calls these methods implicitly, which would start a
+ * transaction by accident.
+ */
 const RESERVED_METHODS = ['then', 'toJSON', 'toString', 'valueOf']
 
 const SCALARS = {
@@ -20,7 +23,7 @@ const SCALARS = {
   any: 'decree.Value',
 } as const
 
-/** Returns TypeScript code that calls the exported programs of a module. It imports only types. */
+/** Generates TypeScript wrappers for a module's exported programs. The generated code has only type imports. */
 export function typeScriptOf({ name, doc, programs }: Module): string {
   const methods = programs.map((program) => methodOf(name, program, programs))
   const functionName = RESERVED_EXPORTS.includes(name) ? `${name}_` : name
@@ -62,7 +65,7 @@ function methodName(name: string, all: readonly ExportedProgram[]): string {
   return free
 }
 
-/** The type of the fields that a record does not declare. Arguments must not have any, but results can. */
+/** The TypeScript type of a record's undeclared fields. Such fields are allowed in results, but not in arguments. */
 type Undeclared = 'never' | 'decree.Value'
 
 function typeOf(type: Type, undeclared: Undeclared): string {
@@ -74,7 +77,7 @@ function typeOf(type: Type, undeclared: Undeclared): string {
     case 'optional':
       return `${typeOf(type.of, undeclared)} | null`
     case 'record':
-      // A missing field counts as null, which `any` accepts too.
+      // Fields of type `any` may also be omitted, because a missing field counts as null and `any` accepts null.
       return objectType(type.fields, ({ type: { kind } }) => kind === 'optional' || kind === 'any', undeclared)
     default:
       return SCALARS[type.kind]
@@ -82,7 +85,7 @@ function typeOf(type: Type, undeclared: Undeclared): string {
 }
 
 function objectType(fields: readonly Field[], mayBeAbsent: (field: Field) => boolean, undeclared: Undeclared): string {
-  // The type `{}` would accept almost any value.
+  // Use an index signature for an empty record, because TypeScript's `{}` accepts almost any value.
   if (fields.length === 0) return `{ readonly [key: string]: ${undeclared} }`
   const members = fields.map((field) => {
     const type = typeOf(field.type, undeclared)
@@ -98,7 +101,10 @@ function docComment(doc: string): string {
   return `/**\n${lines.map((line) => ` * ${line}`.trimEnd()).join('\n')}\n */\n`
 }
 
-/** Quotes a text, and abbreviates the empty lines that replace the other programs of its module. */
+/**
+ * Converts a program's text to a template literal. The module's other programs appear in that text as long runs of
+ * empty lines, which are shortened to `repeat` calls.
+ */
 function templateLiteral(text: string): string {
   const escaped = text.replace(/[\\`]|\$\{/g, '\\$&').replaceAll('\r', '\\r')
   return `\`${escaped.replace(/\n{4,}/g, ({ length }) => `\${'\\n'.repeat(${length - 1})}\n`)}\``

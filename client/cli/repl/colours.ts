@@ -6,7 +6,7 @@ export function showsColours(output: OutputStream): boolean {
   return output.hasColors?.() ?? false
 }
 
-/** Colours a program. Its width stays the same. */
+/** Adds syntax highlighting to a program without changing its display width. */
 export function colourProgram(text: string): string {
   let shown = ''
   let at = 0
@@ -17,7 +17,7 @@ export function colourProgram(text: string): string {
   return shown + text.slice(at)
 }
 
-/** Colours JSON, which may be cut off, and may be far larger than a program. */
+/** Adds syntax highlighting to JSON. The input may be truncated, and may be much larger than any program. */
 export function colourJson(json: string): string {
   return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"?|[-+.\w]+/g, (token, at: number) => {
     if (!token.startsWith('"')) return paint(token, 'constant')
@@ -29,7 +29,7 @@ export function paint(text: string, look: HighlightStyle = 'name'): string {
   return COLOURS[look] === '' ? text : `\x1b[${COLOURS[look]}m${text}\x1b[0m`
 }
 
-/** ANSI codes of the 16 basic colours, which follow the user's palette. */
+/** The ANSI colour code for each style. Only the 16 basic colours are used, so that the terminal's theme applies. */
 const COLOURS: Readonly<Record<HighlightStyle, string>> = {
   keyword: '34',
   constant: '35',

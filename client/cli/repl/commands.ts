@@ -41,7 +41,7 @@ export function unknownCommand(name: string): string {
 
 const NAMES: readonly string[] = COMMANDS.map(([name]) => name)
 
-/** Names that similar commands have in other tools. */
+/** Aliases for REPL commands, borrowed from other tools. */
 const ALIASES: ReadonlyMap<string, string> = new Map([
   ['exit', 'quit'],
   ['\\q', 'quit'],

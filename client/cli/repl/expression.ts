@@ -2,7 +2,10 @@ import { TextFault } from '../../../lang/errors.ts'
 import { shapeGrammar } from '../../../lang/parse/grammar.ts'
 import { scanProgram } from '../../../lang/parse/scan.ts'
 
-/** Whether the text is one expression, with an optional semicolon. `get "a";` is not: it begins a program. */
+/**
+ * Whether the text is a single expression, optionally followed by a semicolon. `get "a";` does not count, because it is
+ * treated as the first statement of a program.
+ */
 export function isExpression(text: string): boolean {
   try {
     const { shape } = scanProgram(text)

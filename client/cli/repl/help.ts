@@ -69,7 +69,7 @@ Functions:
 ${indented([...builtins.keys()].sort().join(' ').replace(LINE, '$1\n').trimEnd())}`
 }
 
-/** The help for one word, or a message that there is none. */
+/** Returns the help text for a function, command or keyword, or a message that no help is available. */
 export function helpOn(word: string): string {
   const lines = [
     signatureOf(word.replace(/\(.*$/, '')) ?? [],
@@ -96,7 +96,7 @@ function wordsOf(form: string): readonly string[] {
   return (form.match(/[a-z]+/g) ?? []).filter((word) => !PLACEHOLDERS.has(word))
 }
 
-/** Placeholders in the forms above. */
+/** The words in `CONSTRUCTS` that are placeholders rather than keywords. */
 const PLACEHOLDERS: ReadonlySet<string> = new Set([
   ...['key', 'value', 'name', 'part', 'condition', 'list', 'prefix', 'n', 'time', 'x', 'y'],
 ])
@@ -110,5 +110,5 @@ function indented(text: string): string {
   return text.replace(/^/gm, '  ')
 }
 
-/** As many words as fit into a narrow terminal, without the indentation. */
+/** Matches one line of word-wrapped text. 76 characters leave space for indentation on a narrow terminal. */
 const LINE = /(.{1,76})( |$)/g

@@ -8,7 +8,10 @@ import { UsageError } from '../usage.ts'
 /** The number of entries kept in the history file. */
 const HISTORY_ENTRIES_MAX = 1_000
 
-/** The file with the REPL's history: `DECREE_HISTORY`, or `~/.decree_history`. Throws `UsageError`. */
+/**
+ * Returns the path of the REPL history file: `DECREE_HISTORY` if set, otherwise `~/.decree_history`. Throws
+ * `UsageError` if the path is invalid.
+ */
 export function historyFile(): string {
   const file = variable('history')
   if (file === undefined) return join(homedir(), '.decree_history')
@@ -19,12 +22,12 @@ export function historyFile(): string {
   }
 }
 
-/** The history of the prompt, with one entry per program, however many lines it has. */
+/** The REPL's input history. A multi-line program is stored as a single entry. */
 export class History {
   /** The latest entry comes first. */
   entries: readonly string[]
   readonly #file: string
-  /** The texts that the arrow keys step through: what was typed, and then the entries that start with it. */
+  /** The candidates that the arrow keys step through: the typed text, then the history entries that start with it. */
   #matches: readonly string[] = []
   #position = 0
 
@@ -44,7 +47,8 @@ export class History {
   }
 
   /**
-   * Returns the next older (1) or newer (-1) match, if any. Edited text starts a new search, so edits are never lost.
+   * Returns the next older (`step` = 1) or newer (`step` = -1) matching history entry, if any. If the user has edited
+   * the text, a new prefix search starts from the edited text, so that the edits are not lost.
    */
   recall(text: string, step: number): string | undefined {
     if (text !== this.#matches[this.#position]) {
@@ -57,7 +61,7 @@ export class History {
   }
 }
 
-/** Returns an empty list if the file cannot be read. */
+/** Loads the history file, newest entry first. Returns an empty list if the file cannot be read. */
 function load(file: string): readonly string[] {
   try {
     const lines = readFileSync(file, 'utf8')

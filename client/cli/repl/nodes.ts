@@ -7,7 +7,10 @@ import { parseCount } from '../usage.ts'
 
 const POLL_MS = 100
 
-/** `.kill` and `.start`. Each takes the number of a node as it was typed, and returns its message or throws. */
+/**
+ * Implements the REPL commands `.kill` and `.start`. Each method takes the node number that the user typed, and returns
+ * the message to print. Failures are thrown.
+ */
 export class NodeCommands {
   readonly #cluster: LocalServers
   readonly #servers: readonly LocalServer[]

@@ -28,7 +28,7 @@ test.each([
   'module bank; export program a() {}',
   'call bank.transfer',
   '// "',
-  // No continuation makes these a valid program.
+  // No further input could turn the following cases into valid programs.
   'if # {',
   'x = $"{a)',
   'if a ) {',

@@ -2,8 +2,9 @@ import { positionAt } from '../../../lang/source.ts'
 import { depthChange, highlight, outlineOf } from '../../../lang/tools/highlight.ts'
 
 /**
- * Describes the innermost bracket, string or comment that is still open at the end of the text. Undefined if there is
- * none, or if no continuation could make the text a valid program. A module is open until it has an exported program.
+ * Describes the innermost bracket, string or comment that is still open at the end of the text. Returns undefined if
+ * there is none, or if no further input could make the program valid. A module counts as unclosed until it contains an
+ * exported program.
  */
 export function findUnclosedConstruct(text: string): string | undefined {
   const open: { readonly sign: string; readonly start: number }[] = []
@@ -22,7 +23,7 @@ export function findUnclosedConstruct(text: string): string | undefined {
     if (PAIRS.has(written)) open.push({ sign: written, start })
     else if (CLOSING.includes(written) && PAIRS.get(open.pop()?.sign ?? '') !== written) return undefined
   }
-  // `highlight` stops early in a text that is too long.
+  // Leftover text means that `highlight` stopped early because the program is too long.
   if (text.slice(read).trim() !== '') return undefined
   const last = open.at(-1)
   if (last !== undefined) return describeConstruct(last.sign, text, last.start)

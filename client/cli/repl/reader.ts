@@ -6,21 +6,21 @@ import { findUnclosedConstruct } from './open.ts'
 export const PROMPT = '> '
 export const CONTINUATION = '. '
 
-/** A complete input, with all its lines. */
+/** One complete REPL input, which may span several lines. */
 export type Typed = { readonly program: string } | { readonly expression: string } | { readonly command: TypedCommand }
 
 export interface Reader {
   /** Prompts for the next input. Returns undefined at the end of input. */
   next(): Promise<Typed | undefined>
-  /** Ends the input, even while `next` is waiting. */
+  /** Signals end of input, including to a pending `next` call. */
   end(): void
   close(): void
 }
 
 /**
- * Returns the program or expression that Enter completes, or undefined if more lines must follow. An empty line completes a
- * program, unless a bracket, string or comment is open. Only terminals evaluate expressions: in a script, `get "a"` is
- * a program.
+ * Decides whether the input is complete when the user presses Enter. Returns the program or expression, or undefined if
+ * more lines are needed. An empty line completes a program, unless a bracket, string or comment is still open. Bare
+ * expressions are recognized only on a terminal. In piped input, `get "a"` is treated as a program.
  */
 export async function completedInput(text: string, isTerminal: boolean): Promise<Typed | undefined> {
   // The parser is loaded on first use, because other commands start faster without it.

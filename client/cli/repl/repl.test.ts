@@ -13,7 +13,7 @@ afterEach(() => {
   for (const close of open.splice(0).reverse()) close()
 })
 
-/** Returns the output of the REPL for these lines, with a server of this behaviour. */
+/** Feeds the lines to a REPL and returns its output. `behave` controls how the fake server responds. */
 async function transcript(lines: readonly string[], behave?: Behaviour): Promise<string> {
   const server = await FakeServer.start(behave)
   open.push(() => server.stop())
@@ -120,7 +120,7 @@ describe('the REPL', () => {
       expect(await transcript([help])).toContain('an empty line sends it')
     for (const status of [' .status', 'status']) expect(await transcript([status])).toMatch(/address +role +lag/)
     expect(await transcript(['help slice'])).toMatch(/^> slice\(/)
-    // The names of commands are also valid variables.
+    // A REPL command name, such as `time`, can still be used as a variable name.
     expect(await transcript(['time = now();', ''])).toBe('> . sending request...\nresult: {}\n')
   })
 

@@ -40,11 +40,11 @@ interface ReplOptions {
   readonly terminal?: boolean
   /** The timeout of each program, in milliseconds. Default 5,000. */
   readonly timeoutMs?: number | undefined
-  /** The initial parameters of programs. Default: none. */
+  /** Initial values for program parameters. Default: none. */
   readonly parameters?: Parameters | undefined
   /** Enables `.kill` and `.start`. */
   readonly nodes?: NodeCommands
-  /** Aborting exits the REPL. */
+  /** The REPL exits when this signal is aborted. */
   readonly signal?: AbortSignal
 }
 
@@ -69,7 +69,7 @@ class Repl {
   /** Whether the next program is explained instead of sent. */
   #explaining = false
   #timing = false
-  /** The keys that were seen, for completion. The latest one comes last. */
+  /** The database keys seen so far, oldest first. Used for tab completion. */
   readonly #keys = new Set<string>()
   readonly #parameters: Map<string, Input>
   #running: AbortController | undefined
@@ -119,7 +119,7 @@ class Repl {
 
   async #handleInput(typed: Typed): Promise<void> {
     if ('command' in typed) return this.#command(typed.command)
-    // `return` gets a separate line, so that errors quote only what was typed.
+    // Put the added `return` on its own line, so that error excerpts show only what the user typed.
     const program = 'program' in typed ? typed.program : `return\n${typed.expression}`
     const isToExplain = this.#explaining
     this.#explaining = false
@@ -245,7 +245,7 @@ class Repl {
   }
 }
 
-/** Corrects the line numbers in a message about a program whose first line the user did not type. */
+/** Subtracts one from the line numbers in a message, to account for the `return` line added before an expression. */
 function withoutFirstLine(message: string): string {
   return message.replace(/(?<=\(line )\d+(?=, column \d+\))/g, (line) => String(Math.max(1, Number(line) - 1)))
 }

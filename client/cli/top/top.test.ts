@@ -13,7 +13,7 @@ import { top } from './top.ts'
 
 afterEach(closeAll)
 
-/** Makes these servers a cluster in which each reports ten more programs with every response. */
+/** Makes the fake servers act as a busy cluster: each status response reports ten more executed programs. */
 function working(servers: readonly FakeServer[], addresses: readonly string[]): void {
   for (const [index, found] of healthy({}, addresses).entries()) {
     const server = servers[index]

@@ -28,7 +28,7 @@ export async function top(command: TopCommand, { stdin, stdout }: Streams, stop:
     if (isDrawing) await runFullScreen(poll, stdin, stdout, stop)
     else await printSamples(poll, command, stdout, signal)
   } catch (error) {
-    // Pending waits reject when the signal is aborted.
+    // Aborting the signal rejects pending promises. That is a normal exit, so ignore the error.
     if (!signal.aborted) throw error
   } finally {
     // Cancel in-flight requests, which would keep the process alive.
@@ -37,7 +37,9 @@ export async function top(command: TopCommand, { stdin, stdout }: Streams, stop:
   return once && !poll.nodes.some(({ server }) => server.reached) ? 1 : 0
 }
 
-/** Draws full-screen. Each frame overwrites the previous one to avoid flicker. */
+/**
+ * Runs the full-screen display. To avoid flicker, each frame overwrites the previous one without clearing the screen.
+ */
 async function runFullScreen(
   poll: Poll,
   input: InputStream,
@@ -76,7 +78,10 @@ async function runFullScreen(
   }
 }
 
-/** Prints a line or a block each second. Skips the first sample, because rates require two samples. */
+/**
+ * Prints one sample per second, as a JSON line or as text. Skips the first sample, because computing rates requires
+ * two.
+ */
 async function printSamples(poll: Poll, command: TopCommand, output: OutputStream, signal: AbortSignal): Promise<void> {
   const { json, once } = command
   const { columns = PRINTED.columns } = output

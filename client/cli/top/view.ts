@@ -91,7 +91,7 @@ function programLines(
   ]
 }
 
-/** The ellipsis after truncated text is not part of the program. */
+/** Highlights a possibly truncated program, leaving the trailing ellipsis uncoloured. */
 function colouredPart(text: string): string {
   return text.endsWith(CUT) ? colourProgram(text.slice(0, -CUT.length)) + CUT : colourProgram(text)
 }
@@ -104,7 +104,7 @@ function rateText(rate: number): string {
   return rate.toLocaleString('en-US', rate < 100 ? { maximumSignificantDigits: 2 } : { maximumFractionDigits: 0 })
 }
 
-/** ANSI codes. */
+/** ANSI colour codes: grey for headings and red for faults. */
 const HEADING = '90'
 const FAULT = '31'
 
@@ -118,7 +118,9 @@ export function visible(text: string): string {
 /** Marks truncated text. */
 const CUT = '…'
 
-/** Truncates text to `columns` terminal columns. Code points from Hangul upward count as two columns wide. */
+/**
+ * Truncates text to a display width of `columns`. Every code point from U+1100 (Hangul) upward counts as double-width.
+ */
 export function cut(text: string, columns: number): string {
   let left = columns
   let end = 0
@@ -134,7 +136,7 @@ export function cut(text: string, columns: number): string {
 
 /** Returns how many table columns fit in a terminal `columns` wide. Always at least one. */
 export function countFittingColumns(names: readonly string[], rows: readonly Row[], columns: number): number {
-  // The mark before the first column, and its space.
+  // Each row starts with a one-character marker and a space.
   let used = 2
   const count = names.findIndex((name, column) => {
     used += Math.max(name.length, ...rows.map(({ cells }) => cells[column]?.length ?? 0))

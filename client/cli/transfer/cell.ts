@@ -7,21 +7,25 @@ import { asString } from '../../wire/parts.ts'
 import { hasNullMark } from './null-marks.ts'
 import { readNumber } from './number.ts'
 
-/** A cell that starts with any other character is always a string. */
+/**
+ * Matches cells whose first character could start a number, bool, null or JSON value. All other cells are plain
+ * strings.
+ */
 const MAY_BE_OTHER = /^[-.\d"[{tTfFn]/
 const NUMBER = /^(-?)((?:0|[1-9]\d*)?(?:\.\d+)?([eE][-+]?\d+)?)$/
 /**
- * Text that a spreadsheet may evaluate as a formula: it starts with an equals sign or an equivalent, possibly
- * full-width or after whitespace.
+ * Matches text that a spreadsheet may evaluate as a formula: text that starts with a tab or line break, or whose first
+ * non-blank character is `=`, `+`, `-`, `@` or a full-width equivalent.
  */
 const FORMULA = /^(?:[\t\r\n]|\s*[=+\-@\uff1d\uff0b\uff0d\uff20])/
 
 /**
  * Parses a table cell as a number, a bool, null, or a JSON list, map or bytes value. Anything else is a string.
  *
- * Numbers that have leading zeros or would lose digits stay strings, because exports write such strings unquoted.
- * `12E5` could be a product name, so exponent notation requires a sign or a decimal point. Quotation marks denote a
- * string that would otherwise parse as another type, or that was unsafe to write. See `readNumber` for `onLoss`.
+ * A number stays a string if it has leading zeros or would lose digits, because exports write such strings unquoted.
+ * Exponent notation requires a sign or a decimal point, because `12E5` could be a product name. Surrounding quotation
+ * marks are removed if the string needed them, either because it would parse as another type or because it was unsafe
+ * to export unquoted. `onLoss` receives a warning for each number that is not stored as written (see `readNumber`).
  */
 export function parseCell(text: string, onLoss: (what: string) => void = () => {}): Input {
   if (!MAY_BE_OTHER.test(text)) return text
@@ -48,7 +52,10 @@ export function formatCell(value: WireValue | undefined, isUnsafe: (text: string
   return text === '' || breaksRoundTrip(text) || isUnsafe(text) || parseCell(text) !== text ? quoted(text) : text
 }
 
-/** The inverse of `parseText`. Numbers are safe, because they are not formulas. */
+/**
+ * The inverse of `parseText`. A number such as `-1` is left unquoted even if `isUnsafe` flags it, because spreadsheets
+ * do not treat it as a formula.
+ */
 export function formatText(text: string, isUnsafe: (text: string) => boolean): string {
   const isOther = breaksRoundTrip(text) || (isUnsafe(text) && typeof parseCell(text) === 'string')
   return isOther || parseText(text) !== text ? quoted(text) : text
@@ -67,7 +74,8 @@ function breaksRoundTrip(text: string): boolean {
 }
 
 /**
- * Removes the quotation marks only if the string needed quoting. Otherwise they are part of the text, as in a title.
+ * Removes the surrounding quotation marks if an export would have had to add them. Otherwise they are kept as part of
+ * the text, as in a quoted book title.
  */
 function unquoted(text: string, isOther: (inner: string) => boolean): string {
   const inner = text.startsWith('"') ? parseJson(text) : undefined

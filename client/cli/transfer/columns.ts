@@ -5,9 +5,9 @@ import { parseCell, parseText } from './cell.ts'
 import { type Entry, EXPIRES, entryWith, indexOfName, type Note, VALUE } from './record.ts'
 
 export interface CellOptions {
-  /** Columns whose cells are strings, whatever they look like. */
+  /** Columns to import as strings, without type detection. */
   readonly strings: readonly string[]
-  /** Whether `12,5` is a number. */
+  /** Whether a comma is accepted as the decimal separator, as in `12,5`. */
   readonly decimalComma: boolean
 }
 
@@ -23,7 +23,10 @@ const DECIMAL_COMMA = /^-?\d+,\d+$/
  * sign.
  */
 const SPELLED_NUMBER = /^(?=.*[,(−]|.*-$)[-−(]?\d+(?:[.,]\d{3})*(?:[.,]\d+)?[-)]?$/
-/** Full-width digits, other thousands separators, and the not-a-number markers of applications and spreadsheets. */
+/**
+ * Matches other number-like cells that trigger a warning: full-width digits, unusual thousands separators, and markers
+ * such as `NaN` or `#DIV/0!`.
+ */
 const STRANGE_NUMBER =
   /^(?:[-\uff0d]?[\uff10-\uff19][\uff10-\uff19\uff0c\uff0e.,]*|-?\d{1,3}(?:['’\xa0\u202f]\d{3})+(?:[.,]\d+)?|-?(?:NaN|nan|[Ii]nf(?:inity)?)|#(?:DIV\/0!|N\/A|NAME\?|NULL!|NUM!|REF!|VALUE!))$/
 
@@ -82,7 +85,7 @@ export function createRowParser(
     }
     const name = parseText(cells[keyAt] ?? '')
     const expires = parseCell(cells[expiresAt] ?? '') || null
-    // The only remaining column holds the whole value.
+    // If the only data column is named `value`, store its cell directly instead of wrapping it in a map.
     if (hasValue && only !== undefined) return entryWith(name, readCell(only, cells[only.index] ?? ''), expires)
     const pairs: [string, Input][] = []
     for (const column of others) {

@@ -7,7 +7,9 @@ import { EXPORT_FORMATS, type ExportCommandOptions, IMPORT_FORMATS, type ImportC
 
 // These commands are loaded lazily, so that other commands start faster.
 
-/** How long a transaction of an import may take by default, in ms. A cluster without a leader may need some time. */
+/**
+ * Default timeout per import transaction, in ms. It is generous because the cluster may have to elect a leader first.
+ */
 const IMPORT_TIMEOUT_MS = 60_000
 
 export function addTransferCommands(define: Define, streams: Streams): void {
@@ -46,7 +48,7 @@ export function addTransferCommands(define: Define, streams: Streams): void {
         throw new UsageError('export has no --json: it prints JSON lines, or the format given by --format.')
       rejectOptions('export', given, ['encoding'])
       const { format, from, columns, plain = false } = given
-      // A backup is read without a cluster.
+      // `--from` reads a backup file without connecting to a cluster, so connection options do not apply.
       if (from !== undefined && (given.serverIp ?? given.timeout) !== undefined) {
         throw new UsageError(`--from and --${given.serverIp ? 'server-ip' : 'timeout'} cannot be used together.`)
       }

@@ -1,12 +1,12 @@
 import type { Input } from '../../value.ts'
 import { contentOf, type Entry, entryWith, type Note } from './record.ts'
 
-/** Required and optional entry fields, in lower case. The HTTP API capitalizes them. */
+/** The required and optional fields of a Consul entry, in lower case. Consul's HTTP API capitalizes the names. */
 const FIELDS = ['key', 'flags', 'value']
 const OTHER_FIELDS = ['namespace', 'partition', 'lockindex', 'session', 'createindex', 'modifyindex']
 const BASE64 = /^(?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/]{2}==|[A-Za-z\d+/]{3}=)?$/
 
-/** Whether an object in a file is an entry as `consul kv export` and the HTTP API of Consul print it. */
+/** Whether the object is an entry in the format of `consul kv export` or Consul's HTTP API. */
 export function isConsulEntry(record: object): boolean {
   const fields = lowerCaseFields(record)
   const isWhole = FIELDS.every((name) => fields.has(name))
@@ -14,7 +14,9 @@ export function isConsulEntry(record: object): boolean {
   return isWhole && isKnown && BASE64.test(String(fields.get('value') ?? ''))
 }
 
-/** Returns the entry or an error message. The HTTP API represents an empty value as null. */
+/**
+ * Converts a Consul record to an entry, or returns an error message. Consul's HTTP API uses null for an empty value.
+ */
 export function consulEntry(record: Input, note: Note): Entry | string {
   const fields = lowerCaseFields(Object(record))
   const [key, value] = [fields.get('key'), fields.get('value') ?? '']

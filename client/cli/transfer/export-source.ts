@@ -10,12 +10,12 @@ import { createRequester, type Request } from '../../program/requests.ts'
 import { snapshotEntries } from '../../watch/moment.ts'
 import type { Connect } from '../connect-with-progress.ts'
 
-/** An entry never expires if `expiresMs` is 0 or absent. */
+/** An entry to export. It never expires if `expiresMs` is 0 or absent. */
 export interface ExportedEntry extends Pick<EntryWithOwner, 'key' | 'expiresMs' | 'owner'> {
   readonly value: WireValue | undefined
 }
 
-/** The entries with a prefix, in key order. */
+/** Supplies the entries under the exported prefix, in key order. */
 interface ExportSource {
   /** Whether any entry has an expiry time. */
   hasExpiring(): Promise<boolean>
@@ -23,10 +23,10 @@ interface ExportSource {
   entries(say: (sentence: string) => void): AsyncIterable<readonly ExportedEntry[]>
 }
 
-/** Opens a source for `act`, and closes it. Throws a DecreeError. */
+/** Opens an export source, passes it to `act`, and closes it afterwards. Throws a DecreeError. */
 export type WithSource = <T>(prefix: string, act: (source: ExportSource) => Promise<T>) => Promise<T>
 
-/** Reads a cluster. `timeoutMs` is the deadline of each request. */
+/** Returns an export source that reads from a cluster. `timeoutMs` is the per-request timeout. */
 export function fromCluster(connect: Connect, timeoutMs: number | undefined): WithSource {
   return async (prefix, act) =>
     withConnection(await connect(false), async (session) => {

@@ -46,7 +46,7 @@ export async function exportEntries(
   }
   try {
     await withSource(prefix, async (source) => {
-      // Add the expiry column only when needed, so that applications otherwise see the columns they expect.
+      // Add the expiry column only if some entry expires, because applications that read the file may not expect it.
       const hasExpiry = isTable(options.format) && (await source.hasExpiring())
       const { begin, entry: textOf, end } = formOf(options, hasExpiry, stdout.isTTY === true)
       await print(begin)
@@ -58,7 +58,7 @@ export async function exportEntries(
         if (isTable(options.format) && !hasExpiry)
           omittedExpiries += found.filter(({ expiresMs = 0 }) => expiresMs > 0).length
         const line = pace.report({ atMs: performance.now(), entries, bytes: 0 })
-        // On a terminal the entries themselves show the progress.
+        // Skip the progress line if the entries are printed to a terminal, where progress is already visible.
         if (line !== null && stdout.isTTY !== true) progress.show(line)
       }
       await print(end)
@@ -83,7 +83,7 @@ function isTable(format: ExportFormat): boolean {
   return format === 'csv' || format === 'tsv'
 }
 
-/** `hasExpiry` adds a final column with expiry times to tables. */
+/** Returns the formatter for the requested output format. With `hasExpiry`, CSV and TSV get a final expiry column. */
 function formOf(given: ExportCommandOptions, hasExpiry: boolean, isTerminal: boolean): Form {
   switch (given.format) {
     case 'jsonl':
@@ -101,7 +101,7 @@ function recordOf({ key, value, expiresMs = 0 }: ExportedEntry): string {
   return `{"key":${quoted(key)},"value":${formatValue(value, 'compact')}${expiry}}`
 }
 
-/** The rows of a table, which `readTable` reads back to the same entries. */
+/** Returns the CSV or TSV formatter. Parsing its output with `readTable` reproduces the original entries. */
 function tableForm({ format, columns, plain }: ExportCommandOptions, hasExpiry: boolean, isTerminal: boolean): Form {
   const delimiter = format === 'csv' ? ',' : '\t'
   /** Whether a string must be quoted and escaped even though `readTable` could parse it unquoted. */
@@ -125,18 +125,18 @@ function tableForm({ format, columns, plain }: ExportCommandOptions, hasExpiry: 
     return names.map((name) => (fields.has(name) ? formatCell(fields.get(name), isUnsafe) : ''))
   }
   const head = rowOf([KEY, ...(columns ?? [VALUE]), ...(hasExpiry ? [EXPIRES] : [])])
-  /** Throws `invalid_argument` if the table cannot hold the entry. */
+  /** Formats an entry as a row. Throws `invalid_argument` if the entry cannot be represented in the table's columns. */
   const entry = ({ key, value, expiresMs = 0 }: ExportedEntry) => {
     const cells = columns === undefined ? [formatCell(value, isUnsafe)] : fieldsOf(key, value, columns)
     if (hasExpiry) cells.push(expiresMs === 0 ? '' : new Date(expiresMs).toISOString())
     const row = rowOf([formatText(key, isUnsafe), ...cells])
-    // A row identical to the header would be skipped on import.
+    // If the row is identical to the header, quote its key. Otherwise an import would skip it as a repeated header.
     return `${row === head ? `"${key}"${row.slice(key.length)}` : row}\n`
   }
   return { begin: `${head}\n`, entry, end: '' }
 }
 
-/** Throws `UsageError` for names that `--columns` cannot take. */
+/** Validates the names passed to `--columns`. Throws `UsageError` for an empty, duplicate or reserved name. */
 function checkColumns(columns: readonly string[]): void {
   const wrong = columns.find((name, index) => ['', KEY, EXPIRES].includes(name) || columns.indexOf(name) !== index)
   if (wrong !== undefined) {

@@ -40,7 +40,7 @@ const ENTRIES = `{"key":"007","value":{"age":41.5,"city":"Köln","member":false,
 {"key":"cleo","value":{"city":"São Paulo","member":true,"name":"Cleo","note":"5\\" nails"}}
 `
 
-/** The cells of the table, written in another way. */
+/** Builds a variant of the test table, formatting each cell with `write`. */
 function rewritten(write: (cell: string) => string, delimiter = ','): string {
   const cells = [
     ['id', 'name', 'age', 'city', 'member', 'note'],

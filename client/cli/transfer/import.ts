@@ -20,11 +20,14 @@ import { type Origin, type Source, sourceOf } from './source.ts'
 interface ImportOptions extends Pick<ImportCommandOptions, 'rejects' | 'resume' | 'json'> {
   readonly reading: ReadOptions
   readonly prefix: string
-  /** The deadline of each transaction. */
+  /** The timeout per transaction. */
   readonly timeoutMs: number
 }
 
-/** Imports files. Returns the exit status: 0 if every line was imported. Throws `UsageError` before it writes anything. */
+/**
+ * Imports files. Returns the exit status: 0 if every line was imported. If the arguments are invalid, throws
+ * `UsageError` before writing anything.
+ */
 export async function importFiles(
   files: readonly string[],
   options: ImportOptions,
@@ -86,7 +89,10 @@ function resolveSymlinks(file: string): string {
   }
 }
 
-/** Checks for an import to resume, or discards its saved progress. */
+/**
+ * Looks for the saved progress of an interrupted import. With `--resume`, throws `UsageError` if there is none. Without
+ * `--resume`, deletes any saved progress so that the import starts over.
+ */
 async function beginProgress(
   db: Database,
   key: string,
@@ -145,7 +151,7 @@ async function transfer(
 
 interface ImportResult extends LoadProgress {
   readonly seconds: number
-  /** Why the import has failed; null if it has not. */
+  /** The error that stopped the import, or null on success. */
   readonly error: Error | null
   readonly isResumable: boolean
 }
@@ -169,7 +175,9 @@ function resultJson({ stored, resumed, rejected, error }: ImportResult): string 
 
 /** Maximum number of rejected lines reported individually. */
 const SHOWN_MAX = 20
-/** Maximum number of reasons in the summary of the remaining rejected lines. */
+/**
+ * Rejected lines beyond `SHOWN_MAX` are only counted, grouped by reason. This is the maximum number of reasons listed.
+ */
 const REASONS_MAX = 10
 
 /** Reports rejected lines through `say`, and saves them to `file` in UTF-8. Throws `UsageError`. */
@@ -188,7 +196,8 @@ function createRejectLog(say: (line: string) => void, file: string | undefined) 
   const others = new Map<string, number>()
   return {
     /**
-     * Also saves a table's header, so that the file is itself a valid table. Throws `UsageError` if the disk is full.
+     * Records a rejected line. For CSV and TSV input, also writes the header, so that the rejects file is itself a
+     * valid table. Throws `UsageError` if the disk is full.
      */
     add({ name, found: { line, raw }, head }: Origin, why: string): void {
       count += 1

@@ -8,7 +8,10 @@ import { consulEntry } from './consul.ts'
 import { readNumber } from './number.ts'
 import { contentOf, type Entry, entryOf, entryWith, type Note, type ParsedRecord, VALUE } from './record.ts'
 
-/** Anything longer cannot be an entry: the file has a different format, or a quotation mark or bracket is missing. */
+/**
+ * Maximum record length, in UTF-16 code units. A longer record cannot be a valid entry. It means that the file is in a
+ * different format, or is missing a quotation mark or bracket.
+ */
 const RECORD_UNITS_MAX = 16 * 2 ** 20
 
 /** Reads JSON Lines, one record per line. An invalid line does not affect other lines. */
@@ -34,7 +37,9 @@ export async function* readLines(
   yield foundIn([rest])
 }
 
-/** Reads JSON of the given shape. The members of a single object are keys with their values. */
+/**
+ * Reads a JSON file whose top-level structure is `shape`. If the file is a single object, each member becomes an entry.
+ */
 export async function* readJson(
   texts: AsyncIterable<string>,
   name: string,
@@ -49,7 +54,7 @@ export async function* readJson(
   yield pieces.end().map(read)
 }
 
-/** Reads what `etcdctl get -w json` prints: an object whose field `kvs` has the entries, in base64. */
+/** Reads the output of `etcdctl get -w json`: an object whose `kvs` field lists base64-encoded keys and values. */
 export async function* readEtcd(
   texts: AsyncIterable<string>,
   name: string,
@@ -115,7 +120,10 @@ function parseRecord(
   }
 }
 
-/** Parses `"key": value`. A rejected member is saved as `[key, value]`, which can be imported again. */
+/**
+ * Parses one `"key": value` member of a JSON object. If the member is rejected, it is written to the rejects file as
+ * `[key, value]`, so that it can be imported again.
+ */
 function member(piece: JsonPiece, note: Note): ParsedRecord {
   const parts = splitMember(piece.text)
   if (parts === undefined)

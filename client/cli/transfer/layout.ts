@@ -7,11 +7,11 @@ import type { ImportFormat, ReadOptions } from './options.ts'
 import { EXPIRES, KEY, VALUE } from './record.ts'
 import { findHead, type Head } from './table-head.ts'
 
-/** How a file is to be read. */
+/** The detected structure of an import file, which determines how it is parsed. */
 export type Layout =
   | { readonly type: 'table'; readonly head: Head }
   | { readonly type: 'lines' }
-  /** `isConsul`: each element is an entry as Consul prints it. */
+  /** `isConsul` is true if the elements are in Consul's export format. */
   | { readonly type: 'json'; readonly shape: Shape; readonly isConsul: boolean }
   | { readonly type: 'etcd' }
 
@@ -47,7 +47,7 @@ export function layoutOf(sample: string, name: string, { format: named, key }: R
   return hasLines(text, format) ? { type: 'lines' } : { type: 'json', shape: shapeOf(text, key), isConsul: false }
 }
 
-/** The beginning of what `etcdctl get -w json` prints, in any order of its fields. */
+/** Matches the start of `etcdctl get -w json` output, whether `count` or `header` is the first field. */
 const ETCD = /^\{\s*("count"\s*:\s*"?\d+"?\s*,\s*)?"header"\s*:\s*\{\s*"cluster_id"/
 
 /** Whether the first element of an array is a Consul entry. */
@@ -59,7 +59,7 @@ function isFromConsul(text: string): boolean {
 /** Whether most lines are complete JSON values. Requiring only a majority tolerates a malformed line. */
 function hasLines(text: string, format: ImportFormat | undefined): boolean {
   const lines = text.split('\n', LINES_TRIED + 1).filter((line) => line.trim() !== '')
-  // The last line may be cut off.
+  // Ignore an incomplete last line, because the sample may end in the middle of it.
   const whole = lines.length > 1 && !isComplete(lines.at(-1) ?? '') ? lines.slice(0, -1) : lines
   return (lines.length > 1 || format === 'jsonl') && 2 * whole.filter(isComplete).length > whole.length
 }
@@ -74,8 +74,8 @@ function isComplete(line: string): boolean {
 }
 
 /**
- * A single object is read as a map of keys to values. It is read as one record instead if a key field was specified, or
- * if it has the fields of an exported entry.
+ * Detects the top-level structure of a JSON file. A single object is normally read as a map of keys to values. It is
+ * read as one record instead if a key field was specified, or if it has the fields of an exported entry.
  */
 function shapeOf(text: string, key: string | undefined): Shape {
   const pieces = new JsonPieces('sequence')

@@ -1,10 +1,10 @@
 import { countLines } from '../../../lang/text.ts'
 import { UsageError } from '../usage.ts'
 
-/** Matches a cell that consists of `\N`. CSV uses an empty cell for null instead. */
+/** Matches a cell that contains only `\N`, the null marker in database text dumps. CSV uses an empty cell instead. */
 const NULL_MARK = /\\N(?<=(?:^|[\t,;|])..)(?=[\t,;|\n]|$)/m
 
-/** Whether a table containing this text would be rejected. */
+/** Whether the text contains a `\N` cell, which would make an import reject the table. */
 export function hasNullMark(text: string): boolean {
   return NULL_MARK.test(text)
 }

@@ -14,7 +14,7 @@ function lossOf(written: string): string | null {
 
 test('a float is read back from all digits that programs write, and nothing is told', () => {
   const float = fc.double({ noNaN: true, noDefaultInfinity: true }).filter((number) => !Number.isInteger(number))
-  // The formats of JavaScript and Python, of C's %.17g, and of NumPy's files.
+  // Three ways to print a float: the JavaScript and Python default, C's %.17g, and NumPy's text file format.
   const forms = [String, (x: number) => x.toPrecision(17), (x: number) => x.toExponential(18)]
   fc.assert(
     fc.property(float, fc.constantFrom(...forms), (number, write) => {

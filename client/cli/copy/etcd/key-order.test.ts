@@ -6,7 +6,7 @@ import { inKeyOrder } from './key-order.ts'
 
 const entryOf = (key: string) => ({ key }) as BackupEntry
 
-/** Text, the bytes of `é`, and others. */
+/** The bytes used to build test keys: NUL, ASCII characters, the two UTF-8 bytes of `é`, and an invalid UTF-8 byte. */
 const BYTES = [0, 0x2f, 0x61, 0xa9, 0xc3, 0xff]
 
 it('puts keys of any bytes into the order of Decree', async () => {

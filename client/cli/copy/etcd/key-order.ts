@@ -8,8 +8,8 @@ export interface SortableEntry {
 }
 
 /**
- * Merges etcd's entries and `others` into Decree's key order. Non-plain keys sort later in Decree than in etcd, so they
- * are buffered in memory until a greater plain key arrives.
+ * Merges etcd's entries with `others` and yields them in Decree's key order. A key whose `isPlain` flag is false sorts
+ * later in Decree than in etcd, so it is buffered in memory until a greater plain key arrives.
  */
 export async function* inKeyOrder(
   others: readonly BackupEntry[],

@@ -19,9 +19,11 @@ import { parseEtcdUrl } from './url.ts'
 
 /** Number of entries in the first page. */
 const PAGE_ENTRIES = 1_000
-/** etcd 3.4 scans all remaining keys for each page, so the number of pages must stay small. */
+/**
+ * Maximum number of entries per page. Pages must be large, because etcd 3.4 scans all remaining keys for every page.
+ */
 const PAGE_ENTRIES_MAX = 10_000
-/** Target size of later pages, assuming that their entries resemble earlier ones. */
+/** Target size of each page after the first. The number of entries to request is estimated from earlier entry sizes. */
 const PAGE_BYTES = 4 * 1024 * 1024
 /** Number of leases queried concurrently. */
 const LEASES_AT_ONCE = 100
@@ -30,18 +32,22 @@ const LEASES_AT_ONCE = 100
 const ZERO = Buffer.of(0)
 const DEFAULTS = RangeRequest.fromJSON({})
 
-/** Reads etcd's data as it would be stored if its applications had always used Decree. Throws a `UsageError`. */
+/**
+ * Opens an etcd cluster as a copy source. Its data is converted to the format that Decree's etcd front end stores.
+ * Throws a `UsageError`.
+ */
 export function openEtcd(text: string, patienceMs: number): DataSource {
   const url = parseEtcdUrl(text)
   const client = new EtcdClient(url, patienceMs)
-  /** The state and leases of the current revision, without its keys. */
+  /** Cached snapshot metadata and leases for the revision last read. The keys themselves are not cached. */
   let examined: Awaited<ReturnType<typeof examine>> | undefined
   return {
     name: url.name,
     read: async function* (): AsyncGenerator<BackupPiece> {
       const { header } = await client.request(KVDefinition, KVDefinition.methods.range, { ...DEFAULTS, key: ZERO })
       const revision = header?.revision ?? 0n
-      // Leases are granted and expire without a new revision. The comparison after a copy ignores such changes.
+      // Reuse the cached leases if the revision is unchanged. They may be stale, because leases can be granted or
+      // expire without a new revision, but the comparison after a copy ignores such changes.
       if (examined?.state.revision !== Number(revision)) examined = await examine(client, revision)
       yield { state: examined.state, entries: [] }
       const pages = toSortableEntries(pagesOf(client, revision))
@@ -52,7 +58,10 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
   }
 }
 
-/** Reads all data once up front, so that an impossible copy fails before it starts. */
+/**
+ * Validates every entry at `revision`, and returns the snapshot metadata and the leases. This extra pass detects data
+ * that Decree cannot store before anything is copied.
+ */
 async function examine(client: EtcdClient, revision: bigint) {
   const timeMs = Date.now()
   const { methods } = LeaseDefinition
@@ -76,7 +85,7 @@ async function examine(client: EtcdClient, revision: bigint) {
     for (const lease of await Promise.all(asked)) leases.push(leaseEntry(lease, Date.now()))
   }
   const state: BackupState = {
-    // An interrupted copy can resume only if the leases are unchanged.
+    // Include the lease keys in the id, so that an interrupted copy can resume only if the leases are unchanged.
     cluster: [header?.clusterId, ...leases.map(({ key }) => key)].join(),
     slot: 0,
     revision: Number(revision),
@@ -113,7 +122,7 @@ async function* toSortableEntries(pages: AsyncIterable<readonly KeyValue[]>): As
 /** Maximum number of key characters shown in an error. */
 const SHOWN_MAX = 200
 
-/** Throws a DecreeError if Decree cannot store the entry. */
+/** Converts an etcd key-value pair to a Decree entry. Throws a DecreeError if Decree cannot store it. */
 function entryOf({ key, value, version, createRevision, modRevision, lease }: KeyValue): BackupEntry {
   const entry = {
     key: textOf(key),
@@ -141,7 +150,10 @@ function problemOf({ key, value }: BackupEntry): string | undefined {
     : undefined
 }
 
-/** `nowMs` is the time of etcd's response. A lease that etcd no longer knows has expired. */
+/**
+ * Converts an etcd lease to a Decree entry. `nowMs` is when etcd responded. A lease that no longer exists in etcd
+ * becomes an expired entry.
+ */
 function leaseEntry({ ID, TTL, grantedTTL }: LeaseTimeToLiveResponse, nowMs: number): BackupEntry {
   return {
     key: leaseKey(ID),

@@ -8,9 +8,9 @@ import { UsageError } from '../../usage.ts'
 
 /** A parsed etcd URL. */
 export interface EtcdUrl {
-  /** The URL without user and parameters. */
+  /** The URL without its credentials and query parameters. */
   readonly name: string
-  /** `host:port` of members. */
+  /** The `host:port` address of each etcd member. */
   readonly addresses: readonly string[]
   readonly credentials: ChannelCredentials
   /** Null if etcd does not use authentication. */
@@ -19,10 +19,10 @@ export interface EtcdUrl {
 
 const FORM = /^(etcds?):\/\/(?:([^/?@:]*):([^/?]*)@)?([^/?@]+)\/?(?:\?(.*))?$/
 const DEFAULT_PORT = 2379
-/** Named after the `etcdctl` options. */
+/** The URL parameters that specify TLS files. Their names match the `etcdctl` options. */
 const TLS_NAMES = { ca: 'cacert', cert: 'cert', key: 'key' } as const
 
-/** Throws a `UsageError` whose message omits the password. */
+/** Parses an `etcd://` or `etcds://` URL. If it is invalid, throws a `UsageError` that does not reveal the password. */
 export function parseEtcdUrl(text: string): EtcdUrl {
   const [, protocol, name, password, hosts = '', parameters = ''] = FORM.exec(text) ?? []
   const addresses = hosts.split(',').map((host) => (/:\d+$/.test(host) ? host : `${host}:${DEFAULT_PORT}`))

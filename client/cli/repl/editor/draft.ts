@@ -4,7 +4,9 @@ import { PassThrough } from 'node:stream'
 /** The number of changes that can be undone. */
 const UNDO_MAX = 1_000
 
-/** The text that is being typed, and its cursor. Keys that act within a line are delegated to node:readline. */
+/**
+ * The text being edited at the prompt, and the cursor position. Editing within a line is delegated to node:readline.
+ */
 export class Draft {
   text = ''
   /** An offset in `text`. */
@@ -21,7 +23,7 @@ export class Draft {
     return `${this.text}\n`.indexOf('\n', this.cursor)
   }
 
-  /** Starts a new text. Text that was cut can still be inserted with Ctrl-Y. */
+  /** Clears the text and the undo history. Previously cut text can still be pasted with Ctrl-Y. */
   reset(): void {
     this.set('')
     this.#undo.length = 0
@@ -50,7 +52,10 @@ export class Draft {
     return true
   }
 
-  /** Applies a key that types, deletes or moves horizontally. `name` and `text` are those of its `Keystroke`. */
+  /**
+   * Handles a keystroke that inserts text, deletes text or moves the cursor horizontally. The arguments are the fields
+   * of a `Keystroke`.
+   */
   press(name: string, text: string, key: Key): void {
     const { cursor, lineStart, lineEnd } = this
     const isAfterBreak = cursor === lineStart && cursor > 0

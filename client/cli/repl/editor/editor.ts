@@ -14,15 +14,15 @@ import { View } from './view.ts'
 interface EditorOptions {
   readonly input: InputStream
   readonly output: OutputStream
-  /** Returns the keys for completion, sorted. */
+  /** Returns the sorted list of database keys to offer for tab completion. */
   readonly keys: () => readonly string[]
-  /** Called on Ctrl-C. Returns false if nothing was running that it could interrupt. */
+  /** Called on Ctrl-C to interrupt the running request. Returns false if there was nothing to interrupt. */
   readonly interrupt: () => boolean
   /** Called when Ctrl-C discards the draft. */
   readonly abandon: () => void
 }
 
-/** Reads input on a terminal, where all lines of a program stay editable until it is sent. */
+/** A multi-line terminal editor for the REPL. Every line of a program stays editable until the program is sent. */
 export class Editor implements Reader {
   readonly #options: EditorOptions
   readonly #history = new History(historyFile())
@@ -30,7 +30,7 @@ export class Editor implements Reader {
   readonly #keyboard: Keyboard
   readonly #view: View
   #search: Search | undefined
-  /** Shown below the draft until the next key. */
+  /** A message shown below the input until the next keystroke. */
   #hint = ''
 
   constructor(options: EditorOptions) {
@@ -68,12 +68,12 @@ export class Editor implements Reader {
     this.#keyboard.close()
   }
 
-  /** Ctrl-D on an empty last line. */
+  /** Whether the keystroke signals end of input, that is, Ctrl-D on an empty last line. */
   #isEndOfInput({ name }: Keystroke): boolean {
     return name === 'ctrl-d' && this.#draft.lineStart === this.#draft.text.length
   }
 
-  /** Returns whether a search has consumed the key. */
+  /** Passes the keystroke to the active history search, if any. Returns true if the search consumed it. */
   #pressInSearch(keystroke: Keystroke): boolean {
     const state = this.#search?.press(keystroke) ?? 'accepted'
     if (state !== 'searching') this.#search = undefined
@@ -104,7 +104,8 @@ export class Editor implements Reader {
         return this.#view.clearScreen()
       case 'ctrl-z':
         this.#view.finish(draft.text)
-        // Suspends the whole process group, as the terminal would. The shell may be waiting for npm, not for this process.
+        // Suspend the whole process group, as the terminal would. Suspending only this process is not enough if the
+        // shell is waiting for a parent process such as npm.
         await this.#keyboard.withNormalMode(() => process.kill(0, 'SIGTSTP'))
         return
       default:
@@ -148,7 +149,7 @@ export class Editor implements Reader {
     return undefined
   }
 
-  /** Leaves the draft on the screen and in the history, and starts a new one. */
+  /** Finishes the current input: leaves it on the screen, adds it to the history, and starts an empty draft. */
   #finish(mark = ''): void {
     this.#view.finish(this.#draft.text + mark)
     this.#history.add(this.#draft.text.trimEnd())
@@ -161,7 +162,10 @@ export class Editor implements Reader {
     if (recalled !== undefined) this.#draft.set(recalled)
   }
 
-  /** Edits the unfinished program, or else the previous one. The result becomes the draft, and is not sent yet. */
+  /**
+   * Opens the unfinished program in an external editor, or the previous program if nothing has been typed. The edited
+   * text becomes the draft and is not sent automatically.
+   */
   async #edit(unfinished: string): Promise<void> {
     const program = unfinished || (this.#history.entries.find((entry) => parseReplCommand(entry) === undefined) ?? '')
     this.#view.finish(this.#draft.text)
@@ -176,8 +180,8 @@ export class Editor implements Reader {
   }
 
   /**
-   * Inserts the common prefix of the candidates. Then lists the candidates, or shows the signature of the function at
-   * the cursor.
+   * Handles Tab: inserts the common prefix of the completion candidates. Then lists the candidates, or shows the
+   * signature of the function at the cursor.
    */
   #complete(): void {
     const draft = this.#draft

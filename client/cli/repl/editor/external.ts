@@ -14,7 +14,7 @@ export async function editExternally(text: string): Promise<string> {
   const restoreInterrupts = ignoreInterrupts()
   try {
     writeFileSync(file, `${text}\n`)
-    // The variable can contain arguments, as in `code --wait`.
+    // Run the editor through a shell, because `VISUAL` or `EDITOR` may include arguments, as in `code --wait`.
     const [status, signal] = await once(
       spawn(`${editor} ${quoteForShell(file)}`, { shell: true, stdio: 'inherit' }),
       'exit',
@@ -27,7 +27,10 @@ export async function editExternally(text: string): Promise<string> {
   }
 }
 
-/** Ctrl-C in the editor also signals this process, which must keep running. Returns a function that undoes this. */
+/**
+ * Ignores SIGINT, because pressing Ctrl-C in the external editor also signals this process. Returns a function that
+ * restores the previous signal handlers.
+ */
 function ignoreInterrupts(): () => void {
   const listeners = process.listeners('SIGINT')
   const ignore = () => {}

@@ -1,9 +1,9 @@
 import { emitKeypressEvents, type Key } from 'node:readline'
 import type { InputStream, OutputStream } from '../../shared-options.ts'
 
-/** A key press, or a whole paste. */
+/** A single key press, or an entire block of pasted text. */
 export interface Keystroke {
-  /** Such as `up`, `ctrl-r` or `alt-return`. */
+  /** The key's name, such as `up`, `ctrl-r` or `alt-return`. */
   readonly name: string
   /** The text to insert; empty for control keys. */
   readonly text: string
@@ -27,13 +27,13 @@ export class Keyboard {
   readonly #output: OutputStream
   readonly #interrupt: () => boolean
   readonly #queue: Keystroke[] = []
-  /** The beginning of a paste that is still arriving. */
+  /** The pasted text received so far, or undefined if no paste is in progress. */
   #paste: string | undefined
   #previous = ''
   #hasEnded = false
   #wake = () => {}
 
-  /** `interrupt` is called on Ctrl-C. If it returns true, the key and the queue are discarded. */
+  /** `interrupt` is called on Ctrl-C. If it returns true, the Ctrl-C and all queued keystrokes are discarded. */
   constructor(input: InputStream, output: OutputStream, interrupt: () => boolean) {
     this.#input = input
     this.#output = output
@@ -76,7 +76,8 @@ export class Keyboard {
 
   #capture(isOn: boolean): void {
     this.#input.setRawMode?.(isOn)
-    // In bracketed paste mode, the terminal marks pasted text, so that its line breaks and tabs are not taken as keys.
+    // Toggle bracketed paste mode. In this mode the terminal marks pasted text, so that pasted line breaks and tabs are
+    // not mistaken for Enter and Tab.
     this.#output.write(isOn ? '\x1b[?2004h' : '\x1b[?2004l')
     if (isOn) this.#input.resume()
     else this.#input.pause()
@@ -90,7 +91,7 @@ export class Keyboard {
     const name = `${key.ctrl ? 'ctrl-' : key.meta ? 'alt-' : ''}${key.name ?? sequence}`
     if (name === 'paste-start') this.#paste ??= ''
     else if (name === 'paste-end') this.#push({ name, text: this.#paste ?? '', key })
-    // Ctrl-C works during a paste, in case its end mark was lost.
+    // Handle Ctrl-C even during a paste, so that the user can recover if the end-of-paste marker is lost.
     else if (this.#paste !== undefined && name !== 'ctrl-c') this.#paste += sequence.replace('\r', '\n')
     else if (name === 'ctrl-c' && this.#interrupt()) this.#queue.length = 0
     else this.#push({ name: SYNONYMS[name] ?? name, text: /\p{Cc}/u.test(sequence) ? '' : sequence, key })

@@ -1,7 +1,7 @@
 import type { Draft } from './draft.ts'
 import type { Keystroke } from './keyboard.ts'
 
-/** An incremental search through the history, which shows its current match in the draft. */
+/** An incremental history search (Ctrl-R). The current match replaces the text at the prompt. */
 export class Search {
   readonly #entries: readonly string[]
   readonly #draft: Draft
@@ -10,7 +10,7 @@ export class Search {
   #index = -1
   #hasFailed = false
 
-  /** The latest entry comes first. */
+  /** `entries` is the history, newest first. */
   constructor(entries: readonly string[], draft: Draft) {
     this.#entries = entries
     this.#draft = draft

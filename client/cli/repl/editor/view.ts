@@ -20,7 +20,10 @@ interface Layout {
   readonly cursor: { readonly row: number; readonly column: number }
 }
 
-/** Draws the draft in place. A draft that is taller than the terminal scrolls with its cursor. */
+/**
+ * Renders the text being edited, redrawing it in place. Text that is taller than the terminal scrolls to keep the
+ * cursor visible.
+ */
 export class View {
   readonly #output: OutputStream
   #drawn: Content | undefined
@@ -31,7 +34,7 @@ export class View {
     this.#output = output
   }
 
-  /** Replaces the previous drawing. `hint` is shown below the draft. */
+  /** Redraws the draft, with `hint` below it. */
   draw(content: Content, hint: string): void {
     const output = this.#output
     const { rows, cursor } = this.#layOut(content)
@@ -48,7 +51,7 @@ export class View {
     this.#drawn = { text: content.text, cursor: content.cursor }
   }
 
-  /** Prints the whole text for the last time, and moves below it. */
+  /** Prints the final text in full, and moves the cursor to the next line. */
   finish(text: string): void {
     this.#erase()
     this.#output.write(`${this.#layOut({ text, cursor: -1 }).rows.join('')}\n`)
@@ -71,14 +74,15 @@ export class View {
     if (this.#drawn === undefined) return
     // The layout is computed again, because terminals rewrap their lines when they are resized.
     moveCursor(this.#output, 0, Math.min(0, this.#top - this.#layOut(this.#drawn).cursor.row))
-    // Some terminals copy the screen to the scrollback if it is erased from its first cell. The next row overwrites that cell.
+    // Erase from the second column, because some terminals copy the screen to the scrollback buffer when it is erased
+    // from the top-left cell. The next output overwrites the skipped cell.
     cursorTo(this.#output, 1)
     clearScreenDown(this.#output)
     cursorTo(this.#output, 0)
     this.#drawn = undefined
   }
 
-  /** Wraps a hint at spaces, into at most half of the screen. */
+  /** Word-wraps a hint, truncating it to half the screen height. */
   #hintRows(hint: string): readonly string[] {
     const rows = visible(hint).match(new RegExp(`\\S.{0,${this.#width - 1}}(?= |$)|\\S+`, 'g')) ?? []
     const max = Math.floor(this.#height / 2)
@@ -94,7 +98,7 @@ export class View {
     let cursor = { row: 0, column }
     let offset = 0
     for (const character of `${text}\n`) {
-      // At the end of a line, the cursor needs a cell to stand on.
+      // If the cursor is at the end of a line, add a space so that it has a screen cell to occupy.
       const lineEnd = offset === target ? ' ' : ''
       const cells = character === '\n' ? lineEnd : character === '\t' ? '  ' : visible(character)
       for (const [index, cell] of [...cells].entries()) {
