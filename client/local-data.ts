@@ -8,8 +8,9 @@ import { startAlone } from './in-process/local-cluster.ts'
 export type LocalData = Awaited<ReturnType<typeof openLocalData>>
 
 /**
- * Opens an `openLocal` directory for backups. No other process can use it while it is open. The directory is created if
- * it is missing. Throws a DecreeError if it is in use or contains other data.
+ * Opens the data directory of an `openLocal` store for backup or restore, creating the directory if it is missing. No
+ * other process can use it while it is open. Throws a DecreeError if the directory is in use or contains unrelated
+ * data.
  */
 export async function openLocalData(directory: string) {
   const cluster = await startAlone(directory).catch((error: DecreeError) => {
@@ -22,7 +23,7 @@ export async function openLocalData(directory: string) {
     async *backup(): AsyncGenerator<BackupPiece> {
       for await (const piece of node()?.backup() ?? []) yield BackupPiece.decode(piece)
     },
-    /** Returns the number of restored entries. Throws a DecreeError if the restore is rejected. */
+    /** Restores entries from a backup and returns their count. Throws a DecreeError if the restore is rejected. */
     async restore(request: RestoreRequest): Promise<number> {
       const answer = await node()?.restore(request)
       if (answer?.why === '') return answer.restored

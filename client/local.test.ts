@@ -135,7 +135,7 @@ describe('a cluster in this process', () => {
       const status = await cluster.nodes[0]?.status({ hash: true })
       return { applied: status?.applied, revision: status?.revision, hash: status?.state?.hash }
     }
-    // Decrees are merged into the store shortly after the response.
+    // Wait for the write to reach the store. A decree is merged into the store shortly after the response is sent.
     await waitFor('the merge', async () => (await state()).revision === Number(revision))
     const before = await state()
     for (let connection = 0; connection < 5; connection += 1) {
@@ -527,7 +527,8 @@ describe('a storage of the program', () => {
     for (const node of cluster.nodes) {
       await cluster.add()
       await cluster.remove(node)
-      // Without this request, the connection might end up knowing only nodes that have been removed.
+      // Send a request so that the client learns the new membership. Otherwise it might end up knowing only removed
+      // nodes.
       await db.put('k', 'v')
     }
     await (await cluster.leader()).kill()

@@ -36,11 +36,14 @@ export interface ClusterOptions {
   readonly network?: Network
   /** Milliseconds until a leader hands off to another node. With 0, a node leads until it fails. Default 5,000. */
   readonly rotateMs?: number
-  /** Whether the nodes keep five minutes or 64 MiB of history, for `at` and `previous`. Default false. */
+  /**
+   * Whether the nodes keep recent history (up to five minutes or 64 MiB), which the `at` and `previous` options
+   * require. Default false.
+   */
   readonly history?: boolean
-  /** Milliseconds until `startCluster` fails because no leader was elected. Default 10,000. */
+  /** How long `startCluster` waits for a leader to be elected before it fails, in milliseconds. Default 10,000. */
   readonly timeoutMs?: number
-  /** Receives the log messages of the nodes. Default: they are discarded. */
+  /** Receives the nodes' log messages. By default they are discarded. */
   readonly log?: Log
 }
 
@@ -48,19 +51,22 @@ export interface ClusterOptions {
 export interface LocalOptions extends Pick<ClusterOptions, 'history' | 'log' | 'timeoutMs'>, NoteWarningsOption {
   /** Directory for the data; created if missing. Only one process at a time can open it. Default: in memory. */
   readonly directory?: string
-  /** A custom storage to use instead of a directory. */
+  /** Custom storage to use instead of a directory. */
   readonly storage?: Storage
 }
 
 const ROTATE_MS = 5_000
 
 /**
- * Starts a cluster inside this process, for tests: real nodes that communicate in memory, without sockets. Resolves
- * when a node leads. The cluster keeps the process alive: call `close`, or declare it with `await using`.
+ * Starts a cluster inside this process, for tests. The nodes are real, but communicate in memory instead of through
+ * sockets. Resolves once a leader is elected. The cluster keeps the process alive, so call `close` or declare it with
+ * `await using`.
  *
- * Throws `DecreeError`: `invalid_argument` for invalid options and for a directory that is unusable or in use;
- * `version_mismatch` for data written by a later release; `timeout` if no leader is elected in time; `internal`
- * for corrupt data and for a failed write to disk.
+ * Throws `DecreeError`:
+ * - `invalid_argument` if an option is invalid, or if the directory is unusable or in use.
+ * - `version_mismatch` if the data was written by a later release.
+ * - `timeout` if no leader is elected in time.
+ * - `internal` if the data is corrupt or a disk write fails.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   validateCallOptions(options, 'the options')
@@ -86,8 +92,9 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   const used = directory === undefined ? initial : addressesIn(directory)
   const isStored = directory !== undefined || storage !== undefined
   const addresses = isStored ? ((await storedMembers(used, placeOf, storage !== undefined)) ?? initial) : initial
-  // With directories, `used` already includes the addresses of removed nodes. Custom storage cannot be listed, so each
-  // address has to be probed.
+  // Checks whether custom storage already holds a node's data for this address. Custom storage cannot be listed, so
+  // each address has to be probed. With directories, `used` already lists every such address, including those of
+  // removed nodes.
   const isUsed = async (address: string) =>
     storage !== undefined && (await storedMembers([address], placeOf, false)) !== null
   const { network = createMemoryNetwork(), history = false } = options
@@ -102,10 +109,10 @@ function placeIn({ storage, directory }: ClusterOptions, address: string): DataP
 }
 
 /**
- * Opens a store that belongs to this process: the API of `connect` with a single node and no network. The data is in
- * memory, or durable in a directory. Closing the database closes the store.
+ * Opens an embedded store in this process. It has the same API as `connect`, but runs a single node and uses no
+ * network. The data is kept in memory or stored durably in a directory. Closing the database closes the store.
  *
- * Throws `DecreeError` as `startCluster` does.
+ * Throws the same `DecreeError` codes as `startCluster`.
  */
 export async function openLocal(options: LocalOptions = {}): Promise<EmbeddedDatabase> {
   validateCallOptions(options, 'the options')

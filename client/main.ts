@@ -9,7 +9,8 @@ exitOnOutputError()
 detectExecutableNames()
 process.exitCode = await clientCommand(process.argv.slice(2), process).catch(exitWithUsage)
 await Promise.all([written(process.stdout), written(process.stderr)])
-// An attempt to connect to a machine that does not answer would keep the process alive for minutes.
+// Exit explicitly. Otherwise a pending connection attempt to an unresponsive host would keep the process alive for
+// minutes.
 process.exit()
 
 /** Resolves once the stream has been flushed or has failed. */

@@ -16,7 +16,7 @@ export interface PostgresOptions extends NoteWarningsOption {
    * `decree`.
    */
   readonly schema?: string
-  /** Milliseconds until `connectPostgres` fails with `unreachable`. Default 5,000. */
+  /** The connection timeout in milliseconds, after which `connectPostgres` fails with `unreachable`. Default 5,000. */
   readonly timeoutMs?: number
   /** Receives one-sentence warnings about the server. By default they are discarded. */
   readonly warn?: (warning: string) => void

@@ -50,13 +50,13 @@ export interface ServerEnd {
 export interface Server extends AsyncDisposable {
   /** The id of the node: 16 hexadecimal digits. */
   readonly id: string
-  /** `ip:port`, for `connect` and for other nodes. */
+  /** The `ip:port` address at which clients and other nodes reach this node. */
   readonly address: string
   /** Resolves once the server has shut down for any reason and released its ports and data. Never rejects. */
   readonly ended: Promise<ServerEnd>
   /**
-   * Stops the server gracefully, as SIGTERM does for the command: it hands off leadership and responds to pending
-   * requests where it can. Resolves once its ports and data are released. May be called repeatedly.
+   * Stops the server gracefully, like sending SIGTERM to the `server` command. The node hands off leadership and
+   * responds to pending requests where it can. Resolves once its ports and data are released. May be called repeatedly.
    *
    * Throws `DecreeError` with code `internal` if a resource could not be released, for example because custom storage
    * fails to close.

@@ -58,7 +58,7 @@ async function start(given: StartOptions): Promise<number> {
   if (given.fresh && !given.yes && !process.stdin.isTTY) {
     throw new UsageError('--fresh asks for confirmation, which needs a terminal; --yes skips the question.')
   }
-  // Fails on a bad `DECREE_HISTORY` before anything is started or deleted.
+  // Validate `DECREE_HISTORY` now, so that a bad value is reported before anything is started or deleted.
   historyFile()
   const { servers: nodes, note } = await layOut(port, given.memory ?? false)
   const http = await httpAddress(given.http, nodes)
@@ -101,7 +101,7 @@ async function runCluster(servers: readonly LocalServer[]): Promise<number> {
     for (const server of servers) cluster.start(server, servers)
     const waiting = { timeoutMs: START_MS_MAX, signal: ending.signal }
     session = await connectSession({ ...waiting, servers: servers.map(({ address }) => address) })
-    // Waits until a leader has executed a program.
+    // Run an empty program to wait until the cluster has a working leader.
     await session.execute({ text: '', parameters: [] }, false, waiting)
     await awaitHttp(servers, ending.signal)
     isReady = true
@@ -120,7 +120,7 @@ async function runCluster(servers: readonly LocalServer[]): Promise<number> {
   }
 }
 
-/** Waits until the HTTP address shown in the greeting is reachable. */
+/** Waits until the HTTP address shown in the welcome message is reachable. */
 async function awaitHttp(servers: readonly LocalServer[], signal: AbortSignal): Promise<void> {
   const http = servers.find((server) => server.http !== null)?.http
   if (http === undefined) return
@@ -136,7 +136,7 @@ async function awaitHttp(servers: readonly LocalServer[], signal: AbortSignal): 
   }
 }
 
-/** The nodes' addresses: 127.0.0.1 to 127.0.0.3, or three ports of 127.0.0.1 where the machine has no 127.0.0.2. */
+/** Chooses the nodes' addresses: 127.0.0.1 to 127.0.0.3, or three ports on 127.0.0.1 if 127.0.0.2 is not available. */
 async function layOut(port: number, memory: boolean): Promise<{ servers: readonly LocalServer[]; note: string }> {
   const ports = [port, port + 1, port + 2]
   const hasThree = (await probe(`127.0.0.2:${port}`))?.code !== 'EADDRNOTAVAIL'

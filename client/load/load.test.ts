@@ -155,7 +155,7 @@ describe('load with a progressKey', () => {
   const entries = many(6_000)
   const keys = entries.map(([key]) => key)
 
-  /** Loads until about `most` entries are stored. */
+  /** Starts a load and cancels it once at least `most` entries are stored. Returns the last reported progress. */
   async function interrupted(most: number): Promise<LoadProgress> {
     let last: LoadProgress = { stored: 0, resumed: 0, rejected: 0 }
     const controller = new AbortController()

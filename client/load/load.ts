@@ -78,7 +78,8 @@ export async function load(
     await progress?.close()
     return writer.progress
   } catch (error) {
-    // Not awaited, because a blocked generator would delay the error. Errors from closing it arrive too late to report.
+    // Close the source without waiting, because a blocked generator would delay the load's error. If closing fails,
+    // that failure arrives too late to report, so it is ignored.
     source.close().catch(() => undefined)
     await writer.drain()
     throw error
@@ -92,9 +93,9 @@ function cancelled(signal: AbortSignal): DecreeError {
 }
 
 /**
- * Opens a source of entries. `next` returns a promise only if the source is asynchronous, because awaiting would
- * dominate the cost for a list. When `stop` fires, a pending `next` rejects with its reason. `close` notifies a
- * generator that no more entries are needed.
+ * Wraps the entries in an iterator. `next` returns a promise only if the source is asynchronous, because awaiting each
+ * element of a plain list would cost more than reading it. When `stop` fires, a pending `next` rejects with the abort
+ * reason. `close` notifies a generator that no more entries are needed.
  */
 function sourceOf(entries: LoadEntries, stop: AbortSignal) {
   const source = Object(entries) as Partial<AsyncIterable<LoadEntry> & Iterable<LoadEntry>>

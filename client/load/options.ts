@@ -2,19 +2,22 @@ import type { DecreeError } from '../errors.ts'
 import type { CallOptions } from '../session/call.ts'
 import type { Input } from '../value.ts'
 
-/** A key and its value. Further elements are ignored; they can tell `onRejected` where the entry comes from. */
+/**
+ * A key and its value. Extra elements are not stored, but `onRejected` receives them, so they can identify the entry's
+ * origin.
+ */
 export type LoadEntry<T = Input> = readonly [key: string, value: T, ...rest: unknown[]]
 
-/** What `Database.load` reads: a list, a Map, a generator or a stream of entries. */
+/** The input of `Database.load`: a list, a Map, a generator or a stream of entries. */
 export type LoadEntries<T = Input> = Iterable<LoadEntry<T>> | AsyncIterable<LoadEntry<T>>
 
 /** The progress of a load. */
 export interface LoadProgress {
-  /** The number of entries stored, including those from the interrupted load that this call resumes. */
+  /** The number of entries stored. If this call resumes an interrupted load, the count includes that load's entries. */
   readonly stored: number
-  /** The number of entries that the interrupted load had already stored. */
+  /** If this call resumes an interrupted load, the number of entries that were already stored. */
   readonly resumed: number
-  /** The number of entries that cannot be stored. */
+  /** The number of entries that were skipped because they could not be stored. */
   readonly rejected: number
 }
 
@@ -36,7 +39,7 @@ export interface LoadOptions extends CallOptions {
   readonly ttlMs?: number | undefined
 }
 
-/** Options for entries that expire, which `client import` needs. */
+/** Options for loading entries with individual expiry times. Used by `client import`. */
 export interface ExpiryOptions {
   /** Returns when an entry expires, in ms since 1970, or null for never. By default, entries do not expire. */
   readonly expiresMs?: (entry: LoadEntry) => number | null

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { encodeValue } from '../value.ts'
 import { halves, type Part, without } from './part.ts'
 
-/** A part with the given range and entries at these indexes. */
+/** Creates a part that covers the given range and contains one entry for each index in `places`. */
 function part(from: number, to: number, ...places: readonly number[]): Part {
   const pair = [encodeValue('k', ''), encodeValue(1, '')] as const
   return {

@@ -52,7 +52,7 @@ export function without({ range: [from, to], items }: Part, ranges: readonly Ran
   return rest
 }
 
-/** The statements that write the entries of a part, and their parameters. */
+/** The statements that write a batch of entries, together with their parameters. */
 export interface Puts extends Statements {
   /** Whether the statements use `ttl`, which older servers do not support. */
   readonly usesTtl: boolean
@@ -62,7 +62,10 @@ const PUTS = 'for key, value in $entries { put key value; }'
 
 const TIMED_PUTS = 'expired = 0; for key, value in $entries { put key value ttl $ttl; }'
 
-/** Skips expired entries, because a `put` would overwrite a stored entry that may still be needed. */
+/**
+ * Writes entries with individual expiry times. Entries that have already expired are skipped, because writing one could
+ * overwrite a stored value that is still needed.
+ */
 const EXPIRING_PUTS = `
 next = 0;
 expired = 0;

@@ -8,9 +8,11 @@ import { type Puts, type Range, RETURN_EXPIRED } from './part.ts'
 const OPEN = 'if !exists $at { put $at []; } return get $at;'
 
 /**
- * Writes a part and records its range in the progress entry. If the part overlaps a recorded range, aborts with the
- * progress. This happens when a transaction of the interrupted load executes after this load has read the progress.
- * Ranges below `$below` are merged.
+ * Builds the program that writes a batch of entries and adds the batch's index range to the progress entry. Recorded
+ * ranges below `$below` are merged into one.
+ *
+ * If the batch overlaps a recorded range, the program aborts and returns the recorded ranges. This happens when a
+ * delayed transaction from the interrupted load executes after the resumed load has read the progress entry.
  */
 const write = ({ text, usesTtl }: Puts) => `
 done = get $at;
@@ -39,8 +41,9 @@ export async function openProgress(request: Request, key: string) {
       return stored
     },
     /**
-     * Writes a part and updates the progress in one transaction. All entries before `below` have been stored or
-     * rejected. If some of the part was already stored, writes nothing, updates `stored` and returns null.
+     * Writes a batch of entries and updates the progress entry in the same transaction. The caller guarantees that all
+     * entries before index `below` have been stored or rejected. If any of the batch was already stored, this method
+     * writes nothing, updates `stored` and returns null.
      */
     async write([from, to]: Range, puts: Puts, below: number): Promise<ProgramResult | null> {
       const numbers = { from: encodeValue(from, 'from'), to: encodeValue(to, 'to'), below: encodeValue(below, 'below') }
@@ -52,7 +55,7 @@ export async function openProgress(request: Request, key: string) {
       stored = now
       return null
     },
-    /** Deletes the entry. */
+    /** Deletes the progress entry. */
     async close(): Promise<void> {
       await request(programOf('delete $at;', { at }))
     },

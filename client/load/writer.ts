@@ -9,7 +9,10 @@ import type { ExpiryOptions, LoadEntry, LoadOptions, LoadProgress } from './opti
 import { halves, type Part, putsOf, RETURN_EXPIRED, without } from './part.ts'
 import type { ProgressEntry } from './progress-entry.ts'
 
-/** Writes the parts of a load, several at a time. `stop` is aborted with the error when a part cannot be written. */
+/**
+ * Creates a writer that stores a load's parts (batches of entries), several at a time. If a part cannot be written, the
+ * writer aborts `stop` with the error.
+ */
 export function openWriter(
   request: Request,
   entry: ProgressEntry | null,
@@ -24,7 +27,7 @@ export function openWriter(
   const progress = { stored: 0, resumed: 0, rejected: 0 }
   let hasSent = false
 
-  /** Converts an error into the load's error, whose `outcome` describes the whole load. */
+  /** Builds the error that the load fails with. Its `outcome` describes the whole load rather than a single request. */
   const failure = ({ code, message, outcome, retryAfterMs, readable, subject, cause }: DecreeError): DecreeError => {
     const details = { retryAfterMs, readable, subject, cause }
     return new DecreeError(code, message, { outcome: hasSent ? 'unknown' : outcome, ...details })

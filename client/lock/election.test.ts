@@ -50,7 +50,7 @@ test('an election has one leader after the other, which everybody can follow', a
   expect(await passing(db.get('leader/e'))).toEqual({ value: { at: 'a' }, token: Number(first.token) })
   await passing(first.release())
   const second = await passing(waiting)
-  // Once its queue entry is gone, the leader's value is no longer renewed either.
+  // Deleting the leader's queue entry also stops the renewal of its published value, which then expires.
   await passing(db.delete(second.place))
   await until(() => late.seen.length === 4)
   expect(second.signal.aborted).toBe(true)

@@ -19,8 +19,8 @@ export interface Leader<T = Value> {
 export type LeaderOptions = Pick<WatchOptions, 'signal'> & Pick<LockOptions, 'prefix'>
 
 /**
- * Waits until the caller becomes the leader, in order of arrival. An election is a lock named `leader/NAME`, whose
- * holder publishes its value under the key `leader/NAME`, relative to the prefix.
+ * Waits until the caller becomes the leader. Candidates are elected in order of arrival. An election is implemented as
+ * a lock named `leader/NAME`, whose holder publishes its value under the key `leader/NAME`, relative to the prefix.
  */
 export async function elect(store: LockStore, name: string, value: Input, options?: LockOptions): Promise<Lock> {
   const terms = termsOf(name, options)
@@ -45,11 +45,11 @@ export async function* leaders(
   yield current
   const after = found.status === 'committed' ? found.revision : undefined
   for await (const batch of store.watch(leader, { after, signal })) {
-    // The watch also reports other elections whose names start with this election's name.
+    // Look only at this election's key. The watch matches by prefix, so it also reports elections with longer names.
     const stored = valueIn(batch, leader)
     if (stored === undefined) continue
     const next = leaderOf(leader, stored)
-    // Each renewal writes the same leader again.
+    // Skip renewals, which rewrite the key without changing the leader.
     if (next?.token === current?.token) continue
     current = next
     yield current

@@ -257,7 +257,7 @@ describe('the signal of a lock', () => {
     const gate = new Gate(db)
     const held = await passing(lock(gate, name, { ttlMs }))
     await until(() => gate.texts.length === 2)
-    // The renewal was sent within the last ms.
+    // Cut the connection within 1 ms of the renewal, so that the lock has almost its full TTL left.
     gate.isCut = true
     const { signal } = held
     let reason: unknown

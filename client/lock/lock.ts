@@ -13,13 +13,14 @@ export interface Lock extends AsyncDisposable {
    */
   readonly token: bigint
   /**
-   * A key that exists as long as the lock is held. A program that writes to the store is safe if it begins with
-   * `if !exists $place { abort "the lock was lost"; }`.
+   * A key that exists as long as the lock is held. To ensure that a program writes only while the lock is held, begin
+   * it with `if !exists $place { abort "the lock was lost"; }`.
    */
   readonly place: string
   /**
-   * Fires when the lock may be lost: when no renewal that was sent within the last `ttlMs` has succeeded. The reason is a
-   * `DecreeError` with the code `timeout`. Also fires at the beginning of `release`, with the code `closed`.
+   * Fires when the lock may have been lost, because none of the renewals sent in the last `ttlMs` has succeeded. The
+   * abort reason is a `DecreeError` with the code `timeout`. The signal also fires as soon as `release` is called, with
+   * the code `closed`.
    */
   readonly signal: AbortSignal
   /**
@@ -29,7 +30,7 @@ export interface Lock extends AsyncDisposable {
   release(): Promise<void>
 }
 
-/** Waits for the lock, in order of arrival. */
+/** Acquires the lock, waiting if necessary. Waiters are served in order of arrival. */
 export async function lock(store: LockStore, name: string, options?: LockOptions): Promise<Lock> {
   const terms = termsOf(name, options)
   return hold(`the lock ${JSON.stringify(name)}`, terms.ttlMs, await takeTurn(store, name, terms))
@@ -53,7 +54,8 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     if (leaving !== undefined) return leaving
     clearTimeout(renewal)
     clearTimeout(expiry)
-    // The request is sent after this turn of the event loop, so the signal's listeners run before the lock is released.
+    // `leave` does not send its request until after this event loop turn, so the abort listeners still run before the
+    // lock is released.
     leaving = place.leave(place.leftMs)
     end.abort(reason)
     return leaving
@@ -63,7 +65,7 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     stop(new DecreeError('timeout', `${what} ${message}`, { cause })).catch(() => undefined)
   }
   const renewLater = (): void => {
-    // The timers do not keep the process alive. The connection does, until it is closed.
+    // The timer need not keep the process alive, because the connection does so until it is closed.
     renewal = setTimeout(renew, place.restMs).unref()
   }
   const renew = async (): Promise<void> => {
@@ -71,7 +73,8 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
       if (!(await place.renew())) lose('was lost: it was not renewed in time')
     } catch (thrown) {
       const error = DecreeError.from(thrown)
-      // After a retryable error, the next renewal may still succeed in time.
+      // Give up the lock only on a permanent error. After a retryable error, the next renewal may still succeed in
+      // time.
       if (!error.retryable) lose(`cannot be renewed: ${error.message}`, error)
     }
     if (leaving === undefined) renewLater()
@@ -91,7 +94,7 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     token: place.token,
     place: place.key,
     get signal() {
-      // If the process was paused, the caller may run before the timer fires.
+      // Check for expiry now. After a process pause, the caller may read the signal before the expiry timer has fired.
       checkClock()
       return end.signal
     },

@@ -5,7 +5,10 @@ import { checkText } from '../value.ts'
 
 /** The default for `ttlMs`. */
 const TTL_MS = 10_000
-/** With a shorter TTL, renewals would keep the cluster busy, and any delay would let the lock expire. */
+/**
+ * The minimum `ttlMs`. With a shorter TTL, renewals would keep the cluster busy, and any delay would let the lock
+ * expire.
+ */
 const TTL_MS_MIN = 100
 
 /** Options of `Database.lock`, `Database.tryLock` and `Database.elect`. */
@@ -22,18 +25,18 @@ export interface LockOptions {
    */
   readonly timeoutMs?: number | undefined
   /**
-   * A prefix for the lock's keys, so that an access token for the application's prefix covers them. Callers share a
-   * lock only if both the prefix and the name are equal. Default: empty.
+   * A prefix for the lock's keys. Use it to keep those keys within the prefix that the application's access token
+   * allows. Callers share a lock only if they use the same prefix and the same name. Default: empty.
    */
   readonly prefix?: string | undefined
-  /** When it fires, the caller stops waiting, and the call fails with `cancelled`. It does not release a lock. */
+  /** Cancels the wait, so that the call fails with `cancelled`. It does not release a lock that is already held. */
   readonly signal?: AbortSignal | undefined
 }
 
 /** The options with defaults applied. */
 export type LockTerms = ReturnType<typeof termsOf>
 
-/** Throws `invalid_argument` for an invalid name or option. */
+/** Validates the lock's name and options, and returns the options with defaults applied. Throws `invalid_argument`. */
 export function termsOf(name: unknown, options: LockOptions = {}) {
   checkName(name)
   validateCallOptions(options, 'the options')

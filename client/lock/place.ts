@@ -18,34 +18,34 @@ export interface LockStore {
   watch(prefix: string, options: WatchOptions): AsyncIterable<WatchBatch>
 }
 
-/** What a candidate publishes when it leads. */
+/** The key and value that an election candidate publishes once it becomes the leader. */
 interface Candidacy {
   /** The key under which the value is published. */
   readonly leader: string
   readonly value: Input
 }
 
-/** What `LOCK` returns. */
+/** The result of the `LOCK` program. */
 interface Taken {
   readonly token: number
   readonly place: string
   readonly ahead: Ahead
 }
 
-/** The entry directly ahead in the lock's queue, as a list that is empty if there is none. */
+/** The caller's immediate predecessor in the lock's queue, as a one-element list. Empty if the caller is first. */
 type Ahead = readonly (readonly [key: string, owner: Value])[]
 
 type LockRequest = readonly [text: string, parameters: Parameters]
 
 /**
- * How long a caller that stops waiting allows for deleting its queue entry. If the cluster is unreachable, the entry
- * expires instead.
+ * The timeout for deleting the queue entry of a caller that has stopped waiting. If the cluster is unreachable, the
+ * entry expires instead.
  */
 const LEAVE_MS = 1_000
 
 export type LockPlace = NonNullable<Awaited<ReturnType<typeof takePlace>>>
 
-/** How a caller joins the queue. */
+/** Options for joining a lock's queue. */
 interface Entry {
   readonly candidacy?: Candidacy
   /** Join the queue only if it is empty. */
@@ -53,8 +53,8 @@ interface Entry {
 }
 
 /**
- * Joins a lock's queue and returns the place once it reaches the front. With `onlyIfFree`, returns null if the lock is
- * held.
+ * Adds an entry to a lock's queue and returns that entry once it reaches the front. With `onlyIfFree`, returns null if
+ * the lock is already held.
  */
 export function takeTurn(
   store: LockStore,
@@ -83,8 +83,8 @@ export function takeTurn(
 }
 
 /**
- * Runs `wait` with a signal that also fires after `timeoutMs`, so that the caller leaves the queue on a timeout just as
- * on a cancellation.
+ * Runs `wait` with a signal that fires on cancellation or after `timeoutMs`, so that the caller leaves the queue in
+ * both cases.
  */
 async function untilTimeout<T>(
   name: string,
@@ -107,11 +107,11 @@ async function untilTimeout<T>(
 }
 
 /**
- * Renews the place until it reaches the front of the queue. Returns false if it has expired, which happens if the
+ * Keeps renewing a queue entry until it reaches the front. Returns false if the entry has expired, which happens if the
  * process was paused.
  *
- * Only the place directly ahead is watched, so that a release wakes a single waiter. That place may also disappear
- * because its owner gave up waiting, in which case another place is still ahead.
+ * Each waiter watches only its immediate predecessor, so that releasing the lock wakes a single waiter. A predecessor
+ * also disappears when its owner gives up waiting, in which case another entry is still ahead.
  */
 async function comesFirst(store: LockStore, place: LockPlace, signal: AbortSignal | undefined): Promise<boolean> {
   let departure: ReturnType<typeof departureOf> | undefined
@@ -131,7 +131,10 @@ async function comesFirst(store: LockStore, place: LockPlace, signal: AbortSigna
   }
 }
 
-/** Watches for the release or expiry of another place, which existed at revision `after`. */
+/**
+ * Watches for the release or expiry of another caller's queue entry, which is known to have existed at revision
+ * `after`.
+ */
 function departureOf(store: LockStore, key: string, after: bigint, signal: AbortSignal | undefined) {
   const batches = store.watch(key, { after, signal })[Symbol.asyncIterator]()
   const watch = async (): Promise<void> => {
@@ -141,7 +144,7 @@ function departureOf(store: LockStore, key: string, after: bigint, signal: Abort
   }
   return {
     key,
-    /** Waits up to the given number of milliseconds for the place to disappear. Rejects if the watch fails. */
+    /** Waits up to the given number of milliseconds for the queue entry to disappear. Rejects if the watch fails. */
     wait: repeatedlyWithin(watch()),
     /** Cancels the watch. */
     ignore: () => void batches.return?.(),
@@ -176,25 +179,29 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
   const renewal: LockRequest = candidacy === undefined ? [RENEW, held] : [LEAD, { ...held, ...candidacy }]
   const departure: LockRequest =
     candidacy === undefined ? [UNLOCK, { place: key }] : [RESIGN, { place: key, leader: candidacy.leader }]
-  // Both times are on the `performance.now()` clock.
+  // When the last renewal was attempted, and the earliest time the queue entry can expire. Both use
+  // `performance.now()`.
   let triedAtMs = Number.NEGATIVE_INFINITY
   let endMs = Number.NEGATIVE_INFINITY
 
   const place = {
     key,
-    /** The revision at which the place was taken. Later places have higher ones. */
+    /** The fencing token: the revision at which the caller joined the queue. Later callers get higher tokens. */
     token: BigInt(token),
-    /** The key of the place directly ahead, as of the last renewal. */
+    /** The key of the preceding queue entry, as of the last renewal. */
     ahead: undefined as string | undefined,
-    /** The revision at which `ahead` existed. */
+    /** The revision at which the key `ahead` was last seen. */
     revision: 0n,
 
-    /** Whether the place is at the front of the queue and, by the local clock, cannot have expired. */
+    /** Whether this entry is at the front of the queue and, according to the local clock, has not expired. */
     get isFirst(): boolean {
       return place.ahead === undefined && place.leftMs > 0
     },
 
-    /** How much longer the place is guaranteed to exist, by the local clock. The cluster's countdown starts later. */
+    /**
+     * How much longer the queue entry is guaranteed to exist. This is a lower bound, because the local countdown starts
+     * when a renewal is sent, before the cluster executes it.
+     */
     get leftMs(): number {
       return Math.max(0, endMs - performance.now())
     },
@@ -204,7 +211,7 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
       return Math.min(Math.max(0, triedAtMs + ttlMs / 3 - performance.now()), TIMER_MS_MAX)
     },
 
-    /** Keeps the place for another `ttlMs`, and finds out who is ahead. Returns false if the place has expired. */
+    /** Renews the queue entry for another `ttlMs` and updates `ahead`. Returns false if the entry has expired. */
     async renew(options: CallOptions = { timeoutMs: ttlMs / 3 }): Promise<boolean> {
       const sentAtMs = performance.now()
       triedAtMs = sentAtMs
@@ -215,8 +222,8 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
     },
 
     /**
-     * Gives up the place, so that the next waiter advances immediately. If the cluster is unreachable, the place
-     * expires.
+     * Deletes the queue entry, so that the next waiter advances immediately. If the cluster is unreachable, the entry
+     * expires instead.
      */
     leave(timeoutMs = LEAVE_MS): Promise<void> {
       return orExpire(store.run(...departure, { timeoutMs: Math.max(timeoutMs, LEAVE_MS) }))
@@ -230,8 +237,8 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
     if (result.status === 'committed') place.revision = result.revision
   }
 
-  // `LOCK` does not publish a candidate's value. It therefore does not count as a renewal for a candidate, which then
-  // runs `LEAD` immediately.
+  // For a plain lock, joining the queue counts as the first renewal. An election candidate must renew immediately
+  // instead, because only its renewal program (`LEAD`) publishes its value.
   if (candidacy === undefined) renewed(takenAtMs, ahead, result)
   return place
 }
@@ -245,7 +252,10 @@ function explainRights(error: unknown, prefix: string): unknown {
   return new DecreeError(code, message, { outcome, requestId, readable, cause: error })
 }
 
-/** Releases the place, if any, taken by a call whose result never arrived. */
+/**
+ * Cleans up after a lock request whose response never arrived. If the request created a queue entry, deletes that
+ * entry.
+ */
 async function leaveIfTaken(store: LockStore, error: unknown): Promise<void> {
   const { requestId } = DecreeError.from(error)
   if (requestId === undefined) return
@@ -259,7 +269,10 @@ async function leaveIfTaken(store: LockStore, error: unknown): Promise<void> {
   await orExpire(leave())
 }
 
-/** Waits for a place to be released. Without a connection the release fails, and the place expires instead. */
+/**
+ * Waits for a queue entry to be deleted. Ignores retryable errors and a closed connection, since the entry expires
+ * anyway.
+ */
 async function orExpire(leaving: Promise<unknown>): Promise<void> {
   try {
     await leaving

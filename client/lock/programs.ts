@@ -1,9 +1,9 @@
-// The programs of the recipes "Lock" and "Leader election" in docs/recipes.md. They work on ordinary keys, so that callers
-// in other languages can take part.
+// The programs from the "Lock" and "Leader election" recipes in docs/recipes.md. They use ordinary keys, so that
+// clients written in other languages can share the same locks.
 
 /**
- * Takes a place in a lock's queue. Places are keys sorted newest first, so the key after a caller's own belongs to its
- * immediate predecessor. The caller with no predecessor holds the lock.
+ * Builds the program that joins a lock's queue. Each queue entry is a key, and the keys sort newest first, so the key
+ * that follows a caller's entry belongs to its immediate predecessor. The caller with no predecessor holds the lock.
  *
  * With `hasPrefix`, the keys begin with `$prefix`. With `onlyIfFree`, the program returns null unless the queue is
  * empty.
@@ -22,7 +22,7 @@ return {token: token, place: place, ahead: scan queue after place limit 1};`
 
 export const LOCK = lockProgram({})
 
-/** Renews a place and returns the place ahead of it. Returns null if the place has expired. */
+/** Renews the queue entry `$place` and returns its predecessor. Returns null if the entry has expired. */
 export const RENEW = `if !exists $place { return null; }
 put $place get $place ttl $ms;
 return scan (slice($place, 0, -19)) after $place limit 1;`
@@ -31,7 +31,7 @@ export const UNLOCK = `held = exists $place;
 delete $place;
 return held;`
 
-/** Like `RENEW`, but also publishes a value under the key `$leader` if the place is first in the queue. */
+/** Like `RENEW`, but also publishes a value under the key `$leader` if the caller is first in the queue. */
 export const LEAD = `if !exists $place { return null; }
 put $place get $place ttl $ms;
 ahead = scan (slice($place, 0, -19)) after $place limit 1;

@@ -7,19 +7,21 @@ import { isDeeperThan } from '../wire/size.ts'
 /** An entry that a program writes: its key, its value, and any further columns. */
 export type Row = readonly [key: WireValue, value: WireValue, ...more: WireValue[]]
 
-/** The text of a program, or of some of its statements, and the encoded parameters. */
+/** A program or program fragment, together with its encoded parameters. */
 export interface Statements {
   readonly text: string
   readonly parameters: Readonly<Record<string, WireValue>>
 }
 
-/** The list of rows and the row itself add two levels of nesting to each value. */
+/** The maximum nesting depth of a value inside a row. The row and the list of rows take up two levels. */
 const ROW_VALUE_NESTING_MAX = limits.valueNestingMax - 2
 
 /**
- * Passes rows to `text`, which reads them as the list `$name`. The nesting of a parameter is limited like that of a stored
- * value, but the nesting of a variable is not. So a value that is too deep for its row becomes a separate parameter, and the
- * program puts it back into the row.
+ * Binds `rows` to the list parameter `$name` of the program `text`.
+ *
+ * Parameters have the same nesting limit as stored values, so wrapping a deeply nested value in a row can exceed the
+ * limit. Such a value is sent as a separate parameter. The program then reassembles the rows in a variable, because
+ * variables have no nesting limit.
  */
 export function withRows(text: string, name: string, rows: readonly Row[]): Statements {
   const deep: Record<string, WireValue> = {}

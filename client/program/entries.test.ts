@@ -97,7 +97,7 @@ test('a token that may write a key but not read it can still delete it', async (
   expect(store.entries.get('k')?.value ?? null).toBeNull()
 })
 
-/** Each lost response costs a retry, and each conflict another attempt. */
+/** A long timeout, because every lost response and every conflict causes a retry. */
 const PATIENT = { timeoutMs: 30_000 }
 
 const TRIALS: readonly (readonly [name: string, trial: Trial])[] = [
@@ -144,7 +144,7 @@ const TRIALS: readonly (readonly [name: string, trial: Trial])[] = [
   [
     'scan in a transaction',
     async (db, name) => {
-      // Each transaction takes the next number.
+      // Each transaction reads the last number in the sequence and appends the next one.
       const add = () =>
         db.transact(async (tx) => {
           let last = 10

@@ -8,14 +8,14 @@ import type { Ask } from './requests.ts'
 import { decodeAnswer, withJson } from './result.ts'
 import { checkTtl, needingTtl, type PutOptions, ttlFor } from './ttl.ts'
 
-/** What a write returns. */
+/** The result of a write. */
 export interface Written {
   readonly revision: bigint
 }
 
-/** What a delete returns. */
+/** The result of a delete. */
 export interface Deleted extends Written {
-  /** Whether the key existed. Absent if the access token may not read it. */
+  /** Whether the key existed. Absent if the access token does not allow reading the key. */
   readonly existed?: boolean
 }
 
@@ -32,7 +32,7 @@ for key, value in scan $key limit 1 {
 return false;
 `
 
-/** Reads and writes single entries. Each method runs a program, and throws `DecreeError`. */
+/** Reads and writes individual entries. Each method runs a program and throws `DecreeError` on failure. */
 export class Entries {
   readonly #ask: Ask
 
@@ -46,7 +46,7 @@ export class Entries {
     return read === undefined ? null : decodeValue(read.value)
   }
 
-  /** The values of the keys that exist. */
+  /** Reads several keys. Keys that do not exist are omitted from the result. */
   async getMany(keys: readonly string[], options?: CallOptions): Promise<ReadonlyMap<string, Value>> {
     return decodeAnswer(await this.#run('for key in $keys { get key; }', { keys }, options, WITH_READS)).reads
   }
@@ -67,12 +67,12 @@ export class Entries {
       return withJson({ ...written(result), existed: isTrue(result) })
     } catch (error) {
       if (!(error instanceof DecreeError) || error.code !== 'not_allowed' || error.outcome !== 'none') throw error
-      // The access token may allow writing the key but not reading it.
+      // Retry without the existence check, because the access token may allow writing the key but not reading it.
       return written(await this.#run('delete $key;', { key }, options))
     }
   }
 
-  /** Returns whether the key exists. */
+  /** Sets the key's TTL without changing its value. Returns whether the key exists. */
   async touch(key: string, ttlMs: number | null, options?: CallOptions): Promise<boolean> {
     if (ttlMs !== null) checkTtl(ttlMs)
     return isTrue(await needingTtl(this.#run(TOUCH, { key, ttl: ttlMs }, options)))

@@ -3,27 +3,33 @@ import { withoutLiterals } from '../../lang/parse/without-literals.ts'
 import type { Note } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 
-/** An option of connections, and of `run` and `call`. */
+/** The `noteWarnings` option, which can be set on a connection or on an individual `run` or `call`. */
 export interface NoteWarningsOption {
   /**
-   * Whether each note about a program is emitted once as a process warning. Results contain their notes either way. Default:
-   * true for a connection, and the connection's setting for a call.
+   * Whether notes (warnings about probable mistakes in a program) are emitted as process warnings, once each. Results
+   * include their notes either way. Default: true for a connection; a call inherits its connection's setting.
    */
   readonly noteWarnings?: boolean | undefined
 }
 
-/** Programs are identified by their first `KEY_LENGTH` characters. Warnings show the first `SHOWN_LENGTH`. */
+/**
+ * To detect duplicate warnings, programs are compared by their first `KEY_LENGTH` characters. A warning quotes the
+ * program's first `SHOWN_LENGTH` characters.
+ */
 const KEY_LENGTH = 2_000
 const SHOWN_LENGTH = 120
 
-/** The strings and numbers that a note quotes. The end of a long string may be cut off. */
+/**
+ * Matches the strings and numbers in a note's message. The closing quote is optional, because long strings are
+ * truncated.
+ */
 const QUOTED_VALUES = /"(?:\\.|[^"\\])*"?|-?\d[\d.,]*/g
 
 /** Emits each note once as a process warning. Programs and notes that differ only in strings and numbers count as the same. */
 export class NoteWarnings {
   readonly #emitted = new Set<string>()
 
-  /** `text` is the program that the notes are about. */
+  /** Emits the notes about the program `text`, skipping any that were already emitted. */
   emit(text: string, notes: readonly Note[]): void {
     if (this.#emitted.size > LIMITS.noteWarningsMax) return
     const program = describeProgram(text)
@@ -42,7 +48,8 @@ function describeProgram(text: string): string {
   try {
     return programName(text) ?? withoutLiterals(text, KEY_LENGTH)
   } catch {
-    // A newer server accepts tokens that this library does not know. The program has run, so the call must not fail.
+    // Fall back to a generic description, because a newer server may accept syntax that this library cannot tokenize.
+    // The program has already run, so the call must not fail here.
     return 'a program with newer syntax'
   }
 }

@@ -5,7 +5,7 @@ import { program } from './program.ts'
 
 afterEach(closeAll)
 
-/** The fake server ignores `omitReads`, as older servers do. */
+/** Connects to a fake server that ignores `omitReads`, as older servers do. */
 async function start() {
   const store = new Store()
   store.put('k', 'old')

@@ -8,7 +8,7 @@ import { checkText, encodeValue, type Input, type Storable } from '../value.ts'
 import type { EncodedValue } from '../wire/encoded-value.ts'
 import type { NoteWarningsOption } from './note-warnings.ts'
 
-/** The values of a program's parameters, by name: `$name` in the text refers to `name`. */
+/** A program's parameter values, by name. The property `name` supplies the value of `$name` in the program text. */
 export type Parameters = { readonly [name: string]: Input }
 
 /** The text of a program and the values of its parameters. */
@@ -27,10 +27,11 @@ export interface RunOptions extends CallOptions, NoteWarningsOption {
 }
 
 /**
- * Makes a program from a template. Each `${value}` becomes a parameter (`$p0`, `$p1`, …) and is never spliced into the
- * text. Programs that differ only in values have the same text, so the server compiles them once.
+ * Creates a program from a template literal. Each `${value}` becomes a parameter (`$p0`, `$p1`, …) and is never spliced
+ * into the text. Programs that differ only in their values therefore have the same text, which the server compiles only
+ * once.
  *
- * Templates cannot be nested: throws `invalid_argument` if a value is itself a template, or a list that contains one.
+ * Templates cannot be nested. Throws `invalid_argument` if a value is itself a template, or a list that contains one.
  */
 export function program<T extends readonly unknown[]>(
   strings: TemplateStringsArray,
@@ -45,7 +46,7 @@ export function program(strings: TemplateStringsArray, ...values: readonly Input
       throw invalid(`value ${index + 1} of the template contains another program; templates cannot be nested`)
     }
     const following = strings[index + 1] ?? ''
-    // Without the space, a letter or digit after the value would become part of the parameter's name.
+    // Insert a space if a letter or digit follows, which would otherwise become part of the parameter's name.
     text += /^\w/.test(following) ? `$p${index} ${following}` : `$p${index}${following}`
     parameters.push([`p${index}`, value])
   })
@@ -85,14 +86,17 @@ export function encodeProgram(
 }
 
 /**
- * Returns false only if the program cannot write, that is, if no `put` or `delete` appears where a statement can begin.
- * A call by name may always write, because a deployment can replace the program at any time.
+ * Whether the program might write. The check is conservative: it looks for `put` or `delete` wherever a statement can
+ * begin. A call to a stored program always counts as a possible write, because a deployment can replace that program at
+ * any time.
  */
 export function mayWrite(text: string): boolean {
   return WRITES.test(text) || calledName(text) !== undefined
 }
 
-/** A statement follows white space, the end of a comment, or one of `;{}`. */
+/**
+ * Matches `put` or `delete` where a statement can begin: at the start, or after whitespace, a comment or one of `;{}`.
+ */
 const WRITES = /(?:^|[\s;{}]|\*\/)(?:put|delete)\b/
 
 /**

@@ -12,7 +12,10 @@ export type Ask = (program: WireProgram, options: CallOptions) => Promise<Progra
 /** Like `Ask`, but uses the call's remaining time as the timeout. */
 export type Request = (program: WireProgram) => Promise<ProgramResult>
 
-/** Sends requests through the session. Removes positions from errors, since the caller did not write the program. */
+/**
+ * Returns a function that runs the library's own programs in the session. It strips source positions from errors,
+ * because the application did not write those programs.
+ */
 export function createRequester(session: Pick<Session, 'execute'>): Ask {
   return async (program, options) => {
     try {
@@ -27,7 +30,10 @@ export function createRequester(session: Pick<Session, 'execute'>): Ask {
   }
 }
 
-/** Makes a program from encoded parameters. The library's own programs rarely need the result's `reads`. */
+/**
+ * Builds a program request from text and encoded parameters. `omitReads` defaults to true, because the library's own
+ * programs rarely need the result's `reads`.
+ */
 export function programOf(
   text: string,
   parameters: Readonly<Record<string, WireValue>>,
@@ -48,8 +54,8 @@ export function listOf(value: WireValue | undefined): readonly WireValue[] {
 export type Reads = ReadonlyMap<string, WireValue | undefined>
 
 /**
- * Returns the encoded values in a result's `reads`, by key. Maximally nested values can only be returned this way,
- * because wrapping them in a list or map would exceed the nesting limit.
+ * Returns the encoded values in a result's `reads`, by key. This is the only way to fetch a value that is already at
+ * the nesting limit, because a program cannot return it inside a list or map.
  */
 export function readsOf(answer: ProgramResult): Reads {
   return new Map(answer.value.reads.map(({ key, value }) => [key, value]))
@@ -59,7 +65,10 @@ export function readsOf(answer: ProgramResult): Reads {
 export interface State {
   /** The state includes every transaction up to this revision. */
   readonly at: bigint
-  /** Whether the state includes no later transaction. Equal revisions imply equal states only if both are exact. */
+  /**
+   * True if the state includes no transaction after revision `at`. Two states with the same revision are guaranteed to
+   * be identical only if both are exact.
+   */
   readonly isExact: boolean
 }
 
@@ -69,7 +78,7 @@ export function stateOf(answer: ProgramResult): State {
   return { at: BigInt(answer.value.revision), isExact: answer.value.inexact !== true }
 }
 
-/** A key's value as encoded on the wire, where ints and floats differ. */
+/** A key's value in its wire encoding, which preserves the distinction between ints and floats. */
 export interface StoredValue extends State {
   /** Undefined if the key does not exist. */
   readonly value: WireValue | undefined
@@ -88,8 +97,8 @@ export async function readKey(request: Request, key: WireValue): Promise<StoredV
 }
 
 /**
- * Awaits a library program that uses keywords unknown to older servers, and converts their `syntax_error` to
- * `version_mismatch`. `feature` names the feature that requires those keywords.
+ * Awaits a call whose program uses keywords that older servers do not know. If the server reports a `syntax_error`,
+ * throws `version_mismatch` instead. `feature` names the unsupported feature in the error message.
  */
 export async function requireFeature<T>(feature: string, call: Promise<T>): Promise<T> {
   try {
@@ -105,7 +114,7 @@ export async function requireFeature<T>(feature: string, call: Promise<T>): Prom
   }
 }
 
-/** The error for a response that the library's own program cannot produce. */
+/** Builds the error for a malformed response to one of the library's own programs. */
 export function unexpectedResponse(what: string): DecreeError {
   return new DecreeError('protocol_error', `${what} received an unexpected response`)
 }

@@ -5,9 +5,9 @@ import { notesIn } from './notes.ts'
 
 /**
  * The result of a transaction. Errors, such as a mistake in the program or an unreachable cluster, are thrown as
- * `DecreeError`. `JSON.stringify` can write a result, including its `reads`.
+ * `DecreeError`. A result, including its `reads`, can be serialized with `JSON.stringify`.
  *
- * `Returned` and `Aborted` are the types of `value` after `return` and after `abort`. They are not checked.
+ * `Returned` and `Aborted` are the types of `value` after `return` and after `abort`. They are not checked at run time.
  */
 export type Result<Returned extends Value = Value, Aborted extends Value = Returned> =
   | {
@@ -22,8 +22,8 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
       /** The value of `return`. Null if the program returned nothing or `complete` is false. */
       readonly value: Returned
       /**
-       * False if the transaction committed, but the cluster no longer held its large result when a retry asked for it.
-       * Then `reads` is empty.
+       * False if the transaction committed but its result was lost, in which case `reads` is empty. This happens when a
+       * request is retried after the cluster has discarded its large result.
        */
       readonly complete: boolean
       /** Warnings about probable mistakes in the program. Absent if there are none. */
@@ -38,12 +38,12 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
     }
 
 /**
- * The result of a module's program. `value` has the program's result type only if `complete` is true, so one test of
- * `complete` rules out both an abort and a lost value.
+ * The result of calling a module's program. `value` has the program's return type only if `complete` is true. Checking
+ * `complete` is enough to establish that the program committed and that its return value is available.
  */
 export type CallResult<Returned = Value> = { readonly notes?: readonly Note[] } & (
   | { readonly status: 'committed'; readonly revision: bigint; readonly complete: true; readonly value: Returned }
-  /** The transaction committed, but the cluster no longer held its large result when a retry asked for it. */
+  /** The transaction committed, but its result was large and had been discarded by the time the request was retried. */
   | { readonly status: 'committed'; readonly revision: bigint; readonly complete: false; readonly value: null }
   /** `value` is untyped because a program's signature does not declare the type of its abort values. */
   | { readonly status: 'aborted'; readonly complete?: undefined; readonly value: Value }
@@ -69,7 +69,7 @@ export function decodeAnswer(answer: ProgramResult): Result {
   return withJson({ status: 'committed', revision: BigInt(revision), reads, value, complete, ...notes })
 }
 
-/** Drops the reads, which older servers send even if the program asked to omit them. */
+/** Removes `reads` from a response. Older servers send them even if the request sets `omitReads`. */
 export function withoutReads<Answer extends ProgramResult>(answer: Answer): Answer {
   return answer.value.reads.length === 0 ? answer : { ...answer, value: { ...answer.value, reads: [] } }
 }

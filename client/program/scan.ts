@@ -19,17 +19,17 @@ import {
 } from './requests.ts'
 import { withJson } from './result.ts'
 
-/** An entry of a scan. `revision` is that of the transaction that last wrote the key. */
+/** An entry returned by a scan. `revision` identifies the transaction that last wrote the key. */
 export interface ScanEntry<T = Value> {
   readonly key: string
   readonly value: T
   readonly revision: bigint
 }
 
-/** An entry of a scan with `keysOnly`. */
+/** An entry returned by a `keysOnly` scan. */
 export type ScanKey = Omit<ScanEntry, 'value'>
 
-/** Which entries of a prefix to scan. */
+/** Selects which entries under a prefix are scanned, and in which order. */
 export interface Bounds {
   /** Inclusive lower bound on the part of the key after the prefix. */
   readonly from?: string | undefined
@@ -43,7 +43,7 @@ export interface Bounds {
   readonly limit?: number | undefined
 }
 
-/** Which entries of a prefix to scan. */
+/** The bounds of a scan that returns both keys and values. */
 export interface ScanRange extends Bounds {
   /** If true, values are omitted and not transferred. See `KeysRange`. */
   readonly keysOnly?: false | undefined
@@ -60,7 +60,7 @@ export interface ScanOptions extends ScanRange, ReadOptions {}
 /** Options of a scan that leaves out the values. */
 export interface KeysOptions extends KeysRange, ReadOptions {}
 
-/** Options of a count. The bounds are those of a scan. */
+/** Options for counting entries. The bounds work the same way as in a scan. */
 export interface CountOptions extends Pick<Bounds, 'from' | 'to' | 'after'>, ReadOptions {}
 
 /** An entry with its value as encoded on the wire. */
@@ -69,19 +69,18 @@ export interface FoundEntry {
   readonly value: WireValue
   readonly revision: bigint
   /**
-   * The expiry time in ms since 1970. Undefined if the entry never expires or the page's program does not return expiry
-   * times.
+   * The expiry time in ms since 1970. Undefined if the entry never expires or the scan did not request expiry times.
    */
   readonly expiresMs?: number | undefined
 }
 
 /**
- * Consecutive entries of a range after the key `after`, all from one state of the store. Only the last page of a range
- * has fewer than `asked` entries.
+ * One page of a scan: the consecutive entries that follow the key `after`, all read from the same snapshot. Only the
+ * last page can contain fewer than `asked` entries.
  */
 export interface Page extends State {
   readonly after: string | null
-  /** How many entries were asked for. */
+  /** The number of entries requested. */
   readonly asked: number
   readonly entries: readonly FoundEntry[]
 }
@@ -113,9 +112,9 @@ return [found, revisions${hasEnds ? ', ends' : ''}];
 }
 
 /**
- * A page wraps each value in three lists, which pushes the deepest values over the nesting limit. This rewrites the
- * page's program to return the values in the result's `reads` instead. Returns undefined if the program returns no
- * stored values.
+ * Rewrites a page-fetching program to deliver the values in the result's `reads` instead of in its return value. The
+ * return value wraps each value in three lists, which pushes deeply nested values over the nesting limit. Returns
+ * undefined if the program does not fetch values.
  */
 function withValuesInReads(text: string): string | undefined {
   if (!text.includes('found = scan ')) return undefined
@@ -128,7 +127,7 @@ export function decodeEntry({ key, value, revision }: FoundEntry): ScanEntry {
   return withJson({ key, value: decodeValue(value), revision })
 }
 
-/** An entry as a scan with `keysOnly` returns it. */
+/** Converts an entry to the form that a `keysOnly` scan returns. */
 export function withoutValue({ key, revision }: Pick<FoundEntry, 'key' | 'revision'>): ScanKey {
   return withJson({ key, revision })
 }
@@ -153,7 +152,8 @@ export function checkRange(prefix: unknown, { from, to, after, reverse, limit }:
 
 /**
  * Scans a prefix page by page. The page size shrinks if a page exceeds a program limit or the entries are large. `text`
- * is the program that fetches a page. It returns the entries, their revisions and, optionally, their expiry times.
+ * is the program that fetches one page, and must return the entries, their revisions and, optionally, their expiry
+ * times.
  */
 export async function* scanPages(
   request: Request,
@@ -182,7 +182,8 @@ export async function* scanPages(
         if (fallback === undefined) throw error
         ;[program, fallback] = [fallback, undefined]
       }
-      // Retries with fewer entries. `most` then doubles per page, because later entries may be small.
+      // Retry with a smaller page. The size cap (`most`) doubles again after each page, because later entries may be
+      // small.
       most = Math.max(1, Math.floor(asked / 4))
       size = most
       continue
@@ -198,7 +199,7 @@ export async function* scanPages(
   }
 }
 
-/** How many entries of about this size fit into `pageBytes`. */
+/** Estimates how many entries fit in `LIMITS.pageBytes`, based on the average size of `entries`. */
 function fittingOf(entries: readonly FoundEntry[]): number {
   const bytes = entries.reduce((sum, { key, value }) => sum + key.length + countedBytes(value), 1)
   return Math.max(1, Math.floor((LIMITS.pageBytes * entries.length) / bytes))

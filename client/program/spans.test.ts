@@ -13,7 +13,7 @@ let db: Database
 beforeAll(async () => {
   context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
   db = await openLocal()
-  // Even an application that registers its provider late gets a span for its next call.
+  // Register the provider after opening the database, to check that late registration still produces spans.
   trace.setGlobalTracerProvider(provider)
 })
 
@@ -28,7 +28,7 @@ afterAll(async () => {
 
 const COMMON = { 'db.system.name': 'decree', 'server.address': 'local', 'server.port': 50_051 }
 
-/** The names of the spans that the call makes. */
+/** Runs `call` and returns the names of the spans that it created. */
 async function spansOf(call: () => Promise<unknown>): Promise<readonly string[]> {
   exporter.reset()
   await call()

@@ -6,8 +6,8 @@ import { DecreeError } from '../errors.ts'
 import type { Session } from '../session/session.ts'
 
 /**
- * The global under which every copy of `@opentelemetry/api` stores the application's registrations. Reading it avoids
- * loading the package.
+ * The `globalThis` key under which `@opentelemetry/api` stores the application's registered providers. All copies of
+ * that package share the key, so this library can find the tracer without loading the package.
  */
 const REGISTRY = Symbol.for('opentelemetry.js.api.1')
 
@@ -67,7 +67,10 @@ export function traced<T>(
   })
 }
 
-/** Returns the program without its literals, or undefined if it is invalid. The server reports that error. */
+/**
+ * Returns the program text with its literals removed. Returns undefined for invalid text, leaving the server to report
+ * the syntax error.
+ */
 function shownText(text: string): string | undefined {
   try {
     return withoutLiterals(text)
@@ -76,7 +79,7 @@ function shownText(text: string): string | undefined {
   }
 }
 
-/** The semantic conventions use `_OTHER` for errors without a name. */
+/** Returns the error's name, or `_OTHER`, which is OpenTelemetry's placeholder for an unknown error type. */
 function nameOf(error: unknown): string {
   return error instanceof Error ? error.name : '_OTHER'
 }

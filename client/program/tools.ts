@@ -8,13 +8,13 @@ export type { Explanation, Measure } from '../../lang/tools/explain.ts'
 export type { CostEstimate, CostReason } from '../../lang/tools/explain-cost.ts'
 export type { KeySet, KeySets } from '../../lang/tools/explain-keys.ts'
 
-// Loading the parser takes several hundred milliseconds, so it is imported on first use. Programs are otherwise
-// compiled by the servers.
+// The parser is imported on first use, because loading it takes several hundred milliseconds. Running a program does
+// not need the parser, since the server does the compiling.
 
 /**
- * Analyses a program without running it: the keys it reads and writes, its parameters, whether it can write, and its
- * cost. No server is needed; a server of another version may accept other programs. Rejects with `DecreeError` if the
- * program does not compile.
+ * Analyses a program without running it. Reports the keys it reads and writes, its parameters, whether it can write,
+ * and its cost. The analysis is local, so a server running a different version may disagree about whether the program
+ * is valid. Rejects with `DecreeError` if the program does not compile.
  */
 export async function explain(program: string | Program): Promise<Explanation> {
   const text = textOf(program)
@@ -23,8 +23,8 @@ export async function explain(program: string | Program): Promise<Explanation> {
 }
 
 /**
- * Formats a program. Its comments and its meaning stay the same. Rejects with `DecreeError` if the text is not a valid
- * program, or if the formatted text would be too large for one.
+ * Formats a program, preserving its comments and meaning. Rejects with `DecreeError` if the text is not a valid
+ * program, or if the formatted text would exceed the program size limit.
  */
 export async function format(program: string): Promise<string> {
   const text = textOf(program)

@@ -230,7 +230,7 @@ describe('the expiry of a key', () => {
     const { db, server } = await joinStore()
     for (let n = 0; n < 3; n += 1) await db.change('k', (old) => Number(old) + 1)
     await db.transact((tx) => tx.put('k', 2))
-    // Each change reads and writes.
+    // Each of the three changes sends a read and a write, and the transaction sends one more program.
     expect(server.programs.filter(({ kind }) => kind?.$case === 'program' && /\$/.test(kind.value.text))).toHaveLength(
       7,
     )

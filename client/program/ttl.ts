@@ -34,7 +34,10 @@ export function checkTtl(ttlMs: unknown, min = 1): void {
   throw invalid(message)
 }
 
-/** Returns the operand of the program's `ttl` clause, or undefined if there is none. Throws `invalid_argument`. */
+/**
+ * Returns the operand for a `put` statement's `ttl` clause: the TTL, the owner key, or undefined if neither is set.
+ * Throws `invalid_argument` if the options are invalid.
+ */
 export function ttlFor({ ttlMs, owner }: Pick<PutOptions, 'ttlMs' | 'owner'> = {}): number | string | undefined {
   if (ttlMs !== undefined) checkTtl(ttlMs)
   if (owner === undefined) return ttlMs
@@ -48,34 +51,37 @@ export function checkTtlOption({ ttlMs }: TtlOption = {}): void {
   if (ttlMs !== undefined && ttlMs !== null) checkTtl(ttlMs)
 }
 
-/** Awaits a library program that uses `ttl`. Throws `version_mismatch` if the servers do not support `ttl`. */
+/** Awaits a call whose program uses `ttl`. Throws `version_mismatch` if the servers do not support `ttl`. */
 export function needingTtl<T>(call: Promise<T>): Promise<T> {
   return requireFeature('keys that expire, and for locks', call)
 }
 
 /**
- * Returns a key's effective `ttlMs` after another write. `last` results from the earlier writes, and `ttlMs` belongs to
- * the new one.
+ * Combines the TTLs of successive writes to the same key. `last` is the effective TTL after the earlier writes, and
+ * `ttlMs` is the TTL option of the new write.
  */
 export function nextTtl(last: Ttl, value: WireValue, ttlMs: Ttl): Ttl {
-  // A key that is deleted and created again does not expire.
+  // A delete clears the TTL, so that a later write recreates the key without its old expiry.
   if (isNull(value)) return null
   return ttlMs === undefined ? last : ttlMs
 }
 
 /**
- * Returns two alternative statements that write `key`, a name in the program, while preserving the entry's expiry and
- * owner. Older servers, which have no owners, support only the second.
+ * Returns two alternative statements that write an entry while preserving its expiry. `key` is a variable or parameter
+ * name in the program. The first statement also preserves the entry's owner. The second is a fallback for older
+ * servers, which do not support owners.
  */
 export function keepingPuts(key: string, value: string): readonly string[] {
-  // A key past its expiry time exists until a decree deletes it. It must still expire after this write.
+  // Clamp the remaining TTL to at least 1 ms. A key can outlive its expiry time until a decree deletes it, and such a
+  // key must still expire after this write.
   const kept = `put ${key} ${value} ttl max(1, expires ${key} - now());`
   return [`put ${key} ${value} ttl keep;`, `if expires ${key} == null { put ${key} ${value}; } else { ${kept} }`]
 }
 
 /**
- * Tries each expiry-preserving program in `texts` until one is accepted, then falls back to `plain`, which only writes
- * the keys. Older servers do not support expiry, and some access tokens may write the keys but not read them.
+ * Tries each expiry-preserving program in `texts` until the server accepts one. If all are rejected, runs `plain`,
+ * which writes the keys without preserving their expiry. The fallback is needed because older servers do not support
+ * expiry, and because some access tokens allow writing the keys but not reading them.
  */
 export async function keepingExpiry<T>(
   texts: readonly string[],
@@ -86,7 +92,7 @@ export async function keepingExpiry<T>(
     try {
       return await request(text)
     } catch (error) {
-      // If the write may have taken effect, a retry could apply it twice.
+      // Try the next program only if this one definitely had no effect. Otherwise the write could be applied twice.
       if (!(error instanceof DecreeError) || !REFUSALS.has(error.code) || error.outcome !== 'none') throw error
     }
   }

@@ -55,7 +55,10 @@ export class Backoff {
     this.#failuresInARow = 0
   }
 
-  /** Sends all calls once the leader is known, except those waiting out a delay requested by a server. */
+  /**
+   * Resends all waiting calls, except those for which a server specified a retry delay. Called when the leader is
+   * found.
+   */
   wakeAll(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined
@@ -64,7 +67,7 @@ export class Backoff {
     for (const call of calls) this.#wake(call)
   }
 
-  /** Called once all calls have settled and no more will be added. */
+  /** Stops the retry timer. Called once all calls have settled and no more will be added. */
   close(): void {
     clearTimeout(this.#timer)
   }
@@ -87,5 +90,5 @@ export class Backoff {
   }
 }
 
-/** Limits the wait that a server can ask for. It also keeps timers within their range. */
+/** The longest retry delay that a server can request. The cap also prevents the delay from overflowing `setTimeout`. */
 const RETRY_AFTER_MS_MAX = 60_000

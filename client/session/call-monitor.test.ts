@@ -35,7 +35,7 @@ describe('a server', () => {
       stream.checkActivity(now)
       expect(isSilent(call, now)).toBe(false)
     }
-    // The count falls to 0 when the connection is closed.
+    // The byte count drops to 0 when the connection closes. That change must not count as activity.
     line.arrived = 0
     stream.checkActivity(3_200)
     expect(isSilent(call, 3_200)).toBe(true)

@@ -18,9 +18,11 @@ export function monitorOf(
   // All times are on the `performance.now()` clock.
   /** When the next check is due. */
   let dueMs = Number.POSITIVE_INFINITY
-  /** When a call was last sent to another server because its own was silent. */
+  /** When a call was last resent to a different server because the original server was silent. */
   let probedAtMs = Number.NEGATIVE_INFINITY
-  /** When a call was last sent to `routes.home` while another server was in use. */
+  /**
+   * When the preferred server (`routes.home`) was last probed with a call to see whether the client can switch back.
+   */
   let homeAtMs = Number.NEGATIVE_INFINITY
   /** The request number of the call sent at `homeAtMs`. */
   let homeNumber = 0
@@ -37,8 +39,8 @@ export function monitorOf(
     const now = performance.now()
     for (const stream of routes.all) stream.checkActivity(now)
     let waiting: SessionCall | undefined
-    // Calls that start later need no check before this time. Checks are kept infrequent because, in a mostly idle
-    // process, each one costs as much as a call.
+    // Schedule the next check at most `silenceMs` from now, which is early enough for any call that starts in the
+    // meantime. Checks are kept infrequent because, in a mostly idle process, a check costs as much as a call.
     let nextMs = now + LIMITS.silenceMs
     for (const call of calls) {
       if (now >= call.deadlineMs) {
@@ -58,8 +60,8 @@ export function monitorOf(
   }
 
   /**
-   * While another server is in use, sends a copy of a pending call to the home server once a second. If the home server
-   * responds in time, the client switches back to it.
+   * Probes the preferred ("home") server after a failover, by sending it a copy of a pending call at most once a
+   * second. If it responds in time, the client switches back to it.
    */
   const goHome = (call: SessionCall, now: number): void => {
     const { home, leader } = routes
@@ -69,7 +71,10 @@ export function monitorOf(
     homeNumber = call.number
   }
 
-  /** If a server is silent, sends the longest-waiting call to another server as a probe on behalf of all calls. */
+  /**
+   * If the call's server is unresponsive, also sends the call to another server. Only the longest-waiting call is
+   * resent, because one probe is enough to find a working server for all calls.
+   */
   const probe = (call: SessionCall, now: number): void => {
     const silent = isSilent(call, now)
     if (!silent && now - call.sentAtMs < LIMITS.patienceMs + call.bytes / LIMITS.slowBytesPerMs) return
@@ -87,12 +92,14 @@ export function monitorOf(
     begin(deadlineMs: number): void {
       if (isClosed || (timer !== undefined && deadlineMs >= dueMs)) return
       const now = performance.now()
-      // Record earlier activity now, so that the first check does not mistake old data for a sign of life.
+      // Account for the bytes received so far, so that the first check does not mistake them for new activity.
       if (timer === undefined) for (const stream of routes.all) stream.checkActivity(now)
       lookAt(Math.min(now + LIMITS.silenceMs, deadlineMs), now)
     },
 
-    /** Whether this is a timely response from the home server to the copy that probed it. */
+    /**
+     * Whether this response shows that the preferred server is back, by answering the latest `goHome` probe in time.
+     */
     isBack(stream: Stream, number: number): boolean {
       if (stream !== routes.home || number !== homeNumber) return false
       return performance.now() - homeAtMs < LIMITS.silenceMs + stream.waitMs.value
@@ -105,14 +112,16 @@ export function monitorOf(
   }
 }
 
-/** Orders calls: those that wait for a silent server first, then by waiting time. */
+/**
+ * Whether `one` is more urgent than `other`. Calls whose server is silent come first, then the longest-waiting calls.
+ */
 export function isMoreUrgent(one: SessionCall, other: SessionCall, now: number): boolean {
   const isFirst = isSilent(one, now)
   if (isFirst !== isSilent(other, now)) return isFirst
   return one.sentAtMs < other.sentAtMs
 }
 
-/** Whether the call has waited a long time and none of its servers has sent anything recently. */
+/** Whether the call's response is overdue and none of the servers it was sent to has sent any data recently. */
 export function isSilent(call: SessionCall, now: number): boolean {
   const waitedMs = now - call.sentAtMs
   const silenceMs = LIMITS.silenceMs + takingInMs(call)
@@ -122,12 +131,15 @@ export function isSilent(call: SessionCall, now: number): boolean {
   return waitedMs >= silenceMs + usualMs
 }
 
-/** Extra time for a large request. While the server receives one, it reports its progress twice a second. */
+/**
+ * Returns the extra time to allow before a server that is receiving a large request counts as silent. During the
+ * upload, the server reports its progress only twice a second.
+ */
 function takingInMs({ bytes }: SessionCall): number {
   return bytes < LIMITS.largeBytes ? 0 : LIMITS.takingInMs
 }
 
-/** Whether a server that the call waits for has sent anything recently. */
+/** Whether any server that the call is waiting on has sent data recently. */
 export function hasRecentResponse(call: SessionCall, now: number): boolean {
   const heardMs = LIMITS.heardMs + takingInMs(call)
   for (const { heardAtMs } of call.askedOn) if (now - heardAtMs < heardMs) return true

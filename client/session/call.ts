@@ -25,11 +25,11 @@ export type Conclusion =
 export interface CallOptions {
   /** Milliseconds until the call fails with `timeout`. Default 5,000. */
   readonly timeoutMs?: number | undefined
-  /** When it fires, the call fails with `cancelled`. */
+  /** Cancels the call, which then fails with `cancelled`. */
   readonly signal?: AbortSignal | undefined
 }
 
-/** The input of a new call. */
+/** The parameters for starting a call. */
 export interface CallStart {
   readonly kind: RequestKind
   /** Estimated size of the encoded request. */
@@ -51,28 +51,33 @@ export class SessionCall implements CallStart {
   readonly reject: (error: DecreeError) => void
   /** The deadline, on the `performance.now()` clock like all of a call's timestamps. */
   readonly deadlineMs: number
-  /** The time from the beginning of the call to its deadline. */
+  /** The call's total timeout. */
   readonly allowedMs: number
   /** Removes the listener on the caller's signal. Called when the call is settled. */
   readonly release: (() => void) | undefined
   /**
-   * Every copy of the call carries this number, which servers use to detect duplicates. It is never reused for another
-   * call. 0 means that the call has no number and no copy in flight. See `Calls`.
+   * The sequence number, which servers use to detect duplicates. Every retransmission of this call carries the same
+   * number, and no other call ever reuses it. 0 means that no number is assigned and nothing is in flight. See `Calls`.
    */
   number = 0
-  /** The session that the copies belong to. It stays the same while any copy may have been executed. */
+  /** The session in which the request is sent. It must not change if the request may already have been executed. */
   session: number | undefined
-  /** Whether a copy was sent without a session, which older servers reject. */
+  /** Whether the request was sent without a session. Older servers reject such requests. */
   isBare = false
-  /** The number of copies sent and not known to have been rejected. If 0, the call had no effect. */
+  /**
+   * How many transmissions of the request may have been executed, because they are not known to have been rejected. If
+   * 0, the call had no effect.
+   */
   uncertain = 0
-  /** Start of the current wait: when a copy was sent while no other was in flight. */
+  /**
+   * When the call started waiting for a response. Resending resets this time only if no earlier attempt is in flight.
+   */
   sentAtMs = 0
   /** The number of redirects and retries. */
   tries = 0
   /** Whether the call counts as in flight. See `Window`. */
   isAdmitted = false
-  /** The streams on which a copy waits for its response; rarely more than one. */
+  /** The streams on which the call is awaiting a response. There is rarely more than one. */
   readonly askedOn: Stream[] = []
   /** The servers that have rejected this client. Allocated lazily, because there are usually none. */
   #refusedBy: Set<Stream> | undefined
@@ -105,7 +110,8 @@ export class SessionCall implements CallStart {
   }
 
   /**
-   * Records that a copy was definitely not executed. If no other copies remain, the call may move to another session.
+   * Records that one transmission of the request was definitely not executed. Once that is true of every transmission,
+   * the call may move to another session.
    */
   forgetCopy(): void {
     this.uncertain = Math.max(0, this.uncertain - 1)
@@ -121,8 +127,8 @@ export class SessionCall implements CallStart {
 }
 
 /**
- * Returns `unknown` if the call can write and a copy may have been executed, or if it queries an earlier request's
- * outcome.
+ * Returns the outcome to report if the call fails now. It is `unknown` for a write that may have been executed and for
+ * an outcome query, and `none` otherwise.
  */
 export function outcomeOf(call: SessionCall): Outcome {
   if (call.kind.$case === 'outcome') return 'unknown'
@@ -149,8 +155,8 @@ export function timeoutOf(call: SessionCall, servers: readonly Stream[]): Decree
 }
 
 /**
- * Builds the error for a request that a proxy rejected as too large. An earlier copy may have been executed, so the
- * code is not `limit_exceeded`, which guarantees that the call had no effect.
+ * Builds the error for a request that a proxy rejected as too large. The code cannot be `limit_exceeded`, because that
+ * code guarantees that the call had no effect, and an earlier attempt may have been executed.
  */
 export function tooLargeForProxy(call: SessionCall, cause: DecreeError): DecreeError {
   const why = `a request of about ${call.bytes} bytes is too large for the proxy: ${cause.message}`
@@ -165,7 +171,9 @@ export function checkStart(bytes: number, signal: AbortSignal | undefined): void
   throw new DecreeError('limit_exceeded', message)
 }
 
-/** The id of the request that the call makes or asks about: its session and its number in that session. */
+/**
+ * Returns the call's request id, in the form `session/number`. For an outcome query, returns the queried request's id.
+ */
 export function requestIdOf({ kind, session = 0, number }: SessionCall): string {
   return `${session}/${kind.$case === 'outcome' ? kind.value.number : number}`
 }
@@ -178,7 +186,7 @@ export function programBytes(program: Program): number {
   return bytes
 }
 
-/** The size of a value in a message, including the largest tag and length that can precede it. */
+/** Returns an upper bound on a value's size in a protobuf message, including its field tag and length prefix. */
 export function valueBytes(value: WireValue | undefined): number {
   return 6 + (value?.length ?? 0)
 }
@@ -189,17 +197,17 @@ export function isRefusal(code: ErrorCode, { unknown }: Failed): boolean {
 }
 
 /**
- * Converts a failure response to the call's error. `isRecord` means that the cluster has recorded the error, so every
- * copy of the call receives it.
+ * Converts a failure response to the call's error. `isRecord` is true if the cluster has recorded the error as the
+ * request's final result, so that any retry would receive the same error.
  */
 export function endOf(
   call: SessionCall,
   code: ErrorCode,
   { message, position, unknown, notes, readable, subject = legacySubject(code, message) }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
-  // The cluster records failures of the program itself. Any other failure applies only to this copy. That includes
-  // compile errors: an older leader rejects newer syntax without checking whether a newer leader has already executed
-  // another copy.
+  // The cluster records only failures of the program itself. Any other failure says nothing about other attempts to
+  // send the same request. That includes compile errors: a leader running an older version rejects new syntax without
+  // checking whether an upgraded leader has already executed the request.
   const isRecord =
     !unknown &&
     (call.kind.$case === 'outcome'
@@ -223,7 +231,9 @@ export function endOf(
 /** The first request of every client. Its result does not matter: the response shows which node leads. */
 export const GREETING_TEXT = 'return "hello";'
 
-/** Finds the leader before the first call. */
+/**
+ * The request that a client sends when it connects, in order to find the leader before the application's first call.
+ */
 export const GREETING: CallStart = {
   kind: { $case: 'program', value: { text: GREETING_TEXT, parameters: [] } },
   bytes: 64,

@@ -1,36 +1,37 @@
 import type { SessionCall } from './call.ts'
 
-/** The number of calls in a chunk. */
+/** The capacity of a chunk, in calls. */
 const CHUNK_CALLS = 1_024
 
 interface Chunk {
   readonly calls: (SessionCall | undefined)[]
-  /** How many calls the chunk holds. */
+  /** The number of calls currently in the chunk. */
   size: number
-  /** There is no call before this index. */
+  /** All slots of `calls` before this index are empty. */
   from: number
 }
 
 /**
- * All unsettled calls. Calls that may have been executed have numbers. A call with no copy in flight waits without a
- * number, because the cluster retains the results for all numbers above the lowest one in use.
+ * Tracks all unsettled calls. A call holds a sequence number while it may have been executed. A call that is merely
+ * waiting to be sent has none, because the cluster must retain the results of all requests above the lowest number
+ * still in use.
  *
- * Calls are stored in arrays indexed by number, since numbers are assigned and mostly settled in sequence. A map would
- * be rehashed every few hundred calls, and its old tables would keep settled calls alive through young-generation
+ * Calls are stored in arrays indexed by sequence number, since they are numbered and mostly settled in order. A map
+ * would be rehashed every few hundred calls, and its old tables would keep settled calls alive through young-generation
  * garbage collections.
  */
 export class Calls implements Iterable<SessionCall> {
   readonly #chunks = new Map<number, Chunk>()
   #numbered = 0
   #nextNumber = 1
-  /** Calls without a number. */
+  /** Calls that are waiting to be sent and have no sequence number. */
   readonly #waiting = new Set<SessionCall>()
 
   get size(): number {
     return this.#numbered + this.#waiting.size
   }
 
-  /** All numbers below this one are settled. */
+  /** The sequence number below which all calls have settled. */
   get settledBelow(): number {
     for (const chunk of this.#chunks.values()) {
       for (; chunk.from < chunk.calls.length; chunk.from++) {
@@ -49,7 +50,7 @@ export class Calls implements Iterable<SessionCall> {
     return call.number === 0 ? this.#waiting.has(call) : this.get(call.number) === call
   }
 
-  /** Assigns the next number to the call, if it has none. */
+  /** Assigns the next sequence number to the call, unless it already has one. */
   number(call: SessionCall): void {
     if (call.number !== 0) return
     this.#waiting.delete(call)
@@ -71,20 +72,21 @@ export class Calls implements Iterable<SessionCall> {
     this.#waiting.add(call)
   }
 
-  /** Releases the call's number and moves the call to the waiting set. The number is never reused. */
+  /** Clears the call's sequence number and moves the call to the waiting set. The number is never reused. */
   wait(call: SessionCall): void {
     if (!this.#remove(call)) return
     call.number = 0
     this.#waiting.add(call)
   }
 
-  /** Replaces `one` with `other`, which inherits its number. */
+  /** Replaces `one` with `other`, which inherits its sequence number. */
   replace(one: SessionCall, other: SessionCall): void {
     const chunk = this.#chunkOf(one.number)
     const place = one.number % CHUNK_CALLS
     if (chunk?.calls[place] !== one) return
     other.number = one.number
-    // Chunks must stay in the order of numbers, so the call is replaced in place.
+    // Overwrite the slot instead of removing and re-adding the call, because `#chunks` must stay in sequence number
+    // order.
     chunk.calls[place] = other
   }
 
@@ -109,8 +111,8 @@ export class Calls implements Iterable<SessionCall> {
     chunk.calls[place] = undefined
     chunk.size -= 1
     this.#numbered -= 1
-    // Keep an empty chunk if the next number belongs to it. Otherwise a client with few concurrent calls would allocate
-    // a chunk per call.
+    // Delete an empty chunk unless the next sequence number falls in it. Without that exception, a client with few
+    // concurrent calls would allocate a new chunk for every call.
     const index = indexOf(call.number)
     if (chunk.size === 0 && index !== indexOf(this.#nextNumber)) this.#chunks.delete(index)
     return true

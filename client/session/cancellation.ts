@@ -1,4 +1,4 @@
-/** The callbacks of each signal. Many calls often share one signal. */
+/** The abort callbacks registered for each signal. A signal is often shared by many calls. */
 const waiting = new WeakMap<AbortSignal, Set<() => void>>()
 
 /**

@@ -54,28 +54,36 @@ export interface Line<Frame = ClientFrame> {
   /** Closes the stream. Pending responses are lost. */
   cancel(): void
   /**
-   * Returns the number of bytes received on this stream alone. Behind an HTTP/2 proxy, other data on the connection may
-   * come from the proxy or from another node. Returns undefined if the connection is not ready or is known to lead
-   * directly to a node.
+   * Returns the number of bytes received on this stream alone. Behind an HTTP/2 proxy, only these bytes show that the
+   * node is alive, because other data on the connection may come from the proxy or from another node. Returns undefined
+   * if the connection is not ready or is known not to go through a proxy.
    */
   proxiedBytes?(): number | undefined
 }
 
 /** The transport to one server, used for as long as the client is open. */
 export interface Channel {
-  /** Whether the server is known to forward requests to the leader even before its greeting arrives. Default false. */
+  /**
+   * True if the transport knows in advance that the server forwards requests to the leader, without waiting for the
+   * server to announce it. Default false.
+   */
   readonly passesOn?: boolean
   /** Schedules the function that flushes queued requests. By default it runs after the current event loop callback. */
   readonly soon?: (write: () => void) => void
   open(events: LineEvents): Line
   /** Opens a watch stream, which is independent of the session stream. */
   watch(events: WatchEvents): Line<WatchRequest>
-  /** Connects in advance, and again whenever the connection is lost. */
+  /** Connects now instead of on first use, and reconnects whenever the connection is lost. */
   connect?(): void
-  /** A counter that grows with every byte from the server, so that partial responses are noticed too. */
+  /**
+   * Returns a running count of the bytes received from the server, so that even a partial response counts as activity.
+   */
   arrived?(): number
   close(): void
 }
 
-/** Makes the channel to the server at `address`, without connecting yet. Sessions work the same with all transports. */
+/**
+ * Creates a channel to the server at `address`, without connecting yet. This keeps sessions independent of the
+ * transport.
+ */
 export type Dial = (address: string) => Channel

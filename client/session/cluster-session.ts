@@ -14,7 +14,7 @@ export class ClusterSession {
   /** All sessions that this client has opened. */
   readonly ids = new Set<number>()
   #opening: SessionCall | undefined
-  /** Calls that wait for a session, in order. */
+  /** Calls waiting for the session to open, in order of arrival. */
   readonly #waiting = new Set<SessionCall>()
 
   /** `ask` starts a call without a deadline. `fail` rejects a call. */
@@ -33,15 +33,15 @@ export class ClusterSession {
   open(): void {
     if (this.#opening !== undefined) return
     const reject = (cause: DecreeError) => {
-      // The waiting calls were never sent, so they fail with this error. The next call that needs a session tries
-      // again.
+      // The session could not be opened, so fail the waiting calls with the same error. None of them was sent. The next
+      // call that needs a session will try to open one again.
       for (const call of this.#takeWaiting()) this.#fail(call, new DecreeError(cause.code, cause.message, { cause }))
     }
     const kind = { $case: 'open', value: {} } as const
     this.#opening = this.#ask({ kind, bytes: 32, mayWrite: false, resolve: () => {}, reject })
   }
 
-  /** Adds a call that waits for a session, and opens one. */
+  /** Queues the call until a session is available, and starts opening one if necessary. */
   wait(call: SessionCall): void {
     this.#waiting.add(call)
     this.open()

@@ -1,6 +1,6 @@
 import { describeTlsError } from '../../proto/transport/tls/errors.ts'
 
-/** Error messages of the operating system and grpc-js, with plain explanations. */
+/** Maps operating system and grpc-js error messages to plain explanations. */
 const reasons = (expected: string): readonly (readonly [RegExp, string])[] => [
   [/ECONNREFUSED/, 'connection refused'],
   [/Name resolution failed|ENOTFOUND|EAI_AGAIN/, 'unknown host'],
@@ -14,7 +14,10 @@ const reasons = (expected: string): readonly (readonly [RegExp, string])[] => [
   ],
 ]
 
-/** Explains in plain words why a connection to the `expected` server failed. Falls back to the message of grpc-js. */
+/**
+ * Explains in plain words why a connection failed, falling back to the grpc-js message. `expected` describes the kind
+ * of server that the client was trying to reach.
+ */
 export function describeConnectError(details: string, expected = 'a Decree node'): string {
   const [, httpStatus] = /^Received HTTP status code (\d+)$/.exec(details) ?? []
   if (httpStatus !== undefined) return `a proxy or web server responded with HTTP status ${httpStatus}`

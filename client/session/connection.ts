@@ -2,7 +2,7 @@ import type { DecreeError } from '../errors.ts'
 import type { Routes } from './routes.ts'
 import type { Session } from './session.ts'
 
-/** The part of a session that a database uses. */
+/** The subset of `Session` that `Database` uses. */
 export interface Connection extends Pick<Session, 'execute' | 'outcome' | 'routes' | 'close'> {
   /**
    * Called after the servers of `routes` have rejected the access token. Resolves once a new token is available and

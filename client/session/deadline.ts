@@ -25,7 +25,10 @@ export class Deadline {
     return { timeoutMs, signal: this.#signal }
   }
 
-  /** Whether one request can serve both calls: they have nearly the same deadline, and the same signal. */
+  /**
+   * Whether two deadlines are nearly equal and share an abort signal, so that their calls can be batched in one
+   * request.
+   */
   isNear(other: Deadline): boolean {
     return this.#signal === other.#signal && Math.abs(this.#endMs - other.#endMs) < LIMITS.lastSendMs
   }
@@ -40,8 +43,8 @@ export class Deadline {
   }
 
   /**
-   * Whether there is time for another attempt after waiting `restMs`. An attempt that is interrupted by the deadline
-   * has an unknown outcome.
+   * Whether enough time would remain for another attempt after waiting `restMs`. An attempt should not start just
+   * before the deadline, because a timeout would leave its outcome unknown.
    */
   hasTime(restMs = 0): boolean {
     return performance.now() + restMs + LIMITS.lastSendMs < this.#endMs
@@ -76,8 +79,8 @@ export class Deadline {
   }
 
   /**
-   * Calls `end` with `timeout` at the deadline, or with `cancelled` when the signal fires. Returns a function that
-   * prevents both.
+   * Calls `end` with a `timeout` error at the deadline, or with a `cancelled` error when the signal fires. Returns a
+   * function that unregisters the callback.
    */
   onEnd(end: (error: DecreeError) => void): () => void {
     const leftMs = Math.min(Math.max(0, this.#endMs - performance.now()), TIMER_MS_MAX)
@@ -130,7 +133,10 @@ export function repeatedlyWithin<T>(work: Promise<T>): (ms: number) => Promise<T
   }
 }
 
-/** Returns the result of the work, or `LATE` after `ms` milliseconds. The work then continues. */
+/**
+ * Resolves with the result of `work`, or with `LATE` if it takes more than `ms` milliseconds. The work is not
+ * cancelled.
+ */
 export function within<T>(ms: number, work: Promise<T>): Promise<T | typeof LATE> {
   return repeatedlyWithin(work)(ms)
 }

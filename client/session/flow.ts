@@ -2,14 +2,17 @@ import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { failureOf, type SessionCall } from './call.ts'
 
-/** After a sign of overload, the limit is reduced to this share of the calls in flight. */
+/** On overload, the concurrency limit is reduced to this fraction of the calls currently in flight. */
 const CUT = 0.7
-/** How much the limit grows per full window of responses. */
+/** The concurrency limit grows by this many calls per window of responses, that is, for every `limit` responses. */
 const GROWTH = 16
 const CALM = 2
 /** The weight of each new response time in the moving averages. */
 const LEARNED = 1 / 64
-/** Nearly all response times are below the mean plus this many mean deviations, as in TCP's retransmission timeout. */
+/**
+ * The response time estimate is the mean plus this many mean deviations, which covers nearly all responses. TCP
+ * computes its retransmission timeout the same way.
+ */
 const DEVIATIONS = 4
 
 /**
@@ -17,13 +20,13 @@ const DEVIATIONS = 4
  * respond in time, and grows slowly with every response. Excess calls wait in the client, where they cost the cluster
  * nothing and are guaranteed to have no effect if their deadline passes.
  *
- * Under light load, the limit could take hours to recover. It is therefore reset once `CALM` full windows of responses
- * have arrived with no call waiting.
+ * Under light load, the limit could take hours to recover. It is therefore reset to its maximum once `CALM * limit`
+ * consecutive responses have arrived while no call was queued.
  */
 export class Flow {
   #limit: number = LIMITS.inFlightMax
   #cutAtMs = Number.NEGATIVE_INFINITY
-  /** Consecutive responses that arrived while no call was waiting. */
+  /** The number of consecutive responses that arrived while the concurrency limit was not holding back any call. */
   #calm = 0
   #meanMs = 0
   #deviationMs = 0
@@ -54,7 +57,8 @@ export class Flow {
   overloaded(sentAtMs: number, inFlight: number, nowMs: number): void {
     this.#learn(Math.max(this.#meanMs, nowMs - sentAtMs))
     this.#calm = 0
-    // A call sent before the last reduction cannot show whether that reduction was enough, so it causes no further one.
+    // Do not reduce the limit again for a call sent before the last reduction. Such a call says nothing about whether
+    // that reduction was enough.
     if (sentAtMs < this.#cutAtMs) return
     this.#limit = Math.max(LIMITS.inFlightMin, Math.min(this.#limit, inFlight) * CUT)
     this.#cutAtMs = nowMs
@@ -68,9 +72,11 @@ export class Flow {
 }
 
 /**
- * Whether it is too late to send the call: its response, which takes about `answerMs`, would probably miss the deadline
- * and leave the outcome unknown. Always false if a copy may already have been executed. Also false for an outcome
- * query, which holds a request number for as long as it is pending.
+ * Whether it is too late to send the call, because the response (expected after `answerMs`) would probably miss the
+ * deadline and leave the outcome unknown.
+ *
+ * It is never too late if an earlier attempt may already have been executed. Nor is it too late for an outcome query,
+ * which ties up a sequence number for as long as it is pending.
  */
 export function isTooLate({ kind, uncertain, deadlineMs }: SessionCall, answerMs = 0): boolean {
   return (
@@ -80,7 +86,10 @@ export function isTooLate({ kind, uncertain, deadlineMs }: SessionCall, answerMs
   )
 }
 
-/** The error for a call that waited until it was too late to send it. `answerMs` is the current response time. */
+/**
+ * Builds the error for a call that was queued for too long to be sent in time. `answerMs`, the current response time,
+ * becomes the suggested retry delay.
+ */
 export function tooMany(call: SessionCall, answerMs: number): DecreeError {
   const why = 'more calls are queued than the cluster can answer in time'
   const { code, message, outcome, requestId } = failureOf(call, 'overloaded', why)

@@ -13,7 +13,7 @@ import { describeConnectError } from './connect-errors.ts'
 import { Link } from './link.ts'
 import { Nearness } from './nearness.ts'
 
-/** Makes channels to servers over the network. */
+/** Returns a function that creates gRPC channels to servers. */
 export function dialGrpc(credentials: ChannelCredentials): Dial {
   return (address) => {
     const link = new Link(address, credentials)
@@ -44,8 +44,8 @@ const SESSION: Method<ClientFrame, ServerFrame> = { name: 'session', sent: Clien
 const WATCH: Method<WatchRequest, WatchResponse> = { name: 'watch', sent: WatchRequest, received: WatchResponse }
 
 /**
- * Creates a channel to the server at `address` that starts its calls with `begin`. `credentials` are used for latency
- * reports.
+ * Creates a channel to the server at `address`. `begin` starts the channel's gRPC calls. `credentials` are used for the
+ * separate connections that measure and report latency.
  */
 export function channelOf(address: string, credentials: ChannelCredentials, begin: BeginCall): Channel {
   const nearness = new Nearness(address, credentials)
@@ -111,8 +111,9 @@ export function greetingOf(headers: Metadata): Greeting {
 }
 
 /**
- * Converts a stream's final status to an `Ending`. A server that is shutting down closes its streams without a cause.
- * `isTaken` is true if the server had accepted the stream, and `wasSent` if any data may have reached it.
+ * Converts a stream's final status to an `Ending`. `cause` is undefined if the server closed the stream because it is
+ * shutting down. `isTaken` is true if the server had accepted the stream. `wasSent` is true if any data may have
+ * reached the server.
  */
 export function explain(address: string, cause: Status | undefined, isTaken = true, wasSent = true): Ending {
   if (cause?.httpStatus !== undefined) return explainHttpStatus(address, cause, wasSent)

@@ -7,7 +7,7 @@ import { type FakeServer, obey, programs } from '../testing/fake-server.ts'
 
 afterEach(closeAll)
 
-/** A client that knows both servers, and whose first server did not respond to one call. */
+/** Connects a client to both servers, and forces a failover by making the first server ignore one call. */
 async function callerOf(first: FakeServer, second: FakeServer): Promise<Database> {
   const db = await join(first, second)
   await db.run('put "a" 0;')
@@ -18,9 +18,11 @@ async function callerOf(first: FakeServer, second: FakeServer): Promise<Database
 }
 
 /**
- * Makes calls for `ms` and returns how many were slow. On a busy machine any call can be slow, which makes the client
- * try the other server too. These tests therefore look for a single undisturbed period. A client that wrongly switches
- * back would do so in every period.
+ * Makes calls for `ms` milliseconds and returns how many were slow.
+ *
+ * On a busy machine any call can be slow, which makes the client try the other server too. The tests therefore repeat
+ * this function until one run is undisturbed. A client that wrongly switches back to the first server would fail every
+ * run.
  */
 async function callFor(ms: number, db: Database): Promise<number> {
   let slow = 0
@@ -36,7 +38,8 @@ test('calls go back to the first server that was named, if it passes on what it 
   const first = await serve()
   first.passesOn = true
   const db = await callerOf(first, await serve())
-  // Single calls are sent to the home server as probes. Ten in a row mean that the client has switched back.
+  // The client probes the first server with an occasional call, so require ten in a row as proof that it has switched
+  // back.
   const isHome = async () => {
     const before = first.programs.length
     for (let n = 0; n < 10; n += 1) await db.run('put "a" 1;')
@@ -50,7 +53,7 @@ test('they do not go back to one that answers, but slowly', async () => {
   first.passesOn = true
   const db = await join(first, await serve())
   first.behave = (met) => setTimeout(obey, 3 * LIMITS.silenceMs, met)
-  // The first call is slow until the client asks another server.
+  // Allow a few slow calls, because the first call waits on the slow server before the client tries the other one.
   await expect.poll(() => callFor(4 * LIMITS.homeMs, db), { interval: 0, timeout: 50_000 }).toBeLessThan(3)
 })
 

@@ -2,8 +2,8 @@ import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import type { ErrorCode } from '../errors.ts'
 
 /**
- * Recovers the `subject` of an error from a node older than 0.2.0, which sends only a message. Clients of those versions
- * match the same phrases, so current nodes still use them.
+ * Extracts an error's `subject` from its message, because nodes older than 0.2.0 do not send that field. Clients older
+ * than 0.2.0 match the same phrases, so current nodes keep the same wording.
  */
 export function legacySubject(code: ErrorCode, message: string): string | undefined {
   switch (code) {
@@ -18,5 +18,8 @@ export function legacySubject(code: ErrorCode, message: string): string | undefi
   }
 }
 
-/** A quoted key could contain any of these phrases, so they count only before the first quote. */
+/**
+ * Matches messages about a rejected access token. Only the text before the first quotation mark is searched, because a
+ * key quoted in the message could contain the same phrases.
+ */
 const TOKEN_REJECTED = /^[^"]*(access token is not valid|used with an access token|does not know the access token)/i

@@ -9,7 +9,9 @@ import type { Line } from './channel.ts'
 export class Link {
   readonly #address: string
   readonly #credentials: ChannelCredentials
-  /** All but the latest connection are draining: the server is letting their calls finish. */
+  /**
+   * The open connections. All but the latest are draining, which means that the server is letting their calls finish.
+   */
   readonly #connections = new Set<OutgoingConnection>()
   #latest: OutgoingConnection | undefined
   /**
@@ -54,7 +56,7 @@ export class Link {
     })
   }
 
-  /** Connects in advance, and again whenever the connection is lost. */
+  /** Connects now instead of on first use, and reconnects whenever the connection is lost. */
   keep(): void {
     this.#isKept = true
     if (this.#failure === undefined) this.#connected()
@@ -97,8 +99,8 @@ export class Link {
   }
 
   /**
-   * Starts the reconnect backoff. `failure` is the reason that connecting failed. If it is undefined, the connection
-   * had been established, so calls may reconnect without waiting for the backoff.
+   * Starts the reconnect backoff. `failure` describes why the connection attempt failed. It is undefined if an
+   * established connection was lost, in which case a new call may reconnect without waiting for the backoff.
    */
   #pause(failure: string | undefined): void {
     if (this.#isClosed) return

@@ -6,8 +6,8 @@ beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
 /**
- * Returns the times at which a silent stream is probed and abandoned, while its connection receives other data at the
- * given rate.
+ * Simulates a silent stream on a connection that receives other data at the given rate. Returns the times at which the
+ * stream is probed and abandoned.
  */
 function silentLine(bytesPerMs: number) {
   const startMs = Date.now()

@@ -2,12 +2,12 @@ import { LIMITS } from '../limits.ts'
 import type { Line } from './channel.ts'
 import { Silence } from './silence.ts'
 
-/** The interval of the checks, in ms. */
+/** The interval between liveness checks, in ms. */
 const CHECK_MS = 500
 
 /**
- * A request without a `kind`. Nodes of every version reject it immediately, without involving the leader. No call uses
- * number 0.
+ * The liveness probe. It has no `kind`, so nodes of every version reject it immediately without involving the leader.
+ * Its response cannot be confused with a call's, because no call uses sequence number 0.
  */
 const PROBE = { number: 0, timeoutMs: 0, kind: undefined } as const
 
@@ -29,7 +29,9 @@ export class Liveness {
   #receivedBytes = 0
   #arrivedBytes = 0
   #silence = new Silence()
-  /** How long the probe may wait behind earlier requests on a slow network. */
+  /**
+   * Extra time allowed for the probe's response, because on a slow network the probe queues behind earlier requests.
+   */
   #uploadMs = 0
 
   /**
@@ -48,7 +50,7 @@ export class Liveness {
     this.#inTransit.push(bytes)
   }
 
-  /** Records that this number of responses was received. */
+  /** Records that `count` responses were received. */
   answered(count: number): void {
     this.#inTransit.splice(0, count)
   }
@@ -57,7 +59,10 @@ export class Liveness {
     clearInterval(this.#timer)
   }
 
-  /** Counts checks instead of measuring time, so that a pause of this process is not mistaken for silence. */
+  /**
+   * Probes a silent stream, and calls `onSilent` if the probe gets no response. Elapsed time is measured by counting
+   * checks rather than reading the clock, so that a pause of this process is not mistaken for silence.
+   */
   #check(): void {
     const receivedBytes = this.#line.proxiedBytes?.()
     const isSilent = receivedBytes === this.#receivedBytes && this.#inTransit.length > 0
@@ -66,7 +71,8 @@ export class Liveness {
     this.#arrivedBytes += otherBytes
     if (!isSilent) this.#silence = new Silence()
     else if (this.#silence.ms < LIMITS.proxyProbeMs) {
-      // Send the probe on time even if other streams are busy, because their data may delay its response as well.
+      // Do not postpone the probe because of traffic on other streams. That traffic may delay the probe's response as
+      // well, so the probe should go out on time.
       this.#silence.add(CHECK_MS, 0)
       if (this.#silence.ms >= LIMITS.proxyProbeMs) this.#probe()
     } else {

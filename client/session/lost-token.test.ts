@@ -14,7 +14,7 @@ const WRITES: readonly (readonly [name: string, write: (db: Database) => Promise
   ['run', (db) => db.run('put "n" get "n" + 1;')],
 ]
 
-/** The server commits the write made by `write`, but responds that the access token is no longer valid. */
+/** Runs `write` against a server that commits it but then responds that the access token is no longer valid. */
 async function losing(write: (db: Database) => Promise<unknown>, isRenewed: boolean) {
   const store = new Store()
   let secret = 'first'

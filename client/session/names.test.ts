@@ -7,7 +7,7 @@ import { Database } from '../database.ts'
 import { closeAll, join, serve } from '../testing/connections.ts'
 import { obey } from '../testing/fake-server.ts'
 
-/** The maximum time to find a server, once its name is known and it listens. */
+/** The maximum time that a client may take to find a server once its host name resolves and it is listening. */
 const FOUND_MS_MAX = 5_000
 
 let names: Names

@@ -15,7 +15,7 @@ import { Nearness } from './nearness.ts'
 
 const EVERY_MS = 5
 
-/** Returns a reporter to which the server at `address` has announced these nodes. */
+/** Creates a latency reporter, and simulates the server at `address` asking it to measure `nodes`. */
 function listing(address: string, nodes: readonly string[]): Nearness {
   const nearness = new Nearness(address, PLAIN_CREDENTIALS, EVERY_MS)
   const headers = new Metadata()
@@ -83,7 +83,7 @@ describe('what a caller tells of where it is', () => {
   })
 
   it('is told to the node that leads, whoever answers', async () => {
-    // The caller's own server lists the nodes and forwards requests, but is not the leader.
+    // The client is connected to a server that announces the nodes and forwards requests, but is not the leader.
     nearness = listing('127.0.0.1:1', [address])
     nearness.received(responses(1))
     await told(1)

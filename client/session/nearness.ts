@@ -8,23 +8,24 @@ const TIMES = 3
 const ANSWER_MS_MAX = 2_000
 
 /**
- * Reports this process's latency to each node to the leader, if a server has asked for that. Reports are sent every few
- * seconds while there are calls. The cluster uses them to move its leader close to the clients. Failures are ignored.
+ * Measures the latency from this process to each node and reports it to the leader, if a server has requested such
+ * reports. They are sent every few seconds while the client is making calls. The cluster uses them to move its leader
+ * close to the clients. Failures are ignored.
  */
 export class Nearness {
   readonly #credentials: ChannelCredentials
   readonly #everyMs: number
-  /** The nodes that the server has listed. Empty if it has not requested reports. */
+  /** The nodes to measure, as announced by the server. Empty if the server has not requested latency reports. */
   #nodes: readonly string[] = []
   readonly #clients = new Map<string, StoreClient>()
   readonly #reporters = new Map<string, NearClient>()
-  /** The node that last claimed to be the leader. Initially the server that listed the nodes. */
+  /** The address to send reports to: the node that last claimed to be the leader, or initially the connected server. */
   #leader: string
   #timer: NodeJS.Timeout | undefined
   #calls = 0
   #isClosed = false
 
-  /** `address` identifies the server whose frames are received. */
+  /** `address` is the connected server, whose headers and frames are passed to `taken` and `received`. */
   constructor(address: string, credentials: ChannelCredentials, everyMs: number = LIMITS.nearnessMs) {
     this.#credentials = credentials
     this.#everyMs = everyMs

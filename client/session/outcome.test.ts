@@ -7,10 +7,13 @@ import { Store } from '../testing/store.ts'
 afterEach(closeAll)
 
 const isProgram = ({ request }: Met) => request.kind?.$case === 'program' && !isGreeting(request)
-/** A program that writes, like `db.put`. In these tests, reads also use request numbers, but do get a response. */
+/**
+ * A program that writes, as `db.put` does. The reads in these tests also consume request numbers, but unlike this write
+ * they receive a response.
+ */
 const WRITE = 'put "k" get "k" + 1; return "done";'
 
-/** Executes programs, or ignores them, but never responds to them. */
+/** A server behaviour that never responds to programs. `executes` controls whether it still executes them. */
 function mute(store: Store, executes: boolean): Behaviour {
   return (met) => {
     if (isProgram(met) && !executes) return
@@ -161,7 +164,8 @@ describe('the outcome of a call without an answer', () => {
     const db = await join(server)
     const calls = Array.from({ length: LIMITS.doubtsMax + 500 }, () => failure(db.run(WRITE, {}, { timeoutMs: 200 })))
     await Promise.all(calls)
-    // The cluster may drop the results of the other calls.
+    // Calls beyond `doubtsMax` are no longer tracked. The next request acknowledges them, so the cluster can drop their
+    // results.
     await failure(db.run(WRITE, {}, { timeoutMs: 200 }))
     await vi.waitFor(() => expect(server.frames.at(-1)?.acked).toBeGreaterThanOrEqual(502), { timeout: 10_000 })
   })

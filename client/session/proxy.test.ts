@@ -40,7 +40,7 @@ async function proxyTo(node: FakeServer) {
     bodyBytesMax: Number.POSITIVE_INFINITY,
     opened: 0,
     rejected: 0,
-    /** The open streams stay open but receive nothing more, as if their node had hung. */
+    /** Stops delivering data on the open streams without closing them, as if the node had hung. */
     freeze: () => {
       for (const stream of streams) frozen.add(stream)
     },
@@ -101,7 +101,7 @@ async function proxyTo(node: FakeServer) {
   return proxy
 }
 
-/** Connects a client that has a session to a fake node behind a proxy. */
+/** Connects a client to a fake node through a proxy, and opens a session. */
 async function connectThroughProxy() {
   const node = await serve()
   const proxy = await proxyTo(node)
@@ -123,7 +123,7 @@ describe('a node behind a proxy', () => {
     })
     const call = db.run('put "a" 2;')
     await until(() => expect(node.programs).toHaveLength(2))
-    // The connection must not be silent as a whole, so each step waits for a round trip.
+    // Ping after each clock step, so that the connection stays active and only the stream is silent.
     for (let elapsedMs = 0; elapsedMs <= LIMITS.proxySilentMs; elapsedMs += 500) {
       vi.advanceTimersByTime(500)
       await proxy.ping()

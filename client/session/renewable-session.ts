@@ -14,7 +14,10 @@ import type { RequestName } from './unknown-outcomes.ts'
  */
 export type Renew = (servers: readonly string[], signal: AbortSignal) => Promise<Session | undefined>
 
-/** If this many new tokens in a row are rejected, a permission is missing and another token would not help. */
+/**
+ * The maximum number of retries with a new access token. If this many tokens in a row are rejected, a permission is
+ * missing and another token would not help.
+ */
 export const RENEWALS_MAX = 3
 
 /**
@@ -26,8 +29,8 @@ export class RenewableSession implements Connection {
   readonly #renew: Renew
   #session: Session
   /**
-   * Earlier sessions with calls in progress, plus the most recently retired one, which knows the outcomes of some of
-   * its calls.
+   * Sessions opened with earlier tokens that still have calls in progress. The most recently retired session is also
+   * kept, because it may know the outcomes of its abandoned calls.
    */
   #former: readonly Session[] = []
   #renewal: Promise<boolean> | undefined
@@ -71,15 +74,16 @@ export class RenewableSession implements Connection {
   /** Runs a program, and retries with a new token if the current one is rejected. `renewals` counts those retries. */
   async execute(program: Program, mayWrite: boolean, options: CallOptions = {}, renewals = 0): Promise<ProgramResult> {
     const beganMs = performance.now()
-    // The next token is usually available before the current one expires, so no call is rejected. If fetching it fails,
-    // the call that is eventually rejected reports the reason.
+    // Refresh the token in the background. The next token is usually available before the current one expires, so no
+    // call is rejected. Refresh errors are ignored here; they are reported once a call is rejected.
     if (beganMs - this.#askedAtMs > LIMITS.tokenMs) this.#refreshToken().catch(() => {})
     const { routes } = this
     try {
       return await this.#session.execute(program, mayWrite, options)
     } catch (error) {
       if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
-      // A call by name can take two requests, and a retired session closes after the first.
+      // Also retry if a token change closed the session mid-call. Calling a stored program can take two requests, and a
+      // retired session closes as soon as the first one finishes.
       const wasRetired = error.code === 'closed' && routes !== this.routes
       if (error.code !== 'not_allowed' && !wasRetired) throw error
       if (renewals === RENEWALS_MAX) throw error
@@ -91,7 +95,9 @@ export class RenewableSession implements Connection {
     }
   }
 
-  /** Resolves with whether there was a new token. */
+  /**
+   * Fetches the access token and switches to a new session if the token has changed. Resolves with true in that case.
+   */
   #refreshToken(): Promise<boolean> {
     this.#askedAtMs = performance.now()
     this.#renewal ??= this.#replace().finally(() => {

@@ -11,11 +11,11 @@ import { Stream, type StreamOwner } from './stream.ts'
  * because it may be a proxy or a member under another name.
  */
 export class Routes {
-  /** All servers: first those that the caller named, then those learned from other servers. */
+  /** All known servers: first those that the application configured, then those learned from other servers. */
   readonly all: Stream[]
   /** The server to which calls are sent first. */
   leader: Stream
-  /** Whether a server has named the leader, or responded as one, and nothing has contradicted that since. */
+  /** Whether `leader` is confirmed, by a redirect or by its own response, and nothing has contradicted that since. */
   isLeaderKnown = false
   readonly #streamTo: (address: string) => Stream
   readonly #named: ReadonlySet<string>
@@ -67,8 +67,8 @@ export class Routes {
   }
 
   /**
-   * The next server that is not in `asked`, starting with the presumed leader; undefined if all are. Prefers servers
-   * whose connection has not just failed.
+   * Returns the next server to try, starting with the presumed leader and skipping those in `asked`. Prefers servers
+   * with no recent connection failure. Returns undefined if every server has been asked.
    */
   another(asked: readonly Stream[]): Stream | undefined {
     const isNew = (stream: Stream) => !asked.includes(stream)

@@ -2,7 +2,7 @@ import { nextTick } from '../../proto/util/timers.ts'
 import { invalid } from '../arguments.ts'
 import type { DecreeError } from '../errors.ts'
 
-/** Reports that a server has become reachable, for the first time or again, or that the connection to it has failed. */
+/** Reports that the client has connected or reconnected to a server, or that its connection to a server has failed. */
 export type ServerEvent =
   | { readonly status: 'found'; readonly address: string }
   | { readonly status: 'lost'; readonly address: string; readonly error: DecreeError }
@@ -10,8 +10,8 @@ export type ServerEvent =
 export type ServerListener = (event: ServerEvent) => void
 
 /**
- * Returns a callback that notifies the application once each time a server is found or lost, or undefined if `onServer`
- * is not set. Throws `invalid_argument`.
+ * Wraps the application's `onServer` callback so that it is called only when a server's status changes. Returns
+ * undefined if `onServer` is not set, and throws `invalid_argument` if it is not a function.
  */
 export function createServerListener({
   onServer,
@@ -24,7 +24,7 @@ export function createServerListener({
   return (event) => {
     if (last.get(event.address) === event.status) return
     last.set(event.address, event.status)
-    // An exception in the application's callback must not interrupt call processing.
+    // Defer the application's callback, so that an exception in it cannot interrupt call processing.
     nextTick(() => onServer(event))
   }
 }

@@ -225,7 +225,7 @@ describe('deadlines', () => {
     const db = await join(server)
     await db.run('')
     server.stop()
-    // The first call hits a broken connection, so its request may have arrived.
+    // Ignore the first call. It is sent on the broken connection, so the client cannot tell whether it arrived.
     await failure(db.run('put "a" 1;', {}, { timeoutMs: 1_000 }))
     const error = await failure(db.run('put "a" 2;', {}, { timeoutMs: 1_000 }))
     expect(error).toMatchObject({ code: 'timeout', outcome: 'none' })

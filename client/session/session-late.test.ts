@@ -9,10 +9,10 @@ import { Session } from './session.ts'
 type Kind = NonNullable<Response['kind']>
 type Answer = (kind: Kind) => void
 
-/** Handles a request, except for greetings and requests for a session. */
+/** The current test's request handler. It is not called for the client's initial greeting or for opening a session. */
 let serve: (request: ClientFrame['requests'][number], answer: Answer) => void
 let frames: ClientFrame[]
-/** If set, all servers are unreachable with this error. */
+/** If set, every connection attempt fails with this error. */
 let outage: DecreeError | undefined
 let session: Session
 
@@ -58,7 +58,7 @@ afterEach(() => {
 
 const PROGRAM: Program = { text: 'put "a" 1;', parameters: [] }
 
-/** Returns how a call ended, and when. */
+/** Runs a write, and returns its outcome and completion time. */
 function run(timeoutMs: number): Promise<{ readonly end: string; readonly atMs: number }> {
   const ended = (end: string) => ({ end, atMs: performance.now() })
   return session.execute(PROGRAM, true, { timeoutMs }).then(
@@ -68,7 +68,8 @@ function run(timeoutMs: number): Promise<{ readonly end: string; readonly atMs: 
 }
 
 test('calls for which it has become too late make room at once for those that come', async () => {
-  // Responses take a second, and one call is refused, so that only 16 calls may be in flight.
+  // Teach the client that responses take a second. Then reject one call as overloaded, which cuts the in-flight limit
+  // to 16.
   serve = (_, answer) => setTimeout(() => answer(committed({})), 1_000)
   const first = Array.from({ length: 300 }, () => run(20_000))
   await vi.advanceTimersByTimeAsync(1_500)
@@ -77,7 +78,7 @@ test('calls for which it has become too late make room at once for those that co
   const refused = run(3_000)
   await vi.advanceTimersByTimeAsync(50)
   expect(await refused).toMatchObject({ end: 'overloaded none' })
-  // The 16 calls wait for more than half of their time, and are then redirected.
+  // Fill the window with 16 calls, hold them for more than half of their timeout, and then redirect them.
   const held: Answer[] = []
   serve = (_, answer) => held.push(answer)
   const late = Array.from({ length: 16 }, () => run(3_000))
@@ -127,7 +128,8 @@ test('a call is sent when an outage ends, however late that is', async () => {
 test('nothing above a call of unknown outcome is settled, whatever is answered meanwhile', async () => {
   let programs = 0
   serve = (request, answer) => {
-    // The first call and its outcome query get no response, and neither does the last of many calls.
+    // Respond to every program except the first and the 1,500th onwards. Never respond to the first call's outcome
+    // query.
     if (request.kind?.$case === 'program' && ++programs > 1 && programs < 1_500) answer(committed({}))
   }
   const unanswered = run(500)

@@ -37,10 +37,11 @@ import { Window } from './window.ts'
 const IMMEDIATE_REDIRECTS_MAX = 2
 
 /**
- * A client's connection to the cluster. It numbers the calls, finds the leader, and retries each call under the same
- * number until the call completes or its deadline passes. It opens a cluster session when a call needs one. Numbering
- * continues across cluster sessions.
+ * A client's connection to the cluster. It finds the leader, assigns each call a sequence number, and retries the call
+ * under that number until it completes or its deadline passes. It opens a cluster session when a call needs one.
+ * Sequence numbers do not restart in a new cluster session.
  *
+ * Constructor parameters:
  * - `hear` is called when a server accepts a stream, or with an error when a server turns out to be incompatible.
  * - `note` receives diagnostic messages about redirects and broken streams.
  * - `dial` creates the channels to servers.
@@ -65,7 +66,7 @@ export class Session implements StreamOwner {
     (call, error) => this.#fail(call, error),
   )
   readonly #onServer: ServerListener | undefined
-  /** Whether the session closes when its last call has ended. */
+  /** If true, the session closes as soon as its last pending call finishes. */
   #isRetired = false
   isClosed = false
 
@@ -91,7 +92,7 @@ export class Session implements StreamOwner {
     else this.#ask(GREETING)
   }
 
-  /** Runs a program. Rejects with a `DecreeError`. An abort is a result, not an error. */
+  /** Runs a program. Rejects with a `DecreeError` on failure. If the program aborts, the promise still resolves. */
   execute(program: Program, mayWrite: boolean, options: CallOptions = {}): Promise<ProgramResult> {
     const name = calledName(program.text)
     return name === undefined ? this.#execute(program, mayWrite, options) : this.#stored.execute(name, program, options)
@@ -100,15 +101,16 @@ export class Session implements StreamOwner {
   #execute(program: Program, mayWrite: boolean, options: CallOptions): Promise<ProgramResult> {
     return new Promise((resolve, reject) => {
       const kind = { $case: 'program', value: program } as const
-      // Only outcome queries resolve with anything other than a `ProgramResult`.
+      // The cast is safe, because a program call always resolves with a `ProgramResult`. Only outcome queries do not.
       const end = resolve as CallStart['resolve']
       this.#begin({ kind, bytes: programBytes(program), mayWrite, resolve: end, reject }, options)
     })
   }
 
   /**
-   * Queries the outcome of an earlier request from any client. A request that has not been executed by then never will
-   * be. Rejects with a `DecreeError` if the outcome cannot be determined or is no longer retained.
+   * Queries the outcome of an earlier request, which may have come from any client. If the request has not been
+   * executed yet, the query guarantees that it never will be. Rejects with a `DecreeError` if the outcome cannot be
+   * determined or is no longer retained.
    */
   outcome(request: RequestName, options: CallOptions = {}): Promise<Conclusion> {
     const known = this.isClosed ? undefined : this.recall(request, options)
@@ -160,7 +162,8 @@ export class Session implements StreamOwner {
     const call = this.#calls.get(response.number)
     const { kind } = response
     if (call === undefined) {
-      // Another copy was answered first. If this is a timely response from the home server, switch back to that server.
+      // The call was already answered by another server. If this duplicate shows that the preferred server is
+      // responding promptly again, switch back to it.
       if (kind?.$case === 'committed' && this.#monitor.isBack(stream, response.number)) this.#leads(stream)
       return
     }
@@ -201,10 +204,10 @@ export class Session implements StreamOwner {
     for (const call of this.#calls) {
       if (!call.answered(stream)) continue
       if (!arrived) call.forgetCopy()
-      // If servers are slow to reject the client, the call is sent to each in turn and always has a copy in flight.
-      // Track the rejections, so that the call fails once all servers have rejected it.
+      // Fail the call once every server has rejected this client. Waiting until nothing is in flight would not work: if
+      // rejections are slow, the call keeps being resent to the next server, so some attempt is always pending.
       const isRefused = fatal && call.refused(stream, this.routes.all)
-      // Keep waiting if a copy is still in flight to another server.
+      // Keep waiting if the request is still in flight to another server.
       if (call.isUnderWay && !isRefused) continue
       if (fatal) this.#fail(call, failureOf(call, error.code, error.message, error))
       else if (call.number === oversized) this.#fail(call, tooLargeForProxy(call, error))
@@ -301,7 +304,7 @@ export class Session implements StreamOwner {
     }
     call.tries++
     this.#letWait(call)
-    // The call leaves the window, so that others can be sent in the meantime.
+    // Free the call's in-flight slot, so that other calls can be sent during the retry delay.
     const isAdmitted = this.#window.remove(call)
     this.#backoff.addFor(call, retryAfterMs, Math.max(retryAfterMs, leftMs), () => {
       if (isAdmitted && this.#calls.has(call)) this.#enqueue(call)
@@ -331,19 +334,20 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Releases the number of a call that is not in flight and had no effect, so that the cluster need not retain results
-   * for it. An outcome query keeps its number, which it inherited from the original call.
+   * Releases the sequence number of a call that is not in flight and had no effect. Holding the number would force the
+   * cluster to retain the results of all later calls. An outcome query keeps the number that it inherited from the
+   * original call.
    */
   #letWait(call: SessionCall): void {
     if (call.isUnderWay || this.#unknown.open.has(call)) return
     if (call.kind.$case === 'program' && outcomeOf(call) === 'unknown') return
-    // A call that writes nothing can start over, whatever happened to its earlier copies.
+    // The call cannot have written anything, so it can start over regardless of what happened to earlier attempts.
     call.uncertain = 0
     this.#calls.wait(call)
   }
 
   #redirected(call: SessionCall, stream: Stream, { address, proposed }: Redirect): void {
-    // A request that was part of a proposed decree may have been executed; any other certainly was not.
+    // A redirected request was definitely not executed, unless the server had already proposed it in a decree.
     if (!proposed) call.forgetCopy()
     const known = this.routes.find(address)
     if (known?.isOutOfReach === true && stream.requestForwarding()) return this.#send(call, stream)
@@ -361,16 +365,17 @@ export class Session implements StreamOwner {
   /** Handles a response that only a leader can send. `call` is set if the call was still pending. */
   #leads(stream: Stream, call?: SessionCall): void {
     this.#backoff.succeeded()
-    // Only first attempts are measured, because a repeated call may get a recorded result, which comes sooner.
+    // Measure latency only on first attempts. A retry may be answered from a recorded result, which is misleadingly
+    // fast.
     if (call?.tries === 0) stream.waitMs.add(stream.heardAtMs - call.sentAtMs)
     const { isLeaderKnown, leader, home } = this.routes
-    // Keep using the home server even if another server responds.
+    // Treat the responding server as the leader, unless the client is already using its preferred (`home`) server.
     if (!isLeaderKnown || (leader !== stream && leader !== home)) this.#follow(stream.address)
   }
 
   /**
-   * Makes this server the presumed leader. A new leader is sent all calls that are backing off or waiting for a silent
-   * server.
+   * Makes the server at `address` the presumed leader. If the leader has changed, resends all calls that are backing
+   * off or waiting for a silent server.
    */
   #follow(address: string, note?: string): Stream {
     const before = this.routes.isLeaderKnown ? this.routes.leader : undefined
@@ -402,7 +407,9 @@ export class Session implements StreamOwner {
     call.resolve(error.code === 'cancelled' ? { $case: 'not_executed' } : { $case: 'failed', error })
   }
 
-  /** Handles `session_expired`, which means that the server did not know the session and did not execute this copy. */
+  /**
+   * Handles `session_expired`, which means that the server did not know the session and did not execute this attempt.
+   */
   #expired(call: SessionCall, message: string): void {
     if (call.session === this.#cluster.id) this.#cluster.id = 0
     call.forgetCopy()
@@ -426,8 +433,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Handles a call that was abandoned but may have taken effect, by replacing it with an outcome query under the same
-   * number. The cluster retains the result until the query is answered, times out or is dropped.
+   * Replaces an abandoned call that may have taken effect with an outcome query under the same sequence number. Keeping
+   * the number in use makes the cluster retain the call's result until the query is answered, times out or is dropped.
    */
   #doubt(call: SessionCall): void {
     const question = this.#unknown.about(call)
@@ -440,7 +447,7 @@ export class Session implements StreamOwner {
     this.#fail(oldest, failureOf(oldest, 'overloaded', 'too many calls have an unknown outcome'))
   }
 
-  /** Removes the call everywhere. */
+  /** Stops tracking a finished call, and sends any queued calls that now fit in the window. */
   #removeCall(call: SessionCall): void {
     if (!this.#calls.delete(call)) return
     this.#unknown.open.delete(call)
@@ -449,7 +456,7 @@ export class Session implements StreamOwner {
     if (this.#isRetired && this.#calls.size === 0) this.close()
   }
 
-  /** Stops all work on the call. */
+  /** Removes the call from the window, the session wait queue and the retry queue, and detaches its abort listener. */
   #leave(call: SessionCall): void {
     this.#window.remove(call)
     this.#cluster.remove(call)

@@ -2,11 +2,12 @@ import { STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
 import { LIMITS } from '../limits.ts'
 
 /**
- * Measures how long a stream has received nothing.
+ * Measures how long a stream has been silent, excluding delays that other traffic can explain.
  *
- * The stream's data may be queued behind data for the other stream on the same connection, so the time that a slow
- * network would need for that data is subtracted. At most one flow-control window can be queued. Nothing is subtracted
- * for data beyond that, because behind a proxy it may come from another node.
+ * The stream's data may be queued behind another stream's data on the same connection. The time that a slow network
+ * would need to deliver that other data therefore does not count as silence. This allowance is capped at one
+ * flow-control window, the most that can be queued. Without the cap, traffic from another node behind the same proxy
+ * could hide the silence.
  */
 export class Silence {
   #ms = 0
@@ -16,7 +17,7 @@ export class Silence {
     return this.#ms
   }
 
-  /** Adds an interval in which the connection received `otherBytes`. */
+  /** Records an interval in which this stream was silent while the rest of the connection received `otherBytes`. */
   add(intervalMs: number, otherBytes: number): void {
     const bytes = Math.min(Math.max(0, otherBytes), this.#excusableBytes)
     this.#excusableBytes -= bytes

@@ -8,14 +8,14 @@ afterEach(closeAll)
 
 const textOf = ({ kind }: Met['request']) => (kind?.$case === 'program' ? kind.value.text : '')
 
-/** A server on which every stored program can write. */
+/** Simulates a server whose stored programs can all write, so that it rejects every read-only call. */
 function withWriters(behave: Behaviour): Behaviour {
   return programs((met) =>
     textOf(met.request).startsWith('readonly ') ? met.reply(failed('protocol_error', 'it can write')) : behave(met),
   )
 }
 
-/** The first copy of a write commits without a response, and the retry reaches a leader that fails with `code`. */
+/** Simulates a write that commits but loses its response, and whose retry is rejected with `code`. */
 function failingRetry(code: string): Behaviour {
   let copies = 0
   return withWriters(({ request, reply, hangUp }) => {
@@ -85,7 +85,7 @@ test('changes that share a write are not repeated if its outcome is unknown', as
   const write = failingRetry('syntax_error')
   const absent = committed({}, encodeValue(0, 'the revision'))
   const db = await join(await serve((met) => (textOf(met.request).startsWith('get') ? met.reply(absent) : write(met))))
-  // This change writes nothing. The others queue up after it.
+  // Start a change that writes nothing, so that the next two changes queue up behind it.
   const first = db.change('k', () => null)
   const errors = await Promise.all([1, 2].map((value) => failure(db.change('k', () => value))))
   await first

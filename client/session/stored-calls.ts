@@ -8,8 +8,9 @@ import { Deadline } from './deadline.ts'
 type Send = (program: Program, mayWrite: boolean, options: CallOptions) => Promise<ProgramResult>
 
 /**
- * Calls stored programs. The cluster records a plain call like a write, which would make programs that only read slow. So a
- * program is called in a read-only form until the server rejects that form because the program can write.
+ * Calls stored programs. The cluster records an ordinary call as it does a write, which would slow down read-only
+ * programs. Each program is therefore first called in read-only mode. If the server rejects that call because the
+ * program can write, the client switches to ordinary calls for that program.
  */
 export class StoredCalls {
   readonly #send: Send
@@ -20,7 +21,7 @@ export class StoredCalls {
     this.#send = send
   }
 
-  /** Runs `program`, whose text calls `name`. */
+  /** Runs `program`, which is a call to the stored program `name`. */
   execute(name: string, program: Program, options: CallOptions): Promise<ProgramResult> {
     if (this.#writers.has(name)) return this.#write(name, program, options)
     const deadline = new Deadline(options)
@@ -39,7 +40,10 @@ export class StoredCalls {
   }
 }
 
-/** Servers before 0.2.0 report a call by name as a syntax error. Returns other errors unchanged. */
+/**
+ * Converts a syntax error to `version_mismatch`, because servers older than 0.2.0 cannot parse a call to a stored
+ * program. Returns other errors unchanged.
+ */
 function explainOldServer(error: unknown, name: string): unknown {
   if (!(error instanceof DecreeError) || error.code !== 'syntax_error') return error
   const { outcome, requestId } = error

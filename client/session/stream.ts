@@ -17,9 +17,11 @@ export interface Outgoing {
   readonly bytes: number
 }
 
-/** The events of a stream. */
+/** The callbacks through which a stream reports to its owner. */
 export interface StreamOwner {
-  /** Returns the number below which all requests of the session have settled. Called when a frame is written. */
+  /**
+   * Returns the sequence number below which all of the session's requests have settled. Called for each outgoing frame.
+   */
   acked(session: number): number
   /** The server has accepted the stream, so it is a Decree node of a compatible version. */
   onAccepted(stream: Stream): void
@@ -27,22 +29,23 @@ export interface StreamOwner {
   /** The server has announced the members of its cluster. */
   onMembers(stream: Stream, members: Membership): void
   /**
-   * The stream has ended. Requests sent on it get no response. The next `send` opens a new stream. `oversized` is the number of a
-   * request that a proxy has rejected as too large, although it was the only one on the stream.
+   * Called when the stream has closed. Its pending requests will get no response, and the next `send` opens a new
+   * stream. If a proxy rejected the stream as too large while it carried a single request, `oversized` is that
+   * request's sequence number.
    */
   onStreamError(stream: Stream, ending: Ending, oversized?: number): void
 }
 
 /**
- * The connection to one server: one channel, and on it one stream at a time, opened on demand. Requests that are sent
- * in one turn of the event loop share a frame.
+ * The connection to one server. It owns a channel and opens streams on it on demand, one at a time. Requests sent in
+ * the same event loop turn are batched into one frame.
  */
 export class Stream {
   readonly address: string
   readonly channel: Channel
   /** Whether the server forwards requests to the leader, as announced in its greeting. */
   passesOn: boolean
-  /** Until when the server is asked to forward requests, on the `performance.now()` clock. */
+  /** Frames sent before this time ask the server to forward their requests to the leader. Uses `performance.now()`. */
   #forwardUntilMs = Number.NEGATIVE_INFINITY
   #canForward = false
   /** When the latest stream was opened, on the `performance.now()` clock. */
@@ -55,7 +58,7 @@ export class Stream {
   readonly waitMs = new Least()
   /** When the last stream closed, on the `performance.now()` clock. */
   #brokeAtMs = 0
-  /** Why the last stream ended; undefined while a stream works. */
+  /** The error that closed the last stream. Undefined while the current stream is healthy. */
   lastError: DecreeError | undefined
   readonly #owner: StreamOwner
   #line: Line | undefined
@@ -69,7 +72,8 @@ export class Stream {
    */
   #isSizeLimited = false
   /**
-   * The number of the request that was sent alone because of `#isSizeLimited`. Other requests wait for its response.
+   * The sequence number of the request that was sent alone to test it against a proxy's size limit (see
+   * `#isSizeLimited`). Other requests wait for its response.
    */
   #soleRequest: number | undefined
 
@@ -112,12 +116,15 @@ export class Stream {
     this.#open().write({ hello, session: 0, acked: this.#owner.acked(0), requests: [] })
   }
 
-  /** A counter that grows with every byte from the server; 0 if the transport does not count. */
+  /** A running count of the bytes received from the server, or 0 if the transport does not track them. */
   get arrivedBytes(): number {
     return this.channel.arrived?.() ?? 0
   }
 
-  /** Updates `heardAtMs` if any bytes have arrived: a server that sends a large response slowly is not silent. */
+  /**
+   * Updates `heardAtMs` if new bytes have arrived, so that a server is not considered silent partway through a large
+   * response.
+   */
   checkActivity(now: number): void {
     const arrived = this.arrivedBytes
     if (arrived > this.#arrived) this.heardAtMs = now
@@ -126,7 +133,8 @@ export class Stream {
 
   send(outgoing: Outgoing): void {
     if (this.#waiting.push(outgoing) > 1) return
-    // `nextTick` runs after the continuations of the calls that just settled, so their follow-up calls share the frame.
+    // Defer the write in order to batch requests. `nextTick` runs after the promise callbacks of calls that have just
+    // settled, so any new calls that those callbacks make go into the same frame.
     const { soon = nextTick } = this.channel
     soon(() => this.#write())
   }
@@ -142,7 +150,8 @@ export class Stream {
   }
 
   #write(): void {
-    // The stream may have closed since `send`. The first frame of a new stream carries `hello`.
+    // The queue is empty if the stream has closed since `send`. Otherwise, open a new stream if necessary, and include
+    // `hello` in its first frame.
     if (this.#waiting.length === 0 || this.#soleRequest !== undefined) return
     const fresh = this.#line === undefined
     const line = this.#line ?? this.#open()
@@ -152,7 +161,8 @@ export class Stream {
       this.#waiting = waiting.splice(1)
       this.#soleRequest = waiting[0]?.request.number
     }
-    // An outcome query is small, but inherits the `bytes` of the call that it replaces.
+    // Count only the size of programs. An outcome query is tiny, but its `bytes` field holds the size of the original
+    // call.
     for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
     const passOn = performance.now() < this.#forwardUntilMs
     frames(waiting).forEach((frame, index) => {
@@ -208,7 +218,7 @@ export class Stream {
     }
     if (frame.members !== undefined) this.#owner.onMembers(this, frame.members)
     for (const response of frame.responses) {
-      // Handling a response may make the owner close this stream.
+      // Stop if the owner closed this stream while handling the previous response.
       if (line !== this.#line) return
       this.#owner.answered(this, response)
     }
@@ -250,10 +260,10 @@ function frames(waiting: readonly Outgoing[]): readonly (readonly Outgoing[])[] 
   return cut
 }
 
-/** The number of measurements after which the older half is dropped. */
+/** The number of measurements per generation in `Least`, which keeps only the current and previous generations. */
 const KEPT = 32
 
-/** The minimum of the recent measurements: at least the last 32, at most the last 64. */
+/** Tracks the minimum over a sliding window of the last 32 to 64 measurements. */
 class Least {
   #old = Number.POSITIVE_INFINITY
   #young = Number.POSITIVE_INFINITY

@@ -9,8 +9,8 @@ export type UnaryCall<R> = (
 ) => { cancel(): void }
 
 /**
- * Resolves with the response, or rejects with a `ServiceError`. Rejects immediately when the signal fires. An empty
- * `token` means no token.
+ * Makes a unary gRPC call. Resolves with the response, or rejects with a `ServiceError`. Rejects immediately when the
+ * signal fires. If `token` is empty, no authorization header is sent.
  */
 export function unary<R>(
   call: UnaryCall<R>,

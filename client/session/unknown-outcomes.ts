@@ -14,13 +14,13 @@ import {
 } from './call.ts'
 import { Deadline } from './deadline.ts'
 
-/** Identifies a request: its session and its number in that session. */
+/** Identifies a request by its session and its sequence number. */
 export interface RequestName {
   readonly session: number
   readonly number: number
 }
 
-/** Parses the `requestId` of an error. Throws `invalid_argument`. */
+/** Parses the `requestId` of an error. Throws `invalid_argument` if it is malformed. */
 export function parseRequestId(id: unknown): RequestName {
   const [, session, number] = (typeof id === 'string' ? /^([1-9]\d{0,14})\/([1-9]\d{0,14})$/.exec(id) : null) ?? []
   if (session === undefined || number === undefined) {
@@ -38,7 +38,7 @@ export class UnknownOutcomes {
   /** The pending outcome queries, oldest first. */
   readonly open = new Set<SessionCall>()
 
-  /** Creates an outcome query for a call. The query replaces the call and inherits its number. */
+  /** Creates an outcome query for a call. The query replaces the call and inherits its sequence number. */
   about(call: SessionCall): SessionCall {
     const { number, bytes, session } = call
     const kind = { $case: 'outcome', value: { number } } as const
@@ -52,7 +52,10 @@ export class UnknownOutcomes {
     return question
   }
 
-  /** Returns the outcome of a request, or undefined if it is not tracked. Waits as long as the options allow. */
+  /**
+   * Returns the outcome of a request, or undefined if the request is not tracked. If the outcome query is still
+   * pending, waits for it, subject to the timeout and signal in `options`.
+   */
   find(requestId: string, options: CallOptions): Promise<Conclusion> | undefined {
     const known = this.#conclusions.get(requestId)
     if (known === undefined) return undefined
@@ -74,7 +77,7 @@ export class UnknownOutcomes {
   }
 }
 
-/** After these errors the cluster may know the outcome of the call, or will know it later. */
+/** The errors after which it is worth querying a call's outcome, because the cluster may know it now or later. */
 const DOUBTFUL: ReadonlySet<ErrorCode> = new Set(['timeout', 'cancelled', 'internal', 'protocol_error'])
 
 /** Whether the call failed with an unknown outcome that can be queried from the cluster. */

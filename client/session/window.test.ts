@@ -27,7 +27,10 @@ function refuseOften(window: Window): void {
   }
 }
 
-/** Returns a window with the given response time that repeated rejections have shrunk to a few calls. */
+/**
+ * Creates a window that estimates the response time at `answerMs`, and shrinks it to a few calls by repeated
+ * rejections.
+ */
 function narrow(answerMs: number): Window {
   const window = new Window()
   refuseOften(window)

@@ -58,7 +58,8 @@ export class Window {
         this.#late.push(call)
         continue
       }
-      // During an outage, let the call time out with no effect. Sending it now would make its outcome unknown.
+      // Skip a call whose deadline passed during an outage, so that it times out with no effect. Sending it now would
+      // make its outcome unknown.
       if (!this.#isAnswering() && performance.now() >= call.deadlineMs) continue
       this.#admit(call)
       return call
@@ -67,9 +68,9 @@ export class Window {
   }
 
   /**
-   * Whether it is too late to send the call after an overload, because its response is unlikely to arrive in time. The
-   * estimate is twice the current response time, capped at half the call's timeout so that calls with short timeouts
-   * are still sent.
+   * Whether an overload has delayed the call so long that its response is unlikely to arrive before the deadline. The
+   * call must have twice the current response time left. That requirement is capped at half the call's timeout, so that
+   * calls with short timeouts are still sent.
    */
   #isLate(call: SessionCall): boolean {
     return (
@@ -77,7 +78,9 @@ export class Window {
     )
   }
 
-  /** Returns the calls that were too late to send. They certainly had no effect. */
+  /**
+   * Removes and returns the calls that `next` skipped as too close to their deadlines. They definitely had no effect.
+   */
   takeLate(): readonly SessionCall[] {
     if (this.#late.length === 0) return this.#late
     const late = this.#late

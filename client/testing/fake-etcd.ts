@@ -20,13 +20,16 @@ import { Leadership } from '../frontends/etcd/leadership.ts'
 import { type Method, methodsOf } from '../frontends/etcd/methods.ts'
 import { chosen } from '../frontends/etcd/order.ts'
 
-/** An in-process fake etcd that implements just enough to read all of its data. */
+/** An in-process fake etcd server. It implements just enough of the API for a client to read all of its data. */
 export class FakeEtcd {
   readonly address: string
   revision = 0n
-  /** Entries by key, with one character per key byte. An older revision is simulated by omitting newer entries. */
+  /**
+   * The entries by key, where each character of the key represents one byte. Reads at an older revision are simulated
+   * by omitting newer entries.
+   */
   readonly entries = new Map<string, KeyValue>()
-  /** The seconds that each lease has left, by its id. */
+  /** The remaining TTL of each lease in seconds, by lease id. */
   readonly leases = new Map<bigint, bigint>()
   /** The password shared by all users, or undefined if there are no users. */
   password: string | undefined
@@ -99,5 +102,5 @@ export class FakeEtcd {
   }
 }
 
-/** A placeholder for the cluster, which the methods above do not use. */
+/** A placeholder for the cluster sessions, which the fake's request handlers never use. */
 const NONE = undefined as never

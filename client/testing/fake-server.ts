@@ -29,10 +29,10 @@ export interface Met {
   readonly refuse: (code: status, details: string) => void
 }
 
-/** Handles a request for watches. The call can be answered at any time. */
+/** A fake server's handler for watch requests. It may write responses to `call` at any time. */
 export type WatchBehaviour = (request: WatchRequest, call: ServerDuplexStream<WatchRequest, WatchResponse>) => void
 
-/** Handles a request of a fake server. The default, `obey`, opens sessions and commits programs. */
+/** A fake server's request handler. The default, `obey`, opens sessions and commits programs. */
 export type Behaviour = (met: Met) => void
 
 /** A `decree.v1.Store` server in this process. Its behaviour is set by the test, and it records all frames. */
@@ -91,12 +91,12 @@ export class FakeServer {
     return fake
   }
 
-  /** All programs received so far, in order, without greetings. */
+  /** All programs received so far, in order, except the greeting that each client sends when it connects. */
   get programs(): readonly Request[] {
     return this.#requests.filter((request) => request.kind?.$case === 'program' && !isGreeting(request))
   }
 
-  /** The number of requests for a session. */
+  /** The number of open-session requests received. */
   get opened(): number {
     return this.#requests.filter(({ kind }) => kind?.$case === 'open').length
   }
@@ -137,8 +137,8 @@ export class FakeServer {
       else this.frames.push(frame)
       for (const request of frame.requests) {
         const reply: Met['reply'] = (kind) => {
-          // A write after the end would destroy the stream before its status is sent, and the client would wait
-          // forever.
+          // Drop the reply if the stream has ended. Writing to it would destroy it before its status is sent, and the
+          // client would wait forever.
           if (call.writableEnded) return
           greet()
           call.write({ responses: [{ number: request.number, kind }], members: undefined })
@@ -175,7 +175,10 @@ export function obey({ request, reply }: Met): void {
   reply(request.kind?.$case === 'open' ? { $case: 'opened', value: { session: SESSION } } : committed({}))
 }
 
-/** Handles programs with `behave`. Opens sessions and responds to greetings itself. */
+/**
+ * Returns a handler that passes programs to `behave`, and gives the default response to open-session requests and
+ * greetings.
+ */
 export function programs(behave: Behaviour): Behaviour {
   return (met) => (met.request.kind?.$case === 'open' || isGreeting(met.request) ? obey(met) : behave(met))
 }

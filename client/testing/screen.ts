@@ -61,7 +61,7 @@ export class Screen extends Writable {
     return this.#marksPastes
   }
 
-  /** Whether the alternate screen is active. Both screens share the same lines. */
+  /** Whether the alternate screen is active. This fake uses a single buffer for the main and alternate screens. */
   get isAlternate(): boolean {
     return this.#isAlternate
   }

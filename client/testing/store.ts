@@ -7,15 +7,18 @@ import { fromWire, toWire } from './wire.ts'
 
 type Answer = NonNullable<Response['kind']>
 
-/** The state that several fake servers share: a store that runs programs, and the results of requests by number. */
+/**
+ * An in-memory store that several fake servers can share. It runs programs and records their results to deduplicate
+ * retries.
+ */
 export class Store {
   readonly entries = new Map<string, ViewEntry>()
-  /** Results by session and number, so that a request that may write is executed only once. */
+  /** Recorded results by session and sequence number, which ensure that a retried write is executed only once. */
   readonly #record = new Map<string, Answer>()
   #revision = SESSION
   /** The clock that programs see, in ms since 1970. */
   clock: () => number = Date.now
-  /** The number of executed requests that may write. Repeated requests count once. */
+  /** The number of potentially writing requests executed so far. A retried request counts once. */
   executed = 0
 
   /** Sets the value of a key, as another client would. */
@@ -44,10 +47,10 @@ export class Store {
     }
   }
 
-  /** A behaviour of a fake server: executes requests and replies. */
+  /** A request handler for a fake server. It executes each request on this store and replies with the result. */
   readonly obey = (met: Met): void => met.reply(this.execute(met))
 
-  /** Like `obey`, but every second program loses its response, because its stream breaks after the execution. */
+  /** Like `obey`, but drops the response to every second program by closing the stream after executing it. */
   readonly obeyLosing = (met: Met): void => {
     const answer = this.execute(met)
     const isLost = met.request.kind?.$case === 'program' && !isGreeting(met.request) && this.#programs++ % 2 === 0

@@ -3,7 +3,9 @@ import { startCluster } from '../local.ts'
 import { join, serve } from './connections.ts'
 import { Store } from './store.ts'
 
-/** Calls library functions and checks their results. `name` is unique to each invocation and is used in the keys. */
+/**
+ * A test scenario that calls library functions and checks their results. `name` is unique to each run, for use in keys.
+ */
 export type Trial = (db: Database, name: string) => Promise<unknown>
 
 /** Runs the trial on a server that executes programs but drops every second response. Call `closeAll` afterwards. */

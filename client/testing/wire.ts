@@ -12,12 +12,12 @@ export function wireOf(kind: ValueTree['kind']): WireValue {
   return Buffer.from(ValueTree.encode({ kind }).finish())
 }
 
-/** Decodes a value of the language with the generated codec. */
+/** Decodes a wire value to the interpreter's representation, using the generated codec. */
 export function fromWire(wire: WireValue | undefined): Value {
   return fromTree({ kind: kindOf(wire) })
 }
 
-/** Encodes a value of the language with the generated codec. */
+/** Encodes an interpreter value for the wire, using the generated codec. */
 export function toWire(value: Value): WireValue {
   return wireOf(toTree(value).kind)
 }

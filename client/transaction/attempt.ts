@@ -28,9 +28,9 @@ import { readOwners } from './owners.ts'
 import { ReadSet } from './read-set.ts'
 import { type Write, WriteSet } from './write-set.ts'
 
-/** The writes that a read must reflect: those that the transaction had made when the read began. */
+/** The transaction's buffered writes at the time a read began. The read's result must reflect these writes. */
 interface EarlierWrites {
-  /** The last write of each key that the read may find. */
+  /** The transaction's latest write to each key that the read covers. */
   readonly own: ReadonlyMap<string, Write>
   readonly deleteCount: number
 }
@@ -41,15 +41,19 @@ export class Attempt implements Transaction {
   readonly reads: ReadSet
   readonly #gets = new Map<string, Promise<FoundEntry>>()
   /**
-   * All entries whose values were read, with a null value for an absent key. `put` uses them to keep floats as floats.
+   * The entries whose values this attempt has read. A missing key has a null value. `put` consults them so that a
+   * number that replaces a float is also stored as a float.
    */
   readonly #held = new Map<string, FoundEntry>()
-  /** The owners of the keys that were read after a delete; undefined for a key without an owner. */
+  /**
+   * Caches each key's owner, or undefined if it has none. Owners are looked up only for keys read after a delete,
+   * because deleting an owner also deletes the keys that it owns.
+   */
   readonly #owners = new Map<string, string | undefined>()
   readonly #writes = new WriteSet()
   /** The calls of `putComputed` that have not finished. */
   readonly #pendingPuts = new Set<Promise<void>>()
-  /** Whether something that was read has changed in the meantime, so that the attempt must be repeated. */
+  /** Whether data that this attempt read has since changed, in which case the transaction must be retried. */
   isChanged = false
   #isOver = false
 
@@ -77,7 +81,8 @@ export class Attempt implements Transaction {
   }
 
   /**
-   * Puts the result of `compute`, which receives the key's current value, or null if this transaction has not read it.
+   * Sets the key to the result of `compute`. The callback receives the key's current value if this transaction has
+   * already read the key, and null otherwise.
    */
   putComputed(key: string, compute: (replaced: Value) => Promise<Input>, options?: TtlOption): Promise<void> {
     const replaced = this.#held.has(key) ? this.#get(key) : Promise.resolve(null)
@@ -132,7 +137,7 @@ export class Attempt implements Transaction {
     for (const pending of this.#pendingPuts) pending.catch(() => undefined)
   }
 
-  /** Checks the reads and applies the writes. Returns false, without writing, if something that was read changed. */
+  /** Validates the reads and applies the writes. Returns false, without writing, if any data read has since changed. */
   async commit(): Promise<boolean> {
     if (this.isChanged) return false
     if (this.#pendingPuts.size > 0) {
@@ -150,7 +155,8 @@ export class Attempt implements Transaction {
     const earlier = { own: new Map(written && [[key, written]]), deleteCount: this.#writes.deleteCount }
     if (written !== undefined && !mayHaveLostOwner(key, earlier)) return decodeValue(written.value)
     const stored = await this.#stored(key).catch((error: unknown) => {
-      // A token that may only write a key can still read back its own put.
+      // Ignore a permission error if this transaction wrote the key, so that a write-only token can read back its own
+      // write.
       if (written === undefined || DecreeError.from(error).code !== 'not_allowed') throw error
       return { key, value: NULL_VALUE, revision: 0n }
     })
@@ -178,8 +184,9 @@ export class Attempt implements Transaction {
   }
 
   /**
-   * Yields the stored entries page by page, validating each page against earlier reads first. The caller stops once it
-   * has enough entries, which takes more than `range.limit` if some were deleted with their owners.
+   * Yields the stored entries page by page, validating each page against earlier reads first. The scan continues past
+   * `range.limit` until the caller stops iterating, because the caller discards entries whose owners this transaction
+   * has deleted.
    */
   async *#found(
     prefix: string,
@@ -203,7 +210,7 @@ export class Attempt implements Transaction {
     }
   }
 
-  /** Returns the keys among these stored entries that the transaction has deleted by deleting their owners. */
+  /** Returns the keys of the entries that this transaction has implicitly deleted by deleting their owners. */
   async #deletedWithOwners(entries: readonly FoundEntry[], earlier: EarlierWrites): Promise<ReadonlySet<string>> {
     const candidates = entries.filter(({ key, revision }) => revision > 0n && mayHaveLostOwner(key, earlier))
     const unknown = candidates.filter(({ key }) => !this.#owners.has(key))
@@ -220,14 +227,14 @@ export class Attempt implements Transaction {
     const isDeleted = (key: string): boolean => {
       const owner = this.#owners.get(key)
       const index = owner === undefined ? undefined : this.#writes.deleteIndex(owner)
-      // A put after the owner's delete creates the key again.
+      // The key is gone if its owner was deleted before this read began, unless a later put recreated the key.
       return index !== undefined && index >= (earlier.own.get(key)?.deletesBefore ?? 0) && index < earlier.deleteCount
     }
     return new Set(candidates.map(({ key }) => key).filter(isDeleted))
   }
 
   #conflict(): DecreeError {
-    // If the function catches this error, `isChanged` still makes the attempt fail.
+    // Set `isChanged`, so that the attempt fails even if the application's callback catches this error.
     this.isChanged = true
     return new DecreeError('conflict', 'another client changed data that this transaction read; it will be retried')
   }
@@ -247,7 +254,10 @@ function mayHaveLostOwner(key: string, { own, deleteCount }: EarlierWrites): boo
   return write?.ttlMs === undefined && (write?.deletesBefore ?? 0) < deleteCount
 }
 
-/** Whether a key with the prefix is in the range. As in the store, an empty `to` selects nothing. */
+/**
+ * Whether `key`, which must start with `prefix`, is within the scan range. As on the server, an empty `to` matches no
+ * keys.
+ */
 function isWithin(key: string, prefix: string, { from, to, after, reverse }: ScanRange | KeysRange): boolean {
   const rest = key.slice(prefix.length)
   if (from && compareKeys(rest, from) < 0) return false
@@ -264,7 +274,7 @@ interface Found {
   readonly isDeleted: boolean
 }
 
-/** Merges the transaction's own writes into the entries of the store, in the order of `compare`. */
+/** Merges the transaction's buffered writes with the stored entries, in the key order defined by `compare`. */
 async function* merged(
   found: AsyncIterable<Found>,
   own: readonly Write[],
@@ -283,14 +293,14 @@ async function* merged(
   for (const write of own.slice(next)) yield* entryOf(write)
 }
 
-/** The entry that a write creates; none for a delete. */
+/** Returns the scan entry for a buffered write as a one-element list, or an empty list if the write is a delete. */
 function entryOf({ key, value }: Write): readonly ScanEntry[] {
   return isNull(value) ? [] : [decodeEntry({ key, value, revision: 0n })]
 }
 
 /**
- * The store as one attempt of `Database.transact` sees it, including the attempt's own writes. After the function has
- * ended, all methods fail with `invalid_argument`.
+ * A view of the store for one attempt of `Database.transact`, including the attempt's own writes. Once the transaction
+ * callback has finished, all methods fail with `invalid_argument`.
  */
 export interface Transaction {
   /**
@@ -300,9 +310,9 @@ export interface Transaction {
   get(key: string): Promise<Value>
   get<T extends Value>(key: string): Promise<T | null>
   /**
-   * Sets the value of a key when the transaction commits. Null deletes the key. A number that replaces a float read by
-   * this transaction stays a float. The key keeps its expiry time unless `ttlMs` is given. Throws `invalid_argument`
-   * for an invalid value or option. Keys are validated at commit.
+   * Sets the value of a key when the transaction commits. Null deletes the key. If this transaction read a float from
+   * the key, a number that replaces it is also stored as a float. The key keeps its expiry time unless `ttlMs` is
+   * given. Throws `invalid_argument` for an invalid value or option. Keys are validated at commit.
    */
   put<T>(key: string, value: Storable<T>, options?: TtlOption): void
   put(key: string, value: Input, options?: TtlOption): void
@@ -312,9 +322,9 @@ export interface Transaction {
    */
   delete(key: string): void
   /**
-   * Iterates over the entries whose keys start with `prefix`, in key order. They include the writes that this
-   * transaction had made when the iteration began; those entries have revision 0. The range that was read so far counts
-   * as read: the transaction commits only if no entry in it was added, changed or deleted.
+   * Iterates over the entries whose keys start with `prefix`, in key order. The results include writes that this
+   * transaction made before the iteration began; those entries have revision 0. The range fetched so far is checked for
+   * conflicts: the transaction commits only if no entry in that range was concurrently added, changed or deleted.
    */
   scan(prefix: string, range?: ScanRange): AsyncIterable<ScanEntry>
   scan(prefix: string, range: KeysRange): AsyncIterable<ScanKey>

@@ -21,7 +21,10 @@ for key in $keys { if expires key != null { expiring = append(expiring, key); } 
 return expiring;
 `
 
-/** Checks the reads of a transaction and applies its writes, in one request. Aborts if something that was read has changed. */
+/**
+ * Validates a transaction's reads and applies its writes in one request. The request aborts if any data read has since
+ * changed.
+ */
 export async function commit(request: Request, reads: ReadSet['check'], writes: Writes): Promise<ProgramResult> {
   let latest = ''
   const send = (keeping: string, isKept?: (key: string) => boolean) => {
@@ -33,8 +36,8 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
   } catch (error) {
     const isOlder = latest !== KEEPING[0]
     if (!isOlder || !(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
-    // On an older server, preserving an expiry costs more than a plain write, so do it only for keys that actually
-    // expire.
+    // On an older server, preserving an expiry costs more than a plain write, which may be why the commit exceeded a
+    // limit. Retry, and preserve the expiry only for keys that have one.
     const expiring = await expiringOf(request, writes)
     return send(KEEPING.at(-1) ?? '', (key) => expiring.has(key))
   }
@@ -52,8 +55,8 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
   const deleted = new Set<string>()
   for (const { key: name, value, ttlMs } of writes) {
     if (isNull(value)) deleted.add(name)
-    // A delete also removes owned keys, so it must stay ordered relative to puts that preserve an owner. The same
-    // applies to a later put of the deleted key.
+    // Deleting a key also deletes the keys that it owns, so the order of deletes and owner-preserving puts matters.
+    // Keep that order by placing both in the `kept` list, along with any later put of a deleted key.
     const staysInOrder = keeps && deleted.has(name)
     const key = encodeValue(name, 'key')
     if (typeof ttlMs === 'number') timed.push([key, value, encodeValue(ttlMs, 'ttlMs')])
@@ -71,7 +74,7 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
   return programOf(parts.map(({ text }) => text).join(''), parameters)
 }
 
-/** Among the keys whose expiry must be preserved, returns those that actually expire. */
+/** Returns the keys that are written without a `ttlMs` and currently have an expiry time, which must be preserved. */
 async function expiringOf(request: Request, writes: Writes): Promise<ReadonlySet<string>> {
   const names = writes.flatMap(({ key, ttlMs }) => (ttlMs === undefined ? [key] : []))
   const expiring = new Set<string>()

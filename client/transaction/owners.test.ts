@@ -15,7 +15,7 @@ beforeAll(async () => {
 afterEach(closeAll)
 afterAll(() => db.close())
 
-/** `o` owns `a` and `b`, and `p` owns `c`. */
+/** Resets the store so that `o` owns `a` and `b`, and `p` owns `c`. */
 const fill = () =>
   db.run('delete scan ""; put "o" 0; put "p" 0; put "a" 0 ttl "o"; put "b" 0 ttl "o"; put "c" 0 ttl "p"; put "d" 0;')
 
@@ -26,7 +26,10 @@ async function state() {
   return (await db.run(text)).value
 }
 
-/** One operation, as a statement of a program and as a call in a transaction. Both append what they read to `seen`. */
+/**
+ * One operation in two equivalent forms: a program statement and a `Transaction` call. Both append what they read to
+ * `seen`.
+ */
 interface Step {
   readonly text: string
   readonly call: (tx: Transaction, seen: unknown[]) => unknown

@@ -5,7 +5,10 @@ import { asInt, asString } from '../wire/parts.ts'
 
 /** The owner of a stored key. */
 export interface Ownership {
-  /** The revision of the key's last write; 0 if the key does not exist. Only a write changes the owner. */
+  /**
+   * The revision of the key's last write, or 0 if the key does not exist. The owner cannot change unless this revision
+   * does.
+   */
   readonly revision: bigint
   readonly owner: string | undefined
 }
@@ -19,7 +22,10 @@ for key in $keys {
 return found;
 `
 
-/** Returns the owner of each key, in the order of the keys. The list is empty if the servers are too old to have owners. */
+/**
+ * Returns the owner of each key, in the same order as `keys`. Returns an empty list if the servers are too old to
+ * support owners.
+ */
 export async function readOwners(request: Request, keys: readonly string[]): Promise<readonly Ownership[]> {
   try {
     const answer = await request(programOf(OWNERS, { keys: encodeValue(keys, 'keys') }))

@@ -2,7 +2,8 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { vi } from 'vitest'
 
 /**
- * Fakes the clocks and timers, including those of an in-process cluster. This does not delay the cluster's messages.
+ * Fakes the clocks and timers, including those of an in-process cluster. The cluster's messages are still delivered
+ * without advancing the clock.
  */
 export function fakeTime(): void {
   vi.useFakeTimers({
@@ -21,7 +22,7 @@ export async function passing<T>(promise: Promise<T>): Promise<T> {
   return promise
 }
 
-/** Advances the clock in steps short enough for messages to arrive. */
+/** Advances the fake clock by `ms` in small steps, so that messages are delivered between steps. */
 export async function pass(ms: number): Promise<void> {
   const endMs = performance.now() + ms
   await until(() => performance.now() >= endMs)
